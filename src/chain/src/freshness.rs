@@ -11,7 +11,7 @@ const OLD_AFTER_INTERVALS: u32 = 20;
 pub struct Freshness {
     /// The time since the tip was made.
     pub age: Option<Duration>,
-    /// The mean time between the blocks before it. Without it, no tip is old.
+    /// The mean time between the blocks before it. Without it, only a tip of a steady chain can be old, as soon as it is not recent.
     pub interval: Option<Duration>,
     /// The chain makes blocks all the time, so that an old tip is not its newest block.
     pub is_steady: bool,
@@ -24,7 +24,8 @@ pub struct Freshness {
 impl Freshness {
     /// The age of the tip, if that exceeds `least` and the usual gaps between blocks.
     pub(crate) fn old_age(&self, least: Duration) -> Option<Duration> {
-        let usual = self.interval?.saturating_mul(OLD_AFTER_INTERVALS);
+        let interval = self.interval.or(self.is_steady.then_some(Duration::ZERO))?;
+        let usual = interval.saturating_mul(OLD_AFTER_INTERVALS);
         self.age.filter(|age| *age > least.max(usual))
     }
 }
@@ -32,4 +33,19 @@ impl Freshness {
 /// The mean of the intervals of so many `blocks` within this `span`.
 pub fn mean_block_time(span: Duration, blocks: u64) -> Duration {
     span / u32::try_from(blocks.max(1)).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_pace_keeps_no_head_of_a_steady_chain_current() {
+        let freshness = Freshness {
+            age: Some(Duration::from_hours(1)),
+            is_steady: true,
+            ..Freshness::default()
+        };
+        assert_eq!(freshness.old_age(Duration::from_mins(1)), freshness.age);
+    }
 }

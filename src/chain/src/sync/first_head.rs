@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use super::facts::VALID_FOR;
 use crate::error::SourceErrorKind;
 
-/// For a peer that limits the rate. It is alive, and most quotas are renewed each minute.
-const IF_LIMITED: Duration = Duration::from_secs(70);
+/// For a peer that limits the rate, or is slow without an error. Most quotas are renewed each minute.
+const IF_ALIVE: Duration = Duration::from_secs(70);
 /// For the answer to the request after a first error.
 const REPEATED_WITHIN: Duration = Duration::from_secs(3);
 
@@ -27,10 +27,10 @@ impl FirstHead {
         let is_repeated_soon = self.patience.is_none() && next <= now + VALID_FOR;
         self.repeated_by = is_repeated_soon.then(|| next.max(now) + REPEATED_WITHIN);
         self.patience = self.patience.max(Some(match error {
-            SourceErrorKind::RateLimited { retry_after } if *retry_after > IF_LIMITED => {
+            SourceErrorKind::RateLimited { retry_after } if *retry_after > IF_ALIVE => {
                 Duration::ZERO
             }
-            SourceErrorKind::RateLimited { .. } => IF_LIMITED,
+            SourceErrorKind::RateLimited { .. } => IF_ALIVE,
             _ => VALID_FOR,
         }));
     }
@@ -43,7 +43,7 @@ impl FirstHead {
         are_others_current: bool,
     ) -> bool {
         // The rest is for the verdict, so that a dead peer fails no check.
-        let patience = self.patience.unwrap_or(VALID_FOR).min(within / 10 * 9);
+        let patience = self.patience.unwrap_or(IF_ALIVE).min(within / 10 * 9);
         waited < patience
             || self.repeated_by.is_some_and(|it| Instant::now() < it)
             || self.patience.is_none() && !are_others_current

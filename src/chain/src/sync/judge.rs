@@ -287,21 +287,25 @@ impl<'a> Judge<'a> {
             })
     }
 
-    /// The peers that keep a node from being synced, whatever the others say.
-    fn vetoing(&self, index: usize) -> impl Iterator<Item = &PeerFacts> {
-        let are_current = self
-            .confirming(index)
-            .all(|(peer, _)| self.check.is_current(peer));
-        let peers = self.facts.peers.iter().zip(&self.objections);
-        peers
-            .filter(move |(peer, objection)| {
-                objection.is_none() && self.check.vetoes(self.facts, index, peer, are_current)
-            })
-            .map(|(peer, _)| peer)
+    /// Whether one peer keeps a node from being synced, whatever the others say.
+    fn is_vetoed(&self, index: usize) -> bool {
+        let confirming =
+            self.voters
+                .iter()
+                .filter_map(|it| match self.standings[index][&it.index] {
+                    Standing::Confirms(lead) => Some((*it, lead)),
+                    _ => None,
+                });
+        let confirming: Vec<_> = confirming.collect();
+        let mut peers = (0..self.facts.peers.len()).filter(|it| self.objections[*it].is_none());
+        peers.any(|it| {
+            self.check
+                .vetoes(self.facts, index, it, &confirming, self.quorum)
+        })
     }
 
     fn confirmed(&self, index: usize) -> Option<LocalState> {
-        if self.facts.locals[index].is_limited || self.vetoing(index).next().is_some() {
+        if self.facts.locals[index].is_limited || self.is_vetoed(index) {
             return None;
         }
         let mut leads: Vec<i128> = self.confirming(index).map(|(_, lead)| lead).collect();

@@ -163,6 +163,29 @@ async fn the_first_errors_of_the_only_current_peer_do_not_hide_its_head() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_only_current_peer_is_heard_however_many_requests_its_head_takes() {
+    let network = Network {
+        has_times: true,
+        ..Network::plain(Duration::from_mins(10))
+    };
+    let stale = Backend {
+        progress: Progress::Stuck { behind: 15 },
+        ..Backend::HEALTHY
+    };
+    let [local, one, other] = [0, 1, 2].map(|id| near_nodes(network)(id, vec![stale]));
+    let access = Access {
+        latency: Duration::from_secs(30),
+        ..Access::default()
+    };
+    let current = SimulatedNode::new(3, network, vec![Backend::HEALTHY], access);
+
+    let check = SyncCheck::new(vec![local], vec![one, other, current], WITHIN);
+    let verdict = check.run(|_| {}).await.progress.verdict;
+
+    assert!(!verdict.is_synced(), "{verdict}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_balancer_whose_stale_node_gives_no_head_still_shows_a_fork() {
     let network = Network::plain(Duration::from_millis(400));
     let node = near_nodes(network);

@@ -8,7 +8,7 @@ use super::{
     SyncCheck,
     compare::Relation,
     facts::{Facts, PeerFacts, VALID_FOR},
-    voters::{Voter, are_on_two_networks},
+    voters::{Voter, are_apart, are_on_two_networks},
 };
 
 /// Why a peer cannot know where the chain is.
@@ -121,29 +121,42 @@ impl SyncCheck {
         }
     }
 
-    /// Whether `peer` has shown that the chain goes on without the node with this `index`, or may still show that.
+    /// Whether the peer at this `position` has shown that the chain goes on without the node with this `index`, or may still show that.
     ///
     /// Its last head counts even if it no longer answers.
     pub(super) fn vetoes(
         &self,
         facts: &Facts,
         index: usize,
-        peer: &PeerFacts,
-        are_others_current: bool,
+        position: usize,
+        confirming: &[(Voter<'_>, i128)],
+        quorum: usize,
     ) -> bool {
+        let peer = &facts.peers[position];
         let now = Instant::now();
         let Some(head) = peer.heads.front() else {
+            let are_others_current = confirming.iter().all(|it| self.is_current(it.0.facts));
             let waited = facts.began.elapsed();
             return peer
                 .first_head
                 .is_awaited(waited, self.within, are_others_current);
         };
         let local = &facts.locals[index];
+        let voter = Voter {
+            index: position,
+            head: *head,
+            facts: peer,
+        };
+        // A peer that lacks the last blocks of the node may be below the fork, and so on both branches.
+        let opposing = confirming
+            .iter()
+            .filter(|(other, lead)| *lead >= 0 || are_apart(other, &voter));
+        let is_outvoted = peer.is_forked_from(index) && opposing.count() >= quorum;
         local
             .head
             .is_some_and(|it| self.is_far_above(head.height, it.height))
             && peer.caught_until[index].is_none_or(|until| now > until)
-            && !peer.is_forked_from(index)
+            && !is_outvoted
             && !are_on_two_networks(&peer.node, local)
     }
 

@@ -150,6 +150,7 @@ async fn a_missing_peer_does_not_let_a_stale_one_decide() {
 async fn a_peer_that_cannot_know_confirms_no_node() {
     for (height, own, third, reason) in [
         (10, 0, 400, "peer-3 has 400 more blocks"),
+        (10, 1, 20, "peer-3 is on another branch"),
         (10, 9, 0, "peer-1 lacks its last 9 blocks"),
         (0, 0, 0, "peer-1 has only the genesis block"),
     ] {

@@ -17,6 +17,8 @@ use crate::{
 
 /// The number of blocks whose mean interval is measured. Miners set their times only roughly.
 const MEASURED_BLOCKS: u64 = 100;
+/// That of Bitcoin, for a node that serves no earlier header.
+const USUAL_INTERVAL: Duration = Duration::from_mins(10);
 
 /// What comparisons have learnt of a node.
 #[derive(Debug, Default)]
@@ -72,7 +74,8 @@ impl BitcoinSource {
                 .interval
                 .once(self.interval(tip.height, made))
                 .await?
-                .flatten(),
+                .flatten()
+                .or(Some(USUAL_INTERVAL)),
             None => None,
         };
         Ok(Freshness {

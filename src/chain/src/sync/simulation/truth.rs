@@ -114,7 +114,9 @@ impl World {
     fn shows_more(&self, peer: &SimulatedNode, at: Duration) -> bool {
         let is_far_ahead = |at| {
             let theirs = peer.best(at);
-            self.local.best(at).is_with(&theirs)
+            // A branch that no peer shares is no excuse.
+            (self.local.best(at).is_with(&theirs)
+                || self.peers.iter().all(|it| it.best(at).is_with(&theirs)))
                 && theirs.height > self.local.best(at + VALID_FOR).height + self.lag_max
         };
         let is_back_by = Duration::from_secs(if peer.access.is_outage_a_limit() {

@@ -100,7 +100,8 @@ impl FileSource {
                     .interval
                     .once(self.block_time(tip))
                     .await?
-                    .flatten(),
+                    .flatten()
+                    .or(self.chain.table.block_time()),
             };
         }
         Ok(freshness)
