@@ -277,6 +277,10 @@ impl ChainView {
             return Err(WalletUnknown::NoLedger);
         }
         let at = self.majority_head(nodes).ok_or(WalletUnknown::NoBlock)?;
+        if at.height == 0 && submitted.completes_genesis {
+            let why = "its nodes share only the genesis block, which lacks a part of the funds; connect them, or put them into groups";
+            return Err(WalletUnknown::NotReported(why.into()));
+        }
         let report = self.reports.as_ref();
         let report = report.and_then(|it| it.get(&(at.id, owner.clone())));
         let outputs = match (&self.ledger, report) {
@@ -284,10 +288,14 @@ impl ChainView {
             (Some(ledger), None) => ledger.outputs(owner, &at)?,
             (None, None) => return Err(WalletUnknown::NotReported("not reported yet".into())),
         };
-        let pending = submitted.iter().filter(|transaction| {
-            let block = self.inclusions.on_chain(&transaction.id, &self.graph, &at);
-            block.is_none()
-        });
-        Ok(Wallet::new(at, outputs, pending))
+        let is_pending = |id| self.inclusions.on_chain(id, &self.graph, &at).is_none();
+        let pending = submitted.iter().filter(|it| is_pending(&it.id));
+        let mut wallet = Wallet::new(at, outputs, pending);
+        for (id, payers) in &submitted.of_nodes {
+            if payers.contains(owner) && is_pending(id) {
+                wallet.add_unknown_spend(payers.len() == 1);
+            }
+        }
+        Ok(wallet)
     }
 }

@@ -107,16 +107,20 @@ impl ChainSession {
         predicate: impl Fn(&Wallet) -> bool + Sync,
     ) -> StepResult<Evidence> {
         let spent = self.spent();
+        let mut is_refuted = true;
         let all = |view: &ChainView| {
-            let holds = |wallet: &WalletView| {
-                let held = wallet.read(view, &spent);
-                held.is_ok_and(|held| predicate(&held))
-            };
-            wallets.iter().all(holds)
+            let known = wallets.iter().filter_map(|it| it.read(view, &spent).ok());
+            let results: Vec<bool> = known.map(|it| predicate(&it)).collect();
+            is_refuted = results.contains(&false);
+            !is_refuted && results.len() == wallets.len()
         };
         let waited = self.confirm_unless(stall, voters(wallets), goal, within, all);
         waited.await.map_err(|error| {
-            error.with_text(format!("{error}\n{}", self.describe_wallets(wallets)))
+            let error = error.with_text(format!("{error}\n{}", self.describe_wallets(wallets)));
+            match error.kind() {
+                Some(VerdictKind::Violation) => error.with_kind(VerdictKind::of_unmet(is_refuted)),
+                _ => error,
+            }
         })
     }
 

@@ -98,13 +98,16 @@ impl ChainSession {
         let (spent, mut all) = (self.spent(), Coins::new());
         let is_idle = |view: &ChainView| {
             let held = wallet.read(view, &spent).ok();
-            let idle = held.filter(|held| held.encumbered.is_empty());
+            let idle = held.filter(trellis_chain::Wallet::is_idle);
             let coins = idle.iter().flat_map(trellis_chain::Wallet::available);
             all = coins.map(|(id, value)| (id.clone(), value)).collect();
             idle.is_some()
         };
         let goal = format!("{} to have no encumbered outputs", wallet.wallet.name);
         let idle = self.wait_for(Needs::AnyNode, &goal, within, is_idle).await;
+        if idle.is_err() {
+            self.refuse_prepared(wallet).await?;
+        }
         idle.map_err(|error| {
             error.with_text(format!("{error}\n{}", self.describe_wallet(wallet)))
         })?;
@@ -141,6 +144,21 @@ impl ChainSession {
             self.cluster().journal().note(text);
         }
         Ok(moved)
+    }
+
+    /// Fails if outputs of `wallet` wait for a transaction that no node has got.
+    async fn refuse_prepared(&self, wallet: &WalletView) -> StepResult {
+        let mut unsent = self.spent();
+        for sent in self.sent() {
+            unsent.give_up(&sent.id);
+        }
+        match wallet.read(&self.now().await?, &unsent) {
+            Ok(held) if !held.is_idle() => Err(StepError::mistake(format!(
+                "{} has outputs for a transaction that was prepared, and not submitted; submit it before the drain",
+                wallet.wallet.name
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Gives each running node another payment of about `value`, from `wallet` to itself and all out of the same coins. Returns how many nodes accepted theirs.

@@ -77,6 +77,11 @@ impl ChainSession {
         });
     }
 
+    /// Changes the transactions whose inputs count as [spent](ChainSession::spent).
+    pub fn update_spent(&self, change: impl FnOnce(&mut Submitted)) {
+        change(&mut self.state().spent);
+    }
+
     /// Resubmits transactions that no running node has. A node loses its mempool when it restarts. One that was ever final is left out, since that would hide its loss.
     ///
     /// # Errors

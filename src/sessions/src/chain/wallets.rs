@@ -152,10 +152,15 @@ impl WalletView {
         let name = &self.wallet.name;
         match self.read(view, submitted) {
             Ok(wallet) => format!(
-                "{name}: {} LGO in {} outputs, {} encumbered, {} LGO available, as of block {}",
+                "{name}: {} LGO in {} outputs, {}{} encumbered, {} LGO available, as of block {}",
                 wallet.balance(),
                 wallet.outputs_count(),
                 wallet.encumbered.len(),
+                if wallet.has_unknown_spends() {
+                    " or more"
+                } else {
+                    ""
+                },
                 wallet.available_balance(),
                 wallet.at
             ),

@@ -413,3 +413,37 @@ fn the_wait_for_free_nodes_does_not_count_towards_the_genesis_time() {
         "{printed:?}"
     );
 }
+
+#[test]
+fn a_payment_that_a_node_funds_encumbers_its_wallet() {
+    let fund = "When I fund a transaction paying 5 LGO from NODE_1 wallet to wallet 'ALICE' as 'p'";
+    let pending = format!(
+        "{REHEARSAL}\nAnd the chain starts 600 seconds from now\n{ALICE}\n{fund}
+        Then wallet 'NODE_1_WALLET' has exactly 1 encumbered outputs in 30 seconds"
+    );
+    let drained = format!(
+        "{REHEARSAL}\n{ALICE}\n{fund}
+        And I drain wallet 'NODE_1_WALLET' into 'ALICE'
+        Then wallet 'NODE_1_WALLET' has exactly 0 LGO in 30 seconds
+        And wallet 'ALICE' has exactly 3 outputs in 30 seconds"
+    );
+    for steps in [pending, drained] {
+        assert_steps(&trellis(), &steps, 0, &["1 passed"]);
+    }
+}
+
+#[test]
+fn no_wallet_is_read_at_a_genesis_block_that_lacks_its_funds() {
+    let steps = format!(
+        "{REHEARSAL}\nAnd I have a cluster with capacity of 2 nodes\n{}
+        | NODE_2 | 2 | BOB | |
+        Then wallet 'ALICE' has 299 or less outputs in 5 seconds",
+        ALICE.replace("1           | 5000", "300 | 5000")
+    );
+    assert_steps(
+        &trellis(),
+        &steps,
+        1,
+        &["inconclusive", "share only the genesis block"],
+    );
+}

@@ -136,8 +136,9 @@ async fn run(world: &mut TrellisWorld, command: Command) -> StepResult {
         } => {
             let goal = format!("{outputs} {state} outputs and {value} LGO");
             let holds = |wallet: &Wallet| {
-                let (count, sum) = state.of(wallet);
-                outputs.holds(count) && value.holds(sum)
+                state
+                    .of(wallet)
+                    .is_some_and(|(count, sum)| outputs.holds(count) && value.holds(sum))
             };
             await_wallet(world, &wallet, &goal, within, &holds)
                 .await

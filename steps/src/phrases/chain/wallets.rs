@@ -54,17 +54,18 @@ pub(super) enum OutputState {
 }
 
 impl OutputState {
-    /// The number and the value of these outputs.
-    pub(super) fn of(self, wallet: &Wallet) -> (u128, u128) {
+    /// The number and the value of these outputs, if they are known.
+    pub(super) fn of(self, wallet: &Wallet) -> Option<(u128, u128)> {
         let (count, value) = match self {
             Self::OnChain => (wallet.outputs_count(), wallet.balance()),
+            _ if wallet.has_unknown_spends() => return None,
             Self::Encumbered => (
                 wallet.encumbered.len(),
                 wallet.balance() - wallet.available_balance(),
             ),
             Self::Available => (wallet.available().count(), wallet.available_balance()),
         };
-        (count as u128, value)
+        Some((count as u128, value))
     }
 }
 
@@ -144,7 +145,7 @@ async fn has_exactly(
     has_both(world, name, outputs, value, within).await
 }
 
-/// Waits until this many outputs of the wallet are encumbered: spent by a submitted transaction that is in no block of the majority's chain.
+/// Waits until this many outputs of the wallet are encumbered: spent by a prepared or submitted transaction that is in no block of the majority's chain. If a node has chosen among several outputs, the number is unknown until that block.
 #[then(expr = "wallet {string} has {amount} encumbered outputs in {duration}")]
 async fn has_encumbered(
     world: &mut TrellisWorld,
@@ -153,7 +154,11 @@ async fn has_encumbered(
     within: Within,
 ) -> Verdict {
     let goal = format!("{outputs} encumbered outputs");
-    let holds = |wallet: &Wallet| outputs.holds(wallet.encumbered.len() as u128);
+    let holds = |wallet: &Wallet| {
+        OutputState::Encumbered
+            .of(wallet)
+            .is_some_and(|it| outputs.holds(it.0))
+    };
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
@@ -210,7 +215,7 @@ async fn each_has(
 ) -> Verdict {
     let wallets = Wallets::User.open(world).await?;
     let goal = format!("each wallet to have {least} {state} outputs or more");
-    let holds = |wallet: &Wallet| state.of(wallet).0 >= least as u128;
+    let holds = |wallet: &Wallet| state.of(wallet).is_some_and(|it| it.0 >= least as u128);
     await_wallets(world, &goal, *within, &wallets, &holds).await
 }
 

@@ -1,6 +1,6 @@
 //! Pays out the funds for which the genesis block has no room.
 
-use trellis_chain::{ChainSource as _, ChainView, Owner};
+use trellis_chain::{ChainSource as _, ChainView, Owner, Submitted};
 use trellis_sessions::{StepError, StepResult, chain::ChainSession};
 
 use super::{LogosWallets, Unsigned};
@@ -36,6 +36,7 @@ impl LogosWallets {
                 chain.source(node)?.submit(&built.signed).await?;
             }
             ids.push(built.effect.id);
+            chain.update_spent(Submitted::complete_genesis);
         }
         let are_included = |view: &ChainView| {
             view.running().all(|node| {

@@ -89,7 +89,7 @@ async fn underfunded(
     let is_known = |view: &ChainView| {
         let held = payer.read(view, &chain.spent()).ok();
         before = held
-            .filter(|it| it.encumbered.is_empty())
+            .filter(trellis_chain::Wallet::is_idle)
             .map(|it| it.balance());
         before.is_some()
     };

@@ -109,7 +109,11 @@ impl Transfer {
         let (to, chain) = (wallet(world, &self.to).await?.owner, world.chain()?);
         let source = chain.source(&chain.cluster().node(&self.node)?)?;
         let request = source.transfer(&funding, &to, self.value);
-        world.interruptible(request).await
+        let answer = world.interruptible(request).await?;
+        if let Ok(id) = answer {
+            chain.update_spent(|it| it.add_funded_by(id, funding));
+        }
+        Ok(answer)
     }
 
     /// Names the transaction that the node has submitted. Only the node knows its inputs and its fee.
@@ -286,7 +290,7 @@ async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str)
                 goal,
                 chain.included_within(),
                 &wallets,
-                |it| it.encumbered.is_empty(),
+                trellis_chain::Wallet::is_idle,
             )
             .await?;
     }
