@@ -35,6 +35,7 @@ pub(crate) mod call {
     pub(crate) const FSTAT: u32 = 5;
     pub(crate) const LSTAT: u32 = 6;
     pub(crate) const MMAP: u32 = 9;
+    pub(crate) const MPROTECT: u32 = 10;
     pub(crate) const IOCTL: u32 = 16;
     pub(crate) const PWRITE: u32 = 18;
     pub(crate) const WRITEV: u32 = 20;

@@ -92,6 +92,19 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
         mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS).cast_unsigned(),
         value: libc::MAP_SHARED.cast_unsigned(),
     };
+    // The kernel refuses an address within a page, and other flags.
+    let valid_sync = [
+        Condition::Masked {
+            argument: 0,
+            mask: 0xfff,
+            value: 0,
+        },
+        Condition::Masked {
+            argument: 2,
+            mask: !libc::MS_INVALIDATE.cast_unsigned(),
+            value: libc::MS_SYNC.cast_unsigned(),
+        },
+    ];
     let mut rules = Vec::new();
     for number in FREQUENT_CALLS {
         if notifies {
@@ -105,8 +118,9 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
     rules.extend(REFUSED.map(|number| rule(number, &[], refusal)));
     rules.extend(abi::CLONE_REQUESTS.map(|request| trace(call::IOCTL, &[equals(1, request)])));
     rules.extend([
-        trace(call::MSYNC, &[has(2, libc::MS_SYNC)]),
-        trace(call::MMAP, &[has(2, libc::PROT_WRITE), shared_file]),
+        trace(call::MSYNC, &valid_sync),
+        trace(call::MMAP, &[shared_file]),
+        trace(call::MPROTECT, &[has(2, libc::PROT_WRITE)]),
     ]);
     for flag in [libc::O_CREAT, libc::O_TRUNC] {
         rules.push(trace(call::OPEN, &[has(1, flag)]));

@@ -32,6 +32,8 @@ pub(super) struct Entry {
     pub(super) name: Option<PathBuf>,
     pub(super) changes: Changes,
     pub(super) mapping: Mapping,
+    /// Whether it has a shared one that may still become writable.
+    pub(super) has_read_only_mapping: bool,
     /// Whether it has taken the place of other content since its last sync, by a rename or `O_TRUNC`.
     pub(super) is_replacement: bool,
     /// As of the end of the node's last process.
@@ -69,6 +71,7 @@ impl Entry {
             name,
             changes: Changes::default(),
             mapping: Mapping::None,
+            has_read_only_mapping: false,
             is_replacement: false,
             stamp: None,
         }
@@ -79,7 +82,9 @@ impl Entry {
     }
 
     pub(super) fn is_clean(&self) -> bool {
-        self.changes.is_empty() && matches!(self.mapping, Mapping::None)
+        self.changes.is_empty()
+            && matches!(self.mapping, Mapping::None)
+            && !self.has_read_only_mapping
     }
 
     /// Adds a call that is about to change `range` of the file, which has this `size`. Returns its number.

@@ -8,7 +8,7 @@ use super::{
     Disk,
     files::{FileId, Found, Inode, PathArgument, link_to},
     folders::NameChange,
-    operation::{Effect, Operation, Resize, SyncTarget},
+    operation::{Effect, Operation, Resize, SyncTarget, can_sync},
 };
 use crate::{
     FileCall,
@@ -34,15 +34,18 @@ pub(super) enum Action {
     },
     /// With the files and folders whose names it changes.
     Rename(NameChange, [Option<Inode>; 2]),
-    Map(FileId),
+    Map(Vec<FileId>),
+    MapReadOnly(FileId),
 }
+
+type FileRanges = Vec<(FileId, Range<u64>)>;
 
 /// What a sync names.
 #[derive(Debug, Clone)]
 pub(super) enum Synced {
     /// A file or a folder.
     Inode(FileId),
-    Ranges(Vec<(FileId, Range<u64>)>),
+    Ranges(FileRanges),
     /// `sync` itself has no result.
     All {
         can_fail: bool,
@@ -129,9 +132,26 @@ impl Disk {
                     action: Action::Rename(NameChange::Removed(place, held), [Some(inode), None]),
                 }))
             }
-            Operation::Map(descriptor) => {
-                let inode = self.track_descriptor(tracee, descriptor)?;
-                Ok(inode.map(|it| unnamed(Action::Map(it.id))))
+            Operation::Map {
+                descriptor,
+                is_writable,
+            } => {
+                let inode = self.track(tracee, &tracee.descriptor(descriptor), is_writable)?;
+                Ok(inode.map(|it| {
+                    unnamed(if is_writable {
+                        Action::Map(vec![it.id])
+                    } else {
+                        Action::MapReadOnly(it.id)
+                    })
+                }))
+            }
+            // Allocators make many such calls, and the list of mappings is long.
+            Operation::Unprotect(_) if !self.log.has_read_only_mapping() => Ok(None),
+            Operation::Unprotect(addresses) => {
+                let (ranges, _) = self.mapped_ranges(tracee, &addresses)?;
+                Ok(Some(unnamed(Action::Map(
+                    ranges.iter().map(|it| it.0).collect(),
+                ))))
             }
             Operation::Foreign => Err(io::Error::other("it uses a 32-bit interface")),
         }
@@ -186,6 +206,9 @@ impl Disk {
         target: SyncTarget,
     ) -> io::Result<Option<Inspected>> {
         let (synced, name) = match target {
+            SyncTarget::File(it) | SyncTarget::FileSystem(it) if !can_sync(tracee, it)? => {
+                return Ok(None);
+            }
             SyncTarget::File(descriptor) => {
                 let link = tracee.descriptor(descriptor);
                 let Some(inode) = Inode::at(&link)? else {
@@ -206,7 +229,10 @@ impl Disk {
                 (Synced::All { can_fail: true }, Some(PathBuf::new()))
             }
             SyncTarget::All => (Synced::All { can_fail: false }, Some(PathBuf::new())),
-            SyncTarget::Mapping(addresses) => self.mapped_ranges(tracee, &addresses)?,
+            SyncTarget::Mapping(addresses) => {
+                let (ranges, name) = self.mapped_ranges(tracee, &addresses)?;
+                (Synced::Ranges(ranges), name)
+            }
         };
         Ok(Some(Inspected {
             action: Action::Sync(synced),
@@ -219,7 +245,7 @@ impl Disk {
         &mut self,
         tracee: Tracee,
         addresses: &Range<u64>,
-    ) -> io::Result<(Synced, Option<PathBuf>)> {
+    ) -> io::Result<(FileRanges, Option<PathBuf>)> {
         self.folder.locate(tracee)?;
         let (mut ranges, mut name) = (Vec::new(), None);
         for line in tracee.text("maps")?.lines() {
@@ -236,7 +262,7 @@ impl Disk {
                 name = name.or_else(|| self.folder.relative(path.trim_start().as_ref()));
             }
         }
-        Ok((Synced::Ranges(ranges), name))
+        Ok((ranges, name))
     }
 
     fn inspect_creation(

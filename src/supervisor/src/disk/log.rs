@@ -35,6 +35,10 @@ impl Log {
         self.files.is_empty()
     }
 
+    pub(super) fn has_read_only_mapping(&self) -> bool {
+        self.files.values().any(|it| it.has_read_only_mapping)
+    }
+
     pub(super) fn get(&self, file: FileId) -> Option<&Entry> {
         self.files.get(&file)
     }
@@ -128,6 +132,7 @@ impl Log {
     pub(super) fn close(&mut self) {
         for entry in self.files.values_mut() {
             entry.changes.close(entry.size());
+            entry.has_read_only_mapping = false;
             entry.stamp = Stamp::of(&entry.handle);
             if let Mapping::Followed(..) = entry.mapping {
                 entry.mapping = Mapping::None;

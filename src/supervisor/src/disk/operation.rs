@@ -39,8 +39,13 @@ pub(crate) enum Operation {
         exchange: bool,
     },
     Delete(PathArgument),
-    /// A shared, writable mapping.
-    Map(i32),
+    /// A shared mapping.
+    Map {
+        descriptor: i32,
+        is_writable: bool,
+    },
+    /// It makes these addresses writable.
+    Unprotect(Range<u64>),
     /// Any call of a 32-bit interface.
     Foreign,
 }
@@ -102,7 +107,7 @@ pub(super) struct Effect {
 }
 
 impl Operation {
-    /// Relies on the filter for the conditions on the flags of `mmap` and `msync`, and on `ioctl` requests.
+    /// Relies on the filter for the conditions on the flags of `mmap`, `mprotect` and `msync`, and on `ioctl` requests.
     pub(crate) fn of(call: &Call) -> Option<Self> {
         let [first, second, third, fourth, fifth, _] = call.arguments;
         let descriptor = call.int(0);
@@ -148,7 +153,11 @@ impl Operation {
                 Self::Resize(descriptor, Resize::of_allocation(call.int(1), range))
             }
             call::IOCTL => Self::Resize(descriptor, Resize::Extents),
-            call::MMAP => Self::Map(call.int(4)),
+            call::MMAP => Self::Map {
+                descriptor: call.int(4),
+                is_writable: call.int(2) & libc::PROT_WRITE != 0,
+            },
+            call::MPROTECT => Self::Unprotect(first..first.saturating_add(second)),
             _ => return Self::of_paths(call),
         })
     }
@@ -250,6 +259,11 @@ impl Effect {
         };
         Ok(self.range.start..self.range.end.max(end))
     }
+}
+
+/// Whether the kernel accepts a sync through this descriptor.
+pub(super) fn can_sync(tracee: Tracee, descriptor: i32) -> io::Result<bool> {
+    Ok(position_and_mode(tracee, descriptor)?.is_some_and(|(_, mode)| mode & libc::O_PATH == 0))
 }
 
 fn position_and_mode(tracee: Tracee, descriptor: i32) -> io::Result<Option<(u64, i32)>> {

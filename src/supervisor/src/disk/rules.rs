@@ -74,9 +74,15 @@ impl Disk {
                 Ok(None)
             }
             Action::Rename(change, inodes) => Ok(Some(Exit::Rename(change, inodes))),
-            Action::Map(file) => {
-                let entry = self.log.get_mut(file);
-                entry.map_or(Ok(()), |(it, _)| it.map()).map(|()| None)
+            Action::Map(files) => {
+                let map = |file| self.log.get_mut(file).map_or(Ok(()), |(it, _)| it.map());
+                files.into_iter().try_for_each(map).map(|()| None)
+            }
+            Action::MapReadOnly(file) => {
+                if let Some((entry, _)) = self.log.get_mut(file) {
+                    entry.has_read_only_mapping = true;
+                }
+                Ok(None)
             }
             Action::Sync(_) => Ok(None),
         };

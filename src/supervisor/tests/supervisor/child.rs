@@ -81,6 +81,8 @@ pub(crate) enum Use {
         byte: u8,
         sync: bool,
     },
+    /// Stores this byte after an `mprotect`, and makes only syncs that the kernel refuses.
+    StoreInVain(u8),
     MakeReadOnly,
 }
 
@@ -196,6 +198,7 @@ fn apply(file: &mut File, usage: Use) -> io::Result<()> {
         Use::Resize(size) => file.set_len(size),
         Use::Allocate(size) => Ok(fallocate(file, FallocateFlags::empty(), 0, size)?),
         Use::Store { byte, sync } => sys::store(file, byte, sync),
+        Use::StoreInVain(byte) => sys::store_in_vain(file, byte),
         Use::MakeReadOnly => file.set_permissions(Permissions::from_mode(0o400)),
     }
 }

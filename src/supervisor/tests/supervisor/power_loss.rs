@@ -304,3 +304,20 @@ fn the_folder_may_appear_later_behind_a_link_into_a_private_tmpfs() {
     assert_eq!(losses(&rig.cut_power(node).unwrap()), [("replaced", 5)]);
     assert_eq!(std::io::read_to_string(file).unwrap(), "kept");
 }
+
+#[test]
+fn a_store_after_mprotect_is_lost_and_no_refused_sync_keeps_it() {
+    let rig = Rig::new();
+    let mut node = rig.start();
+    for action in [
+        append("map", "old"),
+        fsync("map"),
+        open("map", Use::StoreInVain(b'x')),
+    ] {
+        node.run(&action);
+    }
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("map"), "old");
+}

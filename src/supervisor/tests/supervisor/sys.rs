@@ -82,6 +82,36 @@ pub(crate) fn store(file: &File, byte: u8, sync: bool) -> io::Result<()> {
     Ok(())
 }
 
+pub(crate) fn store_in_vain(file: &File, byte: u8) -> io::Result<()> {
+    let descriptor = file.as_raw_fd();
+    let path = open(
+        format!("/proc/self/fd/{descriptor}"),
+        OFlags::PATH,
+        Mode::empty(),
+    )?;
+    // SAFETY: as in `store`.
+    let results = unsafe {
+        let page = libc::mmap(
+            ptr::null_mut(),
+            1,
+            libc::PROT_NONE,
+            libc::MAP_SHARED,
+            descriptor,
+            0,
+        );
+        assert_eq!(libc::mprotect(page, 1, libc::PROT_WRITE), 0);
+        page.cast::<u8>().write_volatile(byte);
+        [
+            libc::msync(page.byte_add(1), 1, libc::MS_SYNC),
+            libc::msync(page, 1, libc::MS_SYNC | libc::MS_ASYNC),
+            libc::fsync(path.as_raw_fd()),
+            libc::syncfs(path.as_raw_fd()),
+        ]
+    };
+    assert_eq!(results, [-1; 4]);
+    Ok(())
+}
+
 pub(crate) fn truncate(path: &Path, size: i64) -> io::Result<()> {
     let path = CString::new(path.as_os_str().as_bytes())?;
     // SAFETY: the string outlives the call.

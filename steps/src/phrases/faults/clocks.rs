@@ -1,4 +1,4 @@
-//! Clocks: phrases that [set the wall clock](../how-to/disks-and-clocks.md#clocks) of a local node. Monotonic clocks, file times and the clock of this machine stay true.
+//! Clocks: phrases that [set the wall clock](../how-to/disks-and-clocks.md#clocks) of a local node. Monotonic clocks and the clock of this machine stay true.
 
 use std::time::Duration;
 
