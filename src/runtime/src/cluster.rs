@@ -2,7 +2,7 @@
 
 use std::{
     path::Path,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak},
     time::Duration,
 };
 
@@ -61,6 +61,8 @@ pub(crate) struct Inner {
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
+    /// Whether a step has counted earlier writes as written back.
+    pub(crate) has_written_back: OnceLock<()>,
     pub(crate) armed: Mutex<crate::faults::ArmedFaults>,
     pub(crate) damaged: Mutex<Damaged>,
     /// Held while an announced node starts, since its files must list exactly the members.
@@ -147,6 +149,7 @@ impl Cluster {
                 links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
+                has_written_back: OnceLock::new(),
                 armed: Mutex::default(),
                 damaged: Mutex::default(),
                 announcing: tokio::sync::Mutex::default(),

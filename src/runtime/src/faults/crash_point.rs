@@ -87,7 +87,7 @@ impl AimedFault {
         self
     }
 
-    /// Sets the time for reaching the point.
+    /// Sets the time for reaching the point. In a start, it begins when the node is ready.
     #[must_use]
     pub fn within(mut self, within: Duration) -> Self {
         self.within = within;
@@ -171,10 +171,14 @@ impl AimedFault {
         let ended = async {
             if let Some((instance, permit)) = launched {
                 cluster.admit(&permit, instance).await?;
+                cluster.tell(format!(
+                    "{} is ready, and has not reached its point yet",
+                    self.node
+                ));
             }
             let mut nodes = cluster.inventory().watch();
             let ended = nodes.wait_for(|it| it.node(&self.node).is_ok_and(|it| it.state.is_down()));
-            drop(ended.await);
+            drop(timeout(self.within, ended).await);
             // A node may end at the first error of its disk.
             cluster.supervise(&self.node, Supervisor::fired).await
         };
@@ -182,7 +186,7 @@ impl AimedFault {
             // The start must be entered before the node is killed.
             biased;
             ended = Box::pin(ended) => ended,
-            fired = timeout(self.within, self.fired(cluster)) => fired.ok().transpose(),
+            fired = self.fired(cluster) => fired.map(Some),
         }
     }
 

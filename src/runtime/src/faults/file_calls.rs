@@ -59,6 +59,7 @@ impl Cluster {
     /// # Errors
     /// As for [`Cluster::list_file_calls`]; or a failing disk.
     pub async fn write_back(&self, name: &NodeName) -> Result<(), OperationError> {
+        self.inner.has_written_back.get_or_init(|| ());
         self.supervise(name, Supervisor::write_back).await
     }
 

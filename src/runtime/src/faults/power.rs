@@ -102,7 +102,7 @@ impl Cluster {
         let mut early = view
             .open()
             .filter(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);
-        if early.any(|it| it.to_string() == loss) {
+        if self.inner.has_written_back.get().is_none() && early.any(|it| it.to_string() == loss) {
             self.tell(format!(
                 "note: if {name} lacks a file of its first start, write `all earlier writes have reached the disks` before its power loss"
             ));

@@ -89,6 +89,35 @@ fn a_node_crashes_in_its_start_or_at_a_line_of_its_log() {
 }
 
 #[test]
+fn the_time_for_a_point_of_a_start_begins_when_the_node_is_ready() {
+    let steps = r#"Given a cluster of 1 node
+        When I kill NODE_1
+        And NODE_1 is started and killed before it next writes "started" within 100 ms"#;
+    let slow = REPLACER.replace("echo found", "sleep 1; echo found");
+    assert_steps(&with_file(&slow), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_recovery_that_trusts_an_unsynced_file_is_found() {
+    if !is_selected() {
+        return;
+    }
+    let trellis = super::with_file(
+        r#"program = "sh"
+        args = ["-c", """cd {{ node.data }}; [ -e state ] && [ ! -s state ] && exit 1; [ -s new ] && mv new state; echo up
+        while :; do sleep 0.5; echo x | dd of=new conv=fsync status=none; mv new state; done"""]
+        ready = ["log up"]"#,
+    );
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        When I inject random kills and power losses for 2 seconds
+        Then NODE_1 is running",
+    );
+    let printed = trellis.call(&[&SEARCH[..], &["--shrink-for=1s", "--confirm=1"]].concat());
+    printed.assert(1, &["it is started and loses power", "Hit rate: 1 of 1"]);
+}
+
+#[test]
 fn a_point_that_is_not_reached_fails_the_scenario() {
     let begin = "Given a cluster of 1 node\nWhen NODE_1";
     for step in [

@@ -116,7 +116,7 @@ impl Search<'_> {
                 "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
             ));
         }
-        let count = self.queue.first_round();
+        let count = self.queue.first_round(&self.names);
         // A trial adds a stall and a start.
         let each = overhead + Duration::from_secs(2);
         let seconds = each.as_secs() * count.div_ceil(trials.jobs) as u64;
@@ -208,7 +208,12 @@ impl Search<'_> {
             readable::line(&plan.summary())
         ));
         if let (Outcome::Failed, Verdict::Failed { report, .. }) = (outcome, &ended.verdict) {
-            print_progress(format_args!("\n{}\n", readable::text(report)));
+            // The feature of a trial is gone by now.
+            let lines: Vec<_> = report
+                .lines()
+                .filter(|it| !it.contains("run again:"))
+                .collect();
+            print_progress(format_args!("\n{}\n", readable::text(&lines.join("\n"))));
             ended.keep();
             return Ok(Some((plan, ended)));
         }

@@ -191,8 +191,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                 Ok(trial) if trial.verdict == Verdict::Interrupted => {}
                 Ok(trial) => {
                     ended += 1;
-                    if matches!(&trial.verdict, Verdict::Failed { kind, .. } if *kind == self.kind)
-                    {
+                    if trial.verdict.fails_as(&self.kind) {
                         hits.push(trial);
                         self.is_confirmed.set(candidate.is_none());
                     }

@@ -11,6 +11,9 @@ use trellis_sessions::__private::LIKELY_LOSS;
 use super::scenario::Template;
 use crate::command::exit::Failure;
 
+const ENDS: &str = "a node ends by itself";
+const ALARM: &str = "a node logs an alarm";
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum Verdict {
     Passed,
@@ -48,6 +51,14 @@ struct Failed {
     at_us: u64,
     /// When it was most likely caused.
     cause_us: u64,
+}
+
+impl Verdict {
+    /// Whether it is a failure of this kind. Of a node that logs an alarm and ends, either can be seen first.
+    pub(super) fn fails_as(&self, wanted: &str) -> bool {
+        let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
+        matches!(self, Self::Failed { kind, .. } if kind == wanted || is_race(kind, wanted) || is_race(wanted, kind))
+    }
 }
 
 impl Failed {
@@ -189,9 +200,9 @@ impl Record {
 /// The kind of an event that fails a scenario by itself.
 fn incident(event: &ClusterEvent) -> Option<String> {
     Some(match event {
-        ClusterEvent::NodeEnded { status, .. } => format!("a node ends by itself: {status}"),
+        ClusterEvent::NodeEnded { status, .. } => format!("{ENDS}: {status}"),
         ClusterEvent::StopCrashed { .. } => "a node crashes when it is stopped".to_owned(),
-        ClusterEvent::Alarm { .. } => "a node logs an alarm".to_owned(),
+        ClusterEvent::Alarm { .. } => ALARM.to_owned(),
         ClusterEvent::Violated { text, .. } => beginning(text),
         _ => return None,
     })

@@ -1,6 +1,6 @@
 //! The names of the file calls that the runs of a search have shown.
 
-use std::{ops::Index, path::Path};
+use std::{collections::BTreeSet, ops::Index, path::Path};
 
 use serde::Serialize;
 use trellis_bootstrap::{CallCount, FileCall, FilePattern};
@@ -63,6 +63,7 @@ impl Names {
         phase: Phase,
         calls: &[CallCount],
     ) -> Vec<(usize, bool)> {
+        let calls = &self.with_hex_numbers(calls);
         let earlier = self.0.len();
         let mut learnt = Vec::new();
         for seen in calls {
@@ -110,6 +111,31 @@ impl Names {
                 && !others.any(|it| it.call == call && it.pattern != pattern && it.is_in(text))
         };
         shorter.find(is_unique)
+    }
+
+    /// Joins names such as `log.*f` and `log.a` to `log.*`, if that is a name too. Alone, `db` is no number.
+    fn with_hex_numbers(&self, calls: &[CallCount]) -> Vec<CallCount> {
+        let known = self
+            .0
+            .iter()
+            .map(|it| &it.pattern)
+            .chain(calls.iter().map(|it| &it.pattern));
+        let known: BTreeSet<&String> = known.collect();
+        let mut joined: Vec<CallCount> = Vec::new();
+        for mut call in calls.iter().cloned() {
+            let general = known.iter().filter(|it| has_numbers_for(it, &call.pattern));
+            if let Some(general) = general.min_by_key(|it| it.len()) {
+                call.pattern.clone_from(general);
+            }
+            match joined
+                .iter_mut()
+                .find(|it| (it.call, &it.pattern) == (call.call, &call.pattern))
+            {
+                Some(same) => same.count += call.count,
+                None => joined.push(call),
+            }
+        }
+        joined
     }
 
     /// Lets the name with this `index` match `path` too, and drops the others that it then matches.
@@ -189,6 +215,20 @@ impl Name {
     }
 }
 
+/// Whether `general` differs from `pattern` only by `*` in place of hexadecimal words.
+fn has_numbers_for(general: &str, pattern: &str) -> bool {
+    let is_in_word = |it: &u8| it.is_ascii_alphanumeric() || *it == b'*';
+    let [general, own] = [general, pattern].map(|it| {
+        it.as_bytes()
+            .chunk_by(|one, next| is_in_word(one) && is_in_word(next))
+    });
+    let is_hex = |word: &[u8]| word.iter().all(|it| it.is_ascii_hexdigit() || *it == b'*');
+    general.clone().count() == own.clone().count()
+        && general
+            .zip(own)
+            .all(|(one, other)| one == other || one == b"*" && is_hex(other))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -213,6 +253,22 @@ mod tests {
         let patterns: Vec<_> = names.iter().map(|(_, it)| &*it.pattern).collect();
         let expected = ["a/.tmp??????", "a/meta", "a/logs", "b/.tmpAAAAAA", "a/data"];
         assert_eq!(patterns, expected);
+    }
+
+    #[test]
+    fn short_hexadecimal_numbers_become_one_name() {
+        let names = learnt(&[
+            &["db/log.*f", "db/log.*", "db/index.db"],
+            &["db/log.a", "db/log.tmp"],
+        ]);
+        let patterns: Vec<_> = names
+            .iter()
+            .map(|(_, it)| (&*it.pattern, it.count))
+            .collect();
+        assert_eq!(
+            patterns,
+            [("db/log.*", 2), ("db/index.db", 1), ("db/log.tmp", 1)]
+        );
     }
 
     #[test]

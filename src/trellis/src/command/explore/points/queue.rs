@@ -21,6 +21,8 @@ enum Round {
     First,
     /// A crash after each call of a start, which follows a crash in steady work.
     Recovery,
+    /// A power loss in the start after a kill.
+    Mixed,
     /// The trials without a result.
     Repeats,
     /// Crashes before calls, and the recovery from rare crashes.
@@ -54,6 +56,8 @@ pub(super) struct Queue {
     waiting: Vec<(Round, Trial)>,
     /// The names of starts that have trials.
     recoveries: BTreeSet<usize>,
+    /// Those with a power loss after a kill, each with the name of that kill if it leaves unsynced writes.
+    mixed: BTreeSet<(usize, Option<usize>)>,
     begun: usize,
     random: fastrand::Rng,
     last_seed: u64,
@@ -65,6 +69,7 @@ impl Queue {
             actions,
             waiting: Vec::new(),
             recoveries: BTreeSet::new(),
+            mixed: BTreeSet::new(),
             begun: 0,
             random: fastrand::Rng::with_seed(seed),
             last_seed: seed,
@@ -133,6 +138,9 @@ impl Queue {
         if first.action == Action::DiskError {
             return;
         }
+        if first.action == Action::Kill && self.actions.power_losses {
+            self.add_mixed(name, first, names);
+        }
         let action = first.action.min(Action::PowerLoss);
         let [before, after] = [false, true].map(|it| Shot::new(name, it, action));
         if self.recoveries.insert(name) {
@@ -149,6 +157,21 @@ impl Queue {
             let rare = std::mem::replace(&mut trial.first, first);
             trial.second = Some(after);
             self.add(Round::Before, rare, Some(after));
+        }
+    }
+
+    /// A recovery may trust what a kill has left unsynced, and discard the older copy.
+    fn add_mixed(&mut self, name: usize, kill: Shot, names: &Names) {
+        use FileCall::{Deletes, Renames, Resizes, Writes};
+        let is_risky = (names[kill.name].call, kill.is_after) == (Writes, true)
+            && matches!(names[name].call, Renames | Deletes | Resizes);
+        if self.mixed.insert((name, is_risky.then_some(kill.name))) {
+            let round = if is_risky {
+                Round::Mixed
+            } else {
+                Round::Before
+            };
+            self.add(round, kill, Some(Shot::new(name, true, Action::PowerLoss)));
         }
     }
 
@@ -172,10 +195,10 @@ impl Queue {
         Some(self.waiting.remove(index).1)
     }
 
-    pub(super) fn first_round(&self) -> usize {
+    pub(super) fn first_round(&self, names: &Names) -> usize {
         self.waiting
             .iter()
-            .filter(|it| it.0 == Round::First)
+            .filter(|it| it.0 == Round::First && it.1.is_current(names))
             .count()
     }
 
