@@ -2,7 +2,7 @@
 //!
 //! `TRELLIS_TEST_ROUNDS=10` sets the runs of each pair. Safe settings get 10 power losses in one round, and 20 for each of several.
 
-use std::{env, fs, path::Path};
+use std::{env, fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use test_support::{
     copy_program,
@@ -34,20 +34,26 @@ fn rounds() -> usize {
     number("TRELLIS_TEST_ROUNDS").unwrap_or(1)
 }
 
-/// The weak example must fail with one of `reasons`.
-#[track_caller]
-fn assert_found_and_control_clean(trellis: &TrellisCommand, feature: &str, reasons: &[&str]) {
-    let file = format!("features/{feature}.feature");
-    copy(trellis, &file);
+fn call_with_own_programs(trellis: &TrellisCommand, args: &[&str]) -> Printed {
     let path = format!(
         "{}:{}",
         trellis.path("bin").display(),
         env::var("PATH").unwrap()
     );
-    let run = |tag| -> Printed {
-        let mut command = trellis.command(&["test", "--tags", tag]);
-        command.env("PATH", &path).output().unwrap().into()
-    };
+    trellis
+        .command(args)
+        .env("PATH", path)
+        .output()
+        .unwrap()
+        .into()
+}
+
+/// The weak example must fail with one of `reasons`.
+#[track_caller]
+fn assert_found_and_control_clean(trellis: &TrellisCommand, feature: &str, reasons: &[&str]) {
+    let file = format!("features/{feature}.feature");
+    copy(trellis, &file);
+    let run = |tag| call_with_own_programs(trellis, &["test", "--tags", tag]);
     let failures: Vec<_> = reasons.chunks(1).collect();
     assert_found(feature, |_| {
         run("@control").assert(0, &["1 passed, 0 failed, 0 skipped"]);
@@ -91,6 +97,14 @@ fn has_redis() -> bool {
 fn has_postgres() -> bool {
     let postgres = ["/usr/lib/postgresql/15/bin/postgres", "--version"];
     has(&postgres, "apt-get install postgresql-15")
+}
+
+fn has_zookeeper() -> bool {
+    let script = "import kazoo; open('/usr/share/java/zookeeper.jar')";
+    has(
+        &["/usr/bin/python3", "-c", script],
+        "apt-get install zookeeper python3-kazoo",
+    )
 }
 
 /// Its programs are copied, since the user may not be able to reach them.
@@ -161,6 +175,48 @@ fn a_clock_jump_makes_redis_grant_a_lock_twice() {
     if has_redis() {
         let reason = "expected /granted = false; it is true";
         assert_found_and_control_clean(&with_app("redis"), "redis-lock", &[reason]);
+    }
+}
+
+#[test]
+fn zookeeper_does_not_start_with_an_empty_log() {
+    if has_zookeeper() {
+        let reasons = ["at And I start NODE_1"];
+        assert_found_and_control_clean(&with_app("zookeeper"), "zookeeper-empty-log", &reasons);
+    }
+}
+
+#[test]
+fn safe_settings_survive_a_search_of_their_crash_points() {
+    let has_others = has_etcd() && has_redis() && has_postgres() && has_zookeeper();
+    let Some(trellis) = has_others.then(with_nats).flatten() else {
+        return;
+    };
+    copy(&trellis, "apps/etcd-snapshots.toml");
+    // A search writes beside its feature.
+    fs::create_dir(trellis.path("explore")).unwrap();
+    fs::set_permissions(trellis.path("explore"), fs::Permissions::from_mode(0o777)).unwrap();
+    let time = format!("--for={}s", 20 * rounds());
+    for (system, line) in [
+        ("etcd", ""),
+        ("nats", ""),
+        ("postgres", ""),
+        ("redis", ""),
+        ("sqlite", ":13"),
+        ("sqlite", ":14"),
+        ("zookeeper", ""),
+    ] {
+        let feature = format!("explore/{system}.feature");
+        copy(&trellis, &format!("apps/{system}.toml"));
+        copy(&trellis, &feature);
+        let search = [
+            "explore",
+            &(feature + line),
+            "--crash-points",
+            "--seed=1",
+            &time,
+        ];
+        call_with_own_programs(&trellis, &search).assert(0, &["no failure in"]);
     }
 }
 
