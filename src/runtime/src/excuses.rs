@@ -52,7 +52,9 @@ pub struct Excuses<'a>(pub &'a TimelineView);
 impl<'a> Excuses<'a> {
     /// The open fault for which `node` may show `symptom` until it ends.
     pub fn of(self, node: &NodeName, symptom: Symptom) -> Option<&'a FaultPeriod> {
-        self.0.open().find(|it| it.excuses(node, symptom))
+        self.0
+            .open()
+            .find(|it| it.excuses(node, symptom) && !self.spares(it, node, u64::MAX))
     }
 
     /// The members that have no such fault.
@@ -94,10 +96,30 @@ impl<'a> Excuses<'a> {
             row(fault.kind).0.contains(&Symptom::Failure)
                 && (fault.begin_us >= before(self.failover())
                     || fault.end_us.is_some_and(|end_us| end_us <= since_us)
-                    || node.is_some_and(|node| fault.excuses(node, Symptom::Failure))
+                    || node.is_some_and(|node| {
+                        fault.excuses(node, Symptom::Failure) && !self.spares(fault, node, since_us)
+                    })
                     || !self.left_majority_at(since_us, |_| true))
         });
         fault.map(|it| it.begin_us)
+    }
+
+    /// Whether `fault` only cuts `node`, which reaches a majority, from one that does not. That is no worse than an isolation of the other.
+    fn spares(self, fault: &FaultPeriod, node: &NodeName, at_us: u64) -> bool {
+        let reaches_majority = |node: &NodeName| {
+            let is_cut_from = |other: &NodeName| {
+                let mut links = self
+                    .0
+                    .during(at_us, at_us)
+                    .filter_map(|it| it.link.as_ref());
+                other != node && links.any(|ends| ends.contains(node) && ends.contains(other))
+            };
+            let reached = self.0.members().filter(|it| !is_cut_from(&it.name));
+            2 * reached.count() > self.0.members().count()
+        };
+        fault.link.iter().flatten().any(|it| !reaches_majority(it))
+            && reaches_majority(node)
+            && self.left_majority_at(at_us, |_| true)
     }
 
     fn left_majority_at(self, at_us: u64, counts: impl Fn(&NodeName) -> bool) -> bool {

@@ -165,3 +165,17 @@ fn a_cut_link_costs_the_majority_one_node() {
         assert_eq!(Excuses(&view).leave_majority(), expected, "{links}");
     }
 }
+
+#[test]
+fn cuts_around_one_node_excuse_no_more_than_its_isolation() {
+    let cuts = ["B", "C"].map(|to| NetworkFault::Cut {
+        from: name("A"),
+        to: name(to),
+    });
+    for (count, expected) in [(1, [true, true, false]), (2, [true, false, false])] {
+        let mut view = cluster();
+        view.open_links(&cuts[..count], SECOND);
+        let explain = |node| Excuses(&view).explain(Some(&name(node)), 60 * SECOND..=60 * SECOND);
+        assert_eq!(["A", "B", "C"].map(|it| explain(it).is_some()), expected);
+    }
+}
