@@ -1,5 +1,6 @@
 //! Operations on keys, lists and logs, by the `[client]` table of an application file.
 
+mod absence;
 pub(crate) mod answerers;
 mod call;
 mod classify;
@@ -37,16 +38,6 @@ const PROBE_KEY: &str = "trellis-probe";
 /// The same for a driver that has only logs. It is the first log of the clients, since others may not exist.
 const PROBE_LOG: &str = "log-1";
 const SHOWN_CHARS_MAX: usize = 200;
-/// How errors call a missing key, without blanks.
-const ABSENCES: [&str; 7] = [
-    "notfound",
-    "nosuch",
-    "notexist",
-    "nokey",
-    "unknownkey",
-    "missingkey",
-    "keymissing",
-];
 
 /// What one user of `[client]` keeps between its operations. Clones share it.
 #[derive(Clone, Default)]
@@ -254,7 +245,7 @@ impl NodeClient {
                 || request.filter.is_some()
                     && matches!(call, Call::Read { .. } | Call::Poll { .. })
                     && error_body::is_error(body)
-                    && says_absent(body);
+                    && absence::is_stated(body, call.key());
         }
         let (content, problem) = match content(request, &received).await {
             Ok(content) => (content, String::new()),
@@ -303,6 +294,14 @@ impl NodeClient {
                     "; if that means another value, list its status or a text in `mismatch`",
                 ))
             }
+            _ if call.operation() == Operation::Read
+                && matches!(received.answer.status, 0 | 200)
+                && error_body::is_error(received.body()) =>
+            {
+                KeyError::Other(text(
+                    "; if that means a missing key, let a filter read the error and give `null` for it",
+                ))
+            }
             _ => KeyError::Other(text(&problem)),
         })
     }
@@ -323,21 +322,6 @@ impl NodeClient {
         };
         sent.map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))
     }
-}
-
-/// Whether `error` says that a key is missing, and not a part of the system.
-fn says_absent(error: &str) -> bool {
-    let error = error.to_lowercase().replace([' ', '_'], "");
-    let is_about = |subject: &str| {
-        ABSENCES.iter().any(|it| {
-            error.contains(&format!("{subject}{it}")) || error.contains(&format!("{it}{subject}"))
-        })
-    };
-    let is_of_system = error.contains("method")
-        || ["leader", "peer", "quorum", "replica", "session", "shard"]
-            .into_iter()
-            .any(is_about);
-    is_about("") && !is_of_system
 }
 
 /// The first operation of a new driver, which changes nothing.

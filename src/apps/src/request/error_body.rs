@@ -78,6 +78,8 @@ pub(crate) fn telling_keys(text: &str) -> Vec<String> {
             telling.push(key.clone());
         } else if !is_detail(key, value) {
             return Vec::new();
+        } else if key.to_lowercase().ends_with("code") {
+            telling.push(key.clone());
         }
     }
     if has_failed { telling } else { Vec::new() }

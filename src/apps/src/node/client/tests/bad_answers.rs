@@ -172,11 +172,12 @@ async fn a_reader_that_names_the_error_gets_it() {
 
 #[tokio::test]
 async fn a_reader_that_names_the_flag_of_an_error_gets_it() {
-    let body = r#"{"ok":false,"error":"no"}"#;
+    let body = r#"{"ok":false,"error":"no","code":7}"#;
     let node = serving(answering(200, "application/json", body)).await;
     for (request, value) in [
         ("GET /", "s/ok"),
         ("GET / | .ok", "s"),
+        ("GET / | .code == 0", "s"),
         ("GET / | {ok}", "s/ok"),
     ] {
         let request = Request::parse(request).unwrap();
