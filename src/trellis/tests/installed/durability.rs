@@ -163,6 +163,13 @@ fn an_old_nats_acknowledges_messages_whose_sync_has_failed() {
 }
 
 #[test]
+fn nats_stays_unhealthy_after_a_kill_in_its_start() {
+    if let Some(trellis) = with_nats() {
+        assert_found_and_control_clean(&trellis, "nats-killed-start", &["could not be resolved"]);
+    }
+}
+
+#[test]
 fn a_flipped_bit_stops_etcd() {
     if has_etcd() {
         let reasons = ["at And I start NODE_1", LOST];
