@@ -118,6 +118,25 @@ fn a_recovery_that_trusts_an_unsynced_file_is_found() {
 }
 
 #[test]
+fn an_ignored_sync_error_is_found_although_the_next_write_would_mend_it() {
+    if !is_selected() {
+        return;
+    }
+    // A line in `acked`, outside its data, stands for an answer.
+    let trellis = super::with_file(
+        r#"program = "sh"
+        args = ["-c", """cd {{ node.data }}; touch log ../acked; [ $(wc -l <log) -ge $(wc -l <../acked) ] || exit 1; echo up
+        while :; do echo x >>log; sync log; echo x >>../acked; sleep 0.1; done"""]
+        ready = ["log up"]"#,
+    );
+    trellis.write_scenario(
+        "Given a cluster of 1 node\nWhen I inject random failing disks for 2 seconds\nThen NODE_1 is running",
+    );
+    let printed = trellis.call(&[&SEARCH[..], &["--shrink-for=1s", "--confirm=1"]].concat());
+    printed.assert(1, &["Its crash point: the disk of NODE_1 fails"]);
+}
+
+#[test]
 fn a_point_that_is_not_reached_fails_the_scenario() {
     let begin = "Given a cluster of 1 node\nWhen NODE_1";
     for step in [

@@ -24,8 +24,10 @@ pub(super) enum Action {
     PowerLoss,
     Torn,
     Reordered,
-    /// Its disk fails, is repaired, and loses power a second later.
-    DiskError,
+    /// Its disk fails, and loses power a second later.
+    DiskFailure,
+    /// Its disk fails, is repaired at once, and loses power after so many milliseconds.
+    DiskError(u16),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -92,7 +94,9 @@ impl Actions {
 impl Crash {
     fn words(&self, node: &str, starts: bool) -> String {
         let ending = match self.action {
-            Action::DiskError => return format!("the disk of {node} fails {}", self.point),
+            Action::DiskFailure | Action::DiskError(_) => {
+                return format!("the disk of {node} fails {}", self.point);
+            }
             Action::Kill if starts => "killed",
             Action::Kill => "is killed",
             Action::PowerLoss => "loses power",
@@ -178,10 +182,13 @@ impl Faults for Plan {
                 let node = format!("node \"{node}\"");
                 let within = format!("within {} s", within.as_secs_f64());
                 let mut steps = vec![format!("{} {within}", first.words(&node, false))];
-                if first.action == Action::DiskError {
-                    steps.push(format!("I repair the disk of {node}"));
-                    steps.push("the cluster runs for 1 s".to_owned());
-                    steps.push(format!("I cut the power of {node}"));
+                let repair = format!("I repair the disk of {node}");
+                let wait = |ms| format!("the cluster runs for {ms} ms");
+                let cut = format!("I cut the power of {node}");
+                match first.action {
+                    Action::DiskFailure => steps.extend([wait(1000), cut, repair]),
+                    Action::DiskError(ms) => steps.extend([repair, wait(ms), cut]),
+                    _ => {}
                 }
                 steps.extend(
                     second
@@ -216,6 +223,10 @@ impl Faults for Plan {
         let second = second
             .iter()
             .map(|it| format!("; {}", it.words("it", true)));
-        first.words(node, false) + &second.collect::<String>()
+        let rest = match first.action {
+            Action::DiskError(ms) => format!(", and is repaired {ms} ms before a power loss"),
+            _ => second.collect(),
+        };
+        first.words(node, false) + &rest
     }
 }

@@ -121,8 +121,12 @@ impl Queue {
                 }
             }
             if self.actions.failing_disks {
-                self.add(Round::First, at(false, Action::DiskError), None);
-                repeated.push(at(false, Action::DiskError));
+                self.add(Round::First, at(false, Action::DiskFailure), None);
+                // A node needs time to repeat its sync, but its next checkpoint mends the loss.
+                for shot in [100, 1000].map(|ms| at(false, Action::DiskError(ms))) {
+                    self.add(Round::First, shot, None);
+                    repeated.push(shot);
+                }
             }
         }
         for shot in repeated {
@@ -135,7 +139,7 @@ impl Queue {
 
     /// The start after the crash `first` has shown `name`.
     pub(super) fn add_recovery(&mut self, name: usize, first: Shot, names: &Names) {
-        if first.action == Action::DiskError {
+        if matches!(first.action, Action::DiskFailure | Action::DiskError(_)) {
             return;
         }
         if first.action == Action::Kill && self.actions.power_losses {
