@@ -167,20 +167,17 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         let stop = &stop.child_token();
         let due = (0..runs).take_while(|_| !stop.is_cancelled());
         let trials = stream::iter(due).map(|_| async move {
+            let trials = self.trials;
             match candidate {
                 Some((faults, _)) => {
-                    self.trials
+                    trials
                         .run_faults(faults, self.found.seed, SHRINKING, stop)
                         .await
                 }
-                None => {
-                    let phase = if self.is_confirmed.get() {
-                        SHRINKING
-                    } else {
-                        ""
-                    };
-                    self.trials.run(&self.replay(), phase, stop).await
+                None if self.is_confirmed.get() => {
+                    trials.run(&self.replay(), SHRINKING, stop).await
                 }
+                None => trials.run(&self.replay(), "", stop).await,
             }
         });
         let mut trials = trials.buffer_unordered(self.trials.jobs);

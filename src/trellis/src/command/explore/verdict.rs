@@ -54,6 +54,24 @@ struct Failed {
 }
 
 impl Verdict {
+    fn of_failure(failed_as: Option<VerdictKind>, kind: String, report: String) -> Self {
+        match failed_as {
+            Some(kind @ (VerdictKind::Environment | VerdictKind::Mistake)) => {
+                Self::Invalid { kind, report }
+            }
+            Some(VerdictKind::Inconclusive) => Self::Failed {
+                kind: format!("{kind} (inconclusive)"),
+                is_inconclusive: true,
+                report,
+            },
+            _ => Self::Failed {
+                kind,
+                is_inconclusive: false,
+                report,
+            },
+        }
+    }
+
     /// Whether it is a failure of this kind. Of a node that logs an alarm and ends, either can be seen first.
     pub(super) fn fails_as(&self, wanted: &str) -> bool {
         let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
@@ -157,22 +175,7 @@ impl Record {
                     at_us,
                     cause_us,
                 } = failure.unwrap_or_else(at_the_end);
-                let report = reason.details.clone();
-                let verdict = match failed_as {
-                    Some(kind @ (VerdictKind::Environment | VerdictKind::Mistake)) => {
-                        Verdict::Invalid { kind, report }
-                    }
-                    Some(VerdictKind::Inconclusive) => Verdict::Failed {
-                        kind: format!("{kind} (inconclusive)"),
-                        is_inconclusive: true,
-                        report,
-                    },
-                    _ => Verdict::Failed {
-                        kind,
-                        is_inconclusive: false,
-                        report,
-                    },
-                };
+                let verdict = Verdict::of_failure(failed_as, kind, reason.details.clone());
                 (verdict, at_us, cause_us)
             }
             _ => return Ok(None),
