@@ -166,7 +166,12 @@ impl NodeClient {
     ) -> Result<Answer, RequestError> {
         let route = self.route(Resend::IfSafe);
         let read = self.send_and_read(request, variables, route, Some(spelling), within);
-        Ok(read.await?.0)
+        let mut answer = read.await?.0;
+        // A filter may be made for the page.
+        if answer.is_served_page() && self.own(request)?.filter.is_none() {
+            answer.is_success &= !self.is_error_page(self.own(request)?, &answer.text);
+        }
+        Ok(answer)
     }
 
     /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.
@@ -316,15 +321,17 @@ impl NodeClient {
         let mut received = answer
             .map_err(|_| RequestError::TimedOut(within))??
             .classified(request)?;
-        // Polls and steps may wait for a page.
-        if received.answer.is_success && !matches!(route.resend, Resend::IfSafe) {
-            received.answer.is_success = !self.cluster.error_pages.includes(
-                self.node.kind.as_ref(),
-                request.text(),
-                received.body(),
-            );
+        // Probes and steps may wait for a page.
+        if received.answer.is_success && self.is_error_page(request, received.body()) {
+            received.answer.is_success = matches!(route.resend, Resend::IfSafe);
         }
         Ok(received)
+    }
+
+    fn is_error_page(&self, request: &Request, body: &str) -> bool {
+        self.cluster
+            .error_pages
+            .includes(self.node.kind.as_ref(), request.text(), body)
     }
 
     pub(crate) fn variables(&self, more: &Variables) -> Variables {

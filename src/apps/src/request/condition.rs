@@ -77,6 +77,11 @@ impl Condition {
         !matches!(self.test, Test::Exists)
     }
 
+    /// Whether it searches for a text, and `found` has that.
+    pub(crate) fn finds_text_in(&self, found: &Value) -> bool {
+        matches!(self.test, Test::Contains(..) | Test::Matches(_)) && self.holds(Some(found))
+    }
+
     /// Whether `found` passes the test.
     ///
     /// # Errors

@@ -269,3 +269,40 @@ fn the_last_lines_before_an_upgrade_have_the_alarms_of_their_own_kind() {
         &["logged an alarm"],
     );
 }
+
+#[test]
+fn nodes_that_serve_the_same_error_page_do_not_agree() {
+    let status = "'run cat {{ app.dir }}/status'";
+    let trellis = with_file(&format!(
+        "program = 'sleep'\nargs = ['1000']\nready = [{status}]\nwatch.status = {status}"
+    ));
+    let agree = "the nodes agree on status within 5 seconds";
+    let outage = "<html><h1>Down for maintenance</h1>";
+    for (first, later, claim, code) in [
+        ("{}", "<html>Later", agree, 1),
+        (outage, outage, agree, 1),
+        ("{}", outage, "no node has status containing \"failed\"", 1),
+        (
+            "{}",
+            outage,
+            "every node has status containing \"maintenance\"",
+            0,
+        ),
+        ("<html>One", "<html>Two", agree, 0),
+    ] {
+        trellis.write("apps/status", first);
+        trellis.write("apps/later", later);
+        let change = "I run \"cp {{ app.dir }}/later {{ app.dir }}/status\" on NODE_1";
+        let steps = format!("Given a cluster of 2 nodes\nWhen {change}\nThen {claim}");
+        assert_steps(
+            &trellis,
+            &steps,
+            code,
+            &[if code == 0 {
+                "1 passed"
+            } else {
+                "inconclusive"
+            }],
+        );
+    }
+}

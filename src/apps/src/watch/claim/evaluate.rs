@@ -91,7 +91,8 @@ impl Claim {
             Kind::Role(_, template) => leader_condition(name.as_str(), template)
                 .map_or(Finding::Silent, |it| self.test(&it, first, node)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
-                Finding::of(expected.map_or(answer.is_success, |status| answer.status == status))
+                let is_served = answer.is_success || answer.is_served_page();
+                Finding::of(expected.map_or(is_served, |status| answer.status == status))
             }),
             Kind::Compares(_) => match self.reported.read(first, node) {
                 Ok(value) => self.compare(name, node.incarnation, value),
@@ -101,6 +102,15 @@ impl Claim {
     }
 
     fn test(&self, condition: &Condition, reading: &Reading, node: &NodeAnswers) -> Finding {
+        // An error page is no value, but a claim can ask for its words.
+        let page = node.answer(reading).filter(|it| it.is_served_page());
+        if page
+            .and_then(|it| condition.value.find(&it.value))
+            .is_some_and(|it| condition.finds_text_in(&it))
+        {
+            self.reported.add(reading);
+            return Finding::Yes;
+        }
         let Ok(found) = self.reported.read(reading, node) else {
             return Finding::Silent;
         };

@@ -36,11 +36,17 @@ impl Reported {
             .zip(node.answer(reading))
             .ok_or(NoAnswer)?;
         let found = self.reader.read(&reading.key, value, answer)?;
-        let mut labels = self.labels();
-        if found.is_some() && !labels.contains_key(&reading.label) {
-            labels.insert(reading.label.clone(), reading.request.key());
+        if found.is_some() {
+            self.add(reading);
         }
         Ok(found)
+    }
+
+    pub(super) fn add(&self, reading: &Reading) {
+        let mut labels = self.labels();
+        if !labels.contains_key(&reading.label) {
+            labels.insert(reading.label.clone(), reading.request.key());
+        }
     }
 
     pub(crate) fn spelling(&self) -> &Spelling {
