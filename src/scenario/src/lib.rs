@@ -87,6 +87,6 @@ pub use workloads::{
 #[doc(hidden)]
 pub mod __private {
     pub use crate::{
-        undeclared_faults::with_checkpoints, workloads::requests::kind_without_success,
+        undeclared_faults::UndeclaredFaults, workloads::requests::kind_without_success,
     };
 }

@@ -18,7 +18,7 @@ use trellis_sessions::__private::{error_of_panic, not_ready};
 
 use crate::{
     Context, Expectation, Observations, Plan, Publishing, RequestSummary, StepError, StepResult,
-    Workload, deployment::Deployment, undeclared_faults::with_checkpoints,
+    Workload, deployment::Deployment, undeclared_faults::UndeclaredFaults,
 };
 
 /// How long workloads may take for their current operations after they were stopped.
@@ -197,6 +197,7 @@ impl Load {
 
     /// Runs all workloads until the time is over or something fails, and stops them.
     async fn run_workloads(&self, context: &Arc<Context>) -> Vec<Failure> {
+        let _checkpoints = UndeclaredFaults::watch(Observations::of(context));
         let mut watches = Group::default();
         for expectation in &self.expectations {
             let (expectation, context) = (Arc::clone(expectation), Arc::clone(context));
@@ -207,9 +208,7 @@ impl Load {
         for workload in &self.workloads {
             let (workload, context) = (Arc::clone(workload), Arc::clone(context));
             let name = workload.to_string();
-            workloads.spawn(name, async move {
-                with_checkpoints(Observations::of(&context), workload.run(&context)).await
-            });
+            workloads.spawn(name, async move { workload.run(&context).await });
         }
         let mut failures = Vec::new();
         tokio::select! {

@@ -1,45 +1,59 @@
-//! Checkpoints for code whose faults are not known in advance, such as a workload, or a step without declared effects.
+//! Checkpoints for code whose faults are not known in advance, such as a workload, a step without declared effects, and the tasks that these spawn.
 
-use std::{
-    ptr,
-    sync::{Arc, Weak},
-};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::OperationHook;
 
 use crate::{Observations, Upcoming};
 
+/// Faults that follow each other within this time are one blow. A checkpoint between them would let the system fail over.
+const TOGETHER_WITHIN: Duration = Duration::from_secs(1);
+
 tokio::task_local! {
-    /// Is set for that code, so that the faults of background work keep their timing.
-    static WATCHED_BY: Weak<UndeclaredFaults>;
+    /// Whether the faults of this code have planned checkpoints, or are healed later.
+    static IS_DECLARED: bool;
 }
 
-struct UndeclaredFaults {
+/// For as long as it exists, each undeclared fault of its cluster begins with a checkpoint.
+pub struct UndeclaredFaults {
     observations: Observations,
-    since_us: u64,
-    /// The number of faults in the timeline at the last checkpoint. Faults of several nodes at once share one.
-    settled_at: Mutex<Option<usize>>,
+    /// The number of faults that had ended at the last checkpoint.
+    healed: Mutex<Option<usize>>,
+    /// When the last of its faults was injected.
+    injected: watch::Sender<Instant>,
 }
 
-/// Runs `work`. Each of its faults begins with a checkpoint, unless an earlier one of them is still open.
-pub async fn with_checkpoints<F: Future>(observations: Observations, work: F) -> F::Output {
-    let cluster = observations.values().cluster().clone();
-    let faults = Arc::new(UndeclaredFaults {
-        observations,
-        since_us: cluster.timeline().now_us(),
-        settled_at: Mutex::default(),
-    });
-    let hook = Arc::downgrade(&faults);
-    cluster.add_hook(hook);
-    WATCHED_BY.scope(Arc::downgrade(&faults), work).await
+/// Notes the end of an operation.
+struct Injection(watch::Sender<Instant>);
+
+impl UndeclaredFaults {
+    /// Begins to watch the cluster of `observations`.
+    pub fn watch(observations: Observations) -> Arc<Self> {
+        let cluster = observations.values().cluster().clone();
+        let faults = Arc::new(Self {
+            observations,
+            healed: Mutex::default(),
+            injected: watch::Sender::new(Instant::now()),
+        });
+        let hook = Arc::downgrade(&faults);
+        cluster.add_hook(hook);
+        faults
+    }
+
+    /// Runs a step. No plan knows of a declared step that an undeclared one calls.
+    pub async fn of_step<F: Future>(is_declared: bool, step: F) -> F::Output {
+        let is_planned = IS_DECLARED.try_with(|it| *it).unwrap_or(true);
+        IS_DECLARED.scope(is_declared && is_planned, step).await
+    }
 }
 
-/// Runs a part of such work whose faults are healed later.
+/// Runs work whose faults are healed later, and must keep their timing.
 pub(crate) async fn without_checkpoints<F: Future>(work: F) -> F::Output {
-    WATCHED_BY.scope(Weak::new(), work).await
+    IS_DECLARED.scope(true, work).await
 }
 
 #[async_trait]
@@ -47,22 +61,28 @@ impl OperationHook for UndeclaredFaults {
     async fn before(&self, operation: Operation, _: &NodeName) -> Box<dyn Send> {
         use Operation::{DisturbNetwork, Kill, LimitDisk, Pause, Stop};
         let is_fault = matches!(operation, Stop | Kill | Pause | DisturbNetwork | LimitDisk);
-        let is_own = WATCHED_BY.try_with(|it| ptr::eq(it.as_ptr(), self));
-        if !is_fault || is_own != Ok(true) {
+        if !is_fault || IS_DECLARED.try_with(|it| *it) == Ok(true) {
             return Box::new(());
         }
-        let mut settled_at = self.settled_at.lock().await;
+        let mut healed = self.healed.lock().await;
         let view = self.observations.values().cluster().timeline().view();
-        let count = Some(view.faults().len());
-        let continues = view.open().any(|it| it.begin_us >= self.since_us);
-        if !continues && *settled_at != count {
+        let count = Some(view.faults().len() - view.open().count());
+        let follows = self.injected.borrow().elapsed() < TOGETHER_WITHIN;
+        if !follows || *healed != count {
             // It may be the first of all nodes to go down.
             let is_last = matches!(operation, Stop | Kill);
             self.observations
                 .settle_before(Upcoming::LastingFault, is_last)
                 .await;
-            *settled_at = count;
+            *healed = count;
         }
-        Box::new(())
+        self.injected.send_replace(Instant::now());
+        Box::new(Injection(self.injected.clone()))
+    }
+}
+
+impl Drop for Injection {
+    fn drop(&mut self) {
+        self.0.send_replace(Instant::now());
     }
 }

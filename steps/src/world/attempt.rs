@@ -7,6 +7,7 @@ use trellis_apps::LogMarks;
 use trellis_bootstrap::{Progress, RunLedger, Silent};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
+use trellis_scenario::__private::UndeclaredFaults;
 
 use super::{ScenarioPlan, serial::SerialGuard, snapshots::Snapshots};
 
@@ -26,6 +27,8 @@ pub(crate) struct Attempt {
     pub(crate) steps: StepsSoFar,
     /// The kind of the error of the step that has failed.
     pub(crate) failed_as: Option<VerdictKind>,
+    /// Outlasts the step that needed it, as the tasks of that step may.
+    pub(super) undeclared_faults: Option<Arc<UndeclaredFaults>>,
     pub(super) snapshots: Snapshots,
     /// The ledger for the resources of its clusters.
     pub(super) ledger: Arc<RunLedger>,
@@ -72,6 +75,7 @@ impl Attempt {
             progress: Arc::new(Silent),
             steps: StepsSoFar::default(),
             failed_as: None,
+            undeclared_faults: None,
             snapshots: Snapshots::default(),
             ledger,
             earlier_clusters: 0,

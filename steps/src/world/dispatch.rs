@@ -9,7 +9,7 @@ use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
-use trellis_scenario::{__private::with_checkpoints, Upcoming};
+use trellis_scenario::{__private::UndeclaredFaults, Upcoming};
 use trellis_sessions::{
     __private::{background_failure, error_of_panic, spread_probe},
     StepError, StepResult,
@@ -128,13 +128,16 @@ impl TrellisWorld {
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // The plan has the checkpoints of all other steps.
-        let unplanned = (definition.has_unknown_effects())
-            .then(|| self.observations().ok().cloned())
-            .flatten();
-        let mut run = (definition.function)(self, definition.context(step.clone()));
-        if let Some(observations) = unplanned {
-            run = Box::pin(with_checkpoints(observations, run));
+        let is_declared = !definition.has_unknown_effects();
+        if !is_declared && self.attempt.undeclared_faults.is_none() {
+            self.attempt.undeclared_faults = self
+                .observations()
+                .ok()
+                .cloned()
+                .map(UndeclaredFaults::watch);
         }
+        let run = (definition.function)(self, definition.context(step.clone()));
+        let run = UndeclaredFaults::of_step(is_declared, run);
         // Cucumber turns the error of a step into a panic.
         let ran = AssertUnwindSafe(run).catch_unwind().await;
         let ran = ran.map_err(|panic| match error_of_panic(&*panic) {

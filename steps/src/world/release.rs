@@ -34,6 +34,7 @@ impl TrellisWorld {
         // After an interruption, the scenario has no result.
         self.suite.cancel.run_until_cancelled(finished).await;
         observations.finish(history, steps_passed).await;
+        self.attempt.undeclared_faults = None;
         // Not on the thread of the steps, which must not block.
         if let Err(error) = tokio::spawn(async move { owned.halt().await }).await {
             tracing::warn!(%error, "cannot stop the nodes");
@@ -63,6 +64,7 @@ impl TrellisWorld {
     }
 
     pub(super) async fn release_cluster(&mut self) -> StepResult {
+        self.attempt.undeclared_faults = None;
         let Some(running) = self.running.take() else {
             return Ok(());
         };

@@ -14,7 +14,15 @@ requests.work = "run test ! -e {{ node.data }}/broken"
 /// Starts a node again with this file, and kills it for good.
 struct LastKill {
     file: &'static str,
-    is_after_stop: bool,
+    way: Way,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Way {
+    AtOnce,
+    AfterStop,
+    InTask,
+    BesidePause,
 }
 
 impl fmt::Display for LastKill {
@@ -30,10 +38,17 @@ impl Workload for LastKill {
         let client = context.values().client(&node)?;
         let touch =
             Request::parse(&format!("run touch {{{{ node.data }}}}/{}", self.file)).unwrap();
+        if self.way == Way::BesidePause {
+            context.cluster.pause(&"NODE_3".parse()?).await?;
+        }
         context.cluster.kill(&node).await?;
         client.send(&touch, &Variables::new(), secs(30)).await?;
         context.cluster.start(&node).await?;
-        if self.is_after_stop {
+        if self.way == Way::InTask {
+            let cluster = context.cluster.clone();
+            return Ok(tokio::spawn(async move { cluster.kill(&node).await }).await??);
+        }
+        if self.way == Way::AfterStop {
             context.stop.cancelled().await;
         }
         Ok(context.cluster.kill(&node).await?)
@@ -42,23 +57,22 @@ impl Workload for LastKill {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_last_kill_leaves_red_load_red_and_green_load_green() {
-    let with = |file, is_after_stop| {
+    let with = |file, way| {
         let app = FileApp::new(AppFile::parse(Path::new("worker.toml"), WORKER).unwrap());
         scenario("a last kill")
             .topology(Topology::full_mesh(3))
             .application(app)
             .workload(Requests::per_second(3, "work"))
-            .workload(LastKill {
-                file,
-                is_after_stop,
-            })
+            .workload(LastKill { file, way })
             .run_for(secs(8))
     };
     let error = "did not succeed on NODE_2";
-    let control = with("other", false).build().unwrap();
+    let control = with("other", Way::AtOnce).build().unwrap();
     tokio::join!(
-        assert_fails(with("broken", false), error),
-        assert_fails(with("broken", true), error),
+        assert_fails(with("broken", Way::AtOnce), error),
+        assert_fails(with("broken", Way::AfterStop), error),
+        assert_fails(with("broken", Way::InTask), error),
+        assert_fails(with("broken", Way::BesidePause), error),
         async { deploy(&control).await.unwrap().run().await.unwrap() },
     );
 }

@@ -136,7 +136,7 @@ impl Ledger {
 
     /// A node that cannot be tried in the end, and had failed for long before its fault began; with the length of that outage. `None` stands for all nodes.
     ///
-    /// This is for faults without a checkpoint, such as those of a task that Rust code has spawned.
+    /// This is for faults that no checkpoint can precede, such as an exit that the scenario allows.
     pub(super) fn hidden_outage(
         &self,
         view: &TimelineView,
