@@ -2,6 +2,7 @@
 //!
 //! `RUSTFLAGS='--cfg porcupine' cargo bench -p trellis-consistency --profile dist`; without the flag, the comparison is left out.
 //! Six clients share two keys of a correct store. Half of the operations are reads, and 5 % of the writes have an unknown outcome.
+//! Values are unique, except in the comparison of the search, which has five.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,7 @@ use trellis_consistency::{Action, History, Operation, Outcome};
 const ROUNDS: usize = 9;
 
 /// Operations in the order of their begin. Each takes effect at its begin, so the history is linearizable.
-fn operations(count: u32) -> impl Iterator<Item = Operation> {
+fn operations(count: u32, different: u32) -> impl Iterator<Item = Operation> {
     let (mut random, mut values) = (Rng::with_seed(1), [None, None]);
     (0..count).map(move |index| {
         let (key, begin_us) = (random.usize(..2), u64::from(index) * 10);
@@ -19,7 +20,7 @@ fn operations(count: u32) -> impl Iterator<Item = Operation> {
             let value = values[key].clone();
             (Action::Read { value }, false)
         } else {
-            let (value, is_unknown) = (format!("v{index}"), random.u8(..20) == 0);
+            let (value, is_unknown) = (format!("v{}", index % different), random.u8(..20) == 0);
             // Half of the unknown writes are never done.
             if !is_unknown || random.bool() {
                 values[key] = Some(value.as_str().into());
@@ -40,14 +41,16 @@ fn operations(count: u32) -> impl Iterator<Item = Operation> {
 }
 
 /// The median times of entering `count` operations, and of checking them.
-fn measure(count: u32) -> (Duration, Duration) {
+fn measure(count: u32, different: u32) -> (Duration, Duration) {
     let (mut entered, mut checked): (Vec<_>, Vec<_>) = (0..ROUNDS)
         .map(|_| {
             let (began, mut history) = (Instant::now(), History::default());
-            operations(count).for_each(|it| _ = history.push(&it));
+            operations(count, different).for_each(|it| _ = history.push(&it));
             let (entered, began) = (began.elapsed(), Instant::now());
             assert_eq!(history.violations(), []);
-            (entered, began.elapsed())
+            let checked = began.elapsed();
+            assert_eq!(history.unchecked_keys().count(), 0);
+            (entered, checked)
         })
         .unzip();
     entered.sort();
@@ -56,7 +59,7 @@ fn measure(count: u32) -> (Duration, Duration) {
 }
 
 fn main() {
-    let [small, large] = [100_000, 1_000_000].map(measure);
+    let [small, large] = [100_000, 1_000_000].map(|it| measure(it, it));
     let ratio = large.1.as_secs_f64() / small.1.as_secs_f64();
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -74,7 +77,10 @@ fn main() {
         peak.unwrap_or("?").trim()
     );
     #[cfg(porcupine)]
-    porcupine::compare();
+    for (name, different) in [("unique values", u32::MAX), ("five values", 5)] {
+        println!("{name}:");
+        porcupine::compare(different);
+    }
 }
 
 #[cfg(porcupine)]
@@ -129,10 +135,10 @@ mod porcupine {
         }
     }
 
-    pub(super) fn compare() {
+    pub(super) fn compare(different: u32) {
         for count in [1_000, 10_000, 100_000] {
-            let (entered, checked) = measure(count);
-            let all: Vec<_> = operations(count).map(converted).collect();
+            let (entered, checked) = measure(count, different);
+            let all: Vec<_> = operations(count, different).map(converted).collect();
             let began = Instant::now();
             let result = check_operations_timeout(&all, GIVE_UP_AFTER);
             let (theirs, ours) = (began.elapsed(), checked);
@@ -144,7 +150,7 @@ mod porcupine {
             };
             let ratio = theirs.as_secs_f64() / ours.as_secs_f64();
             println!(
-                "{count} operations: porcupine-rs {more}{theirs:.1?}, here {ours:.1?} after {entered:.1?} to generate and enter them, ratio {more}{ratio:.0} (goal >= 10)"
+                "{count} operations: porcupine-rs {more}{theirs:.1?}, here {ours:.1?} after {entered:.1?} to generate and enter them, ratio {more}{ratio:.1}"
             );
         }
     }

@@ -87,7 +87,12 @@ impl History {
             let silent = silent.map(|node| Gap::SilentNode((*node).to_owned()));
             silent.or_else(|| self.gap_of_refusals(healthy))
         };
-        let gap = judged.gap_of_faults();
+        let unchecked =
+            (judged.registers.len() < self.keys.len()).then(|| self.unchecked_keys().next());
+        let gap = unchecked
+            .flatten()
+            .map(|key| Gap::UncheckedKey(key.to_owned()))
+            .or_else(|| judged.gap_of_faults());
         let gap = gap.or_else(|| judged.gap_of_successes(since_us));
         match self.kind() {
             ClientKind::Keys => gap.or_else(|| judged.gap_of_keys()).or_else(of_nodes),
@@ -392,18 +397,20 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_not_checked_is_no_evidence() {
-        let (mut history, value) = (history(2, 1), "190".into());
-        let again = Operation::new("A", "k", Action::Write { value }, 300).by(Some(1));
+    fn a_key_whose_values_repeat_is_evidence() {
+        let mut history = history(2, 1);
+        let again = Operation::new(
+            "A",
+            "k",
+            Action::Write {
+                value: "190".into(),
+            },
+            300,
+        )
+        .by(Some(1));
         history.push(&again.ended(Outcome::Ok, 301));
-        assert_eq!(
-            history.stored_gap(),
-            Some(Gap::FewSuccesses(Counts::default()))
-        );
-        assert_eq!(
-            (history.judged_len(), history.judged_counts().len()),
-            (0, 0)
-        );
+        assert_eq!(history.stored_gap(), None);
+        assert_eq!(history.judged_len(), history.len());
     }
 
     #[test]

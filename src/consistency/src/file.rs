@@ -116,8 +116,8 @@ impl From<TransactionLine> for Operation {
 #[derive(Debug, Error)]
 #[error("line {line}: {problem}")]
 pub struct FormatError {
-    line: usize,
-    problem: String,
+    pub(crate) line: usize,
+    pub(crate) problem: String,
 }
 
 impl History {

@@ -6,7 +6,8 @@ use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
 use crate::{
-    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Claim, transactions::Transactions,
+    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Claim, linearizable::search::Cache,
+    transactions::Transactions,
 };
 
 /// The size limit of a history.
@@ -35,6 +36,8 @@ pub struct History {
     pub(crate) isolation: Option<Isolation>,
     /// Whether it was claimed that no message is doubled.
     pub(crate) forbids_doubles: bool,
+    /// If it was imported, its times are the positions of events, and this is the line of each.
+    pub(crate) source_lines: Vec<usize>,
     len: usize,
 }
 
@@ -80,6 +83,7 @@ pub(crate) struct Register {
     pub(crate) entries: Vec<Entry>,
     /// The number of a value is its index plus one.
     pub(crate) values: IndexSet<SmolStr>,
+    pub(crate) searched: Cache,
 }
 
 /// An operation with numbers in place of its texts.
@@ -107,6 +111,15 @@ pub(crate) enum Kind {
 impl History {
     /// Adds an operation. Add it before it is sent, so that one that hangs is counted.
     pub fn push(&mut self, operation: &Operation) -> Ticket {
+        self.push_with_absence(operation, None)
+    }
+
+    /// The same, where the value `absence` of a key stands for none.
+    pub(crate) fn push_with_absence(
+        &mut self,
+        operation: &Operation,
+        absence: Option<&str>,
+    ) -> Ticket {
         let (node, _) = self.nodes.insert_full(operation.node.clone());
         let answerer = operation
             .answered_by
@@ -140,10 +153,11 @@ impl History {
             is_mismatch: operation.mismatch,
             node: small(node),
             answerer: small(answerer),
-            old: register.number(old),
-            value: register.number(operation.action.value()),
+            old: register.number(old.filter(|it| Some(*it) != absence)),
+            value: register.number(operation.action.value().filter(|it| Some(*it) != absence)),
         };
         register.entries.push(entry);
+        register.searched = Cache::default();
         let entry = register.entries.len() - 1;
         Ticket(Slot::Register { key, entry })
     }
@@ -184,6 +198,7 @@ impl History {
         match ticket.0 {
             Slot::Register { key, entry: index } => {
                 let register = &mut self.keys[key];
+                register.searched = Cache::default();
                 if register.entries[index].is_read() {
                     register.entries[index].value = register.number(done.and_then(Action::value));
                 }
@@ -290,6 +305,12 @@ impl History {
         });
         let transactions = self.transactions.all.iter();
         transactions.map(|it| it.call).chain(of_logs)
+    }
+
+    pub(crate) fn source_line(&self, position: u64) -> Option<usize> {
+        self.source_lines
+            .get(usize::try_from(position).ok()?)
+            .copied()
     }
 
     pub(crate) fn answered_by(&self, call: Call) -> Option<SmolStr> {

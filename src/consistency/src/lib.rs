@@ -25,6 +25,7 @@
 mod coverage;
 mod file;
 mod history;
+mod jepsen;
 mod linearizable;
 mod logs;
 mod lost;

@@ -3,10 +3,13 @@
 //! Unique values tell which write each read saw, so no order has to be searched for (Gibbons and Korach, 1997).
 //! A write, its reads, the swap that replaced its value, the reads of that one and so on form a *chain*, and no other operation can come between them.
 //! A history is linearizable if the operations of each chain are in order, and of any two chains one can come first.
-//! Equal times count as concurrent.
+//! Equal times count as concurrent. Other keys need a `search`.
+
+pub(crate) mod search;
 
 use std::collections::BTreeMap;
 
+use self::search::Searched;
 use crate::{
     Anomaly, History, Outcome, Violation,
     history::{ABSENT, Entry, Kind, Register},
@@ -48,7 +51,7 @@ impl History {
         self.violations_of(self.keys.get_index_of(key).into_iter())
     }
 
-    /// The keys that cannot be checked, because they got one value twice, and another one too. A delete repeats the absence with which a key began.
+    /// The keys whose values repeat, and whose search for an order has used up its budget.
     pub fn unchecked_keys(&self) -> impl Iterator<Item = &str> {
         let keys = self.keys.iter();
         keys.filter(|(_, register)| !register.is_checkable())
@@ -58,8 +61,10 @@ impl History {
     fn violations_of(&self, keys: impl Iterator<Item = usize>) -> Vec<Violation> {
         let mut earliest = BTreeMap::<Anomaly, (u64, usize, Vec<usize>)>::new();
         for key in keys {
-            let findings = Check::of(&self.keys[key]).map(Check::run);
-            for (anomaly, (at_us, entries)) in findings.into_iter().flatten() {
+            let register = &self.keys[key];
+            let findings =
+                Check::of(register).map_or_else(|| register.findings_of_search(), Check::run);
+            for (anomaly, (at_us, entries)) in findings {
                 if earliest.get(&anomaly).is_none_or(|known| at_us < known.0) {
                     earliest.insert(anomaly, (at_us, key, entries));
                 }
@@ -67,7 +72,13 @@ impl History {
         }
         let explain = |(anomaly, (_, key, entries)): (Anomaly, (u64, usize, Vec<usize>))| {
             let entries = entries.into_iter().map(|it| &self.keys[key].entries[it]);
-            self.violation(anomaly, entries.map(|it| self.operation(key, it)).collect())
+            let mut violation =
+                self.violation(anomaly, entries.map(|it| self.operation(key, it)).collect());
+            violation.detail = Check::of(&self.keys[key]).is_none().then(|| {
+                "values repeat, so all orders were searched; none gets past the last of these"
+                    .to_owned()
+            });
+            violation
         };
         let mut violations: Vec<Violation> = earliest.into_iter().map(explain).collect();
         violations.sort_by_key(Violation::at_us);
@@ -77,7 +88,43 @@ impl History {
 
 impl Register {
     pub(crate) fn is_checkable(&self) -> bool {
-        Check::of(self).is_some()
+        Check::of(self).is_some() || self.search() != Searched::OutOfBudget
+    }
+
+    /// The operation at which each order ends, with the last ones before it that had its value, and another value.
+    fn findings_of_search(&self) -> Findings {
+        let Searched::StuckAt(index) = self.search() else {
+            return Findings::new();
+        };
+        let stuck = &self.entries[index];
+        let seen = if stuck.is_read() {
+            stuck.value()
+        } else {
+            stuck.old()
+        };
+        let last_with = |has_it: bool| {
+            let earlier = self.entries.iter().enumerate().filter(|(_, it)| {
+                it.latest_us() < stuck.begin_us && (it.value() == seen) == has_it
+            });
+            earlier
+                .max_by_key(|(_, it)| it.begin_us)
+                .map(|(index, _)| index)
+        };
+        let is_written = seen == ABSENT
+            || self
+                .entries
+                .iter()
+                .any(|it| it.may_write() && it.value() == seen && it.begin_us <= stuck.end_us);
+        let anomaly = if is_written {
+            Anomaly::StaleRead
+        } else {
+            Anomaly::PhantomValue
+        };
+        let shown = [last_with(true), last_with(false), Some(index)];
+        Findings::from([(
+            anomaly,
+            (stuck.begin_us, shown.into_iter().flatten().collect()),
+        )])
     }
 }
 
@@ -101,7 +148,7 @@ impl<'a> Check<'a> {
             let version = &mut versions[entry.value()];
             version.is_certain |= entry.is_ok();
             if entry.may_write() {
-                if entry.is_delete() {
+                if entry.value() == ABSENT {
                     return None;
                 }
                 is_repeated |= version.writer.is_some();

@@ -177,7 +177,11 @@ impl Operation {
 
     /// Its client, node, action and outcome, without its key and times.
     pub fn summary(&self) -> String {
-        let client = self.client.map(|client| format!("client {client} on "));
+        let client = self.client.map(|client| match self.node.as_str() {
+            // An imported history has no nodes.
+            "" => format!("process {client}"),
+            _ => format!("client {client} on "),
+        });
         let outcome = match self.outcome {
             Outcome::Ok => "ok",
             Outcome::Failed if self.mismatch => "found another value",

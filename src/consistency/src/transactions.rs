@@ -176,7 +176,8 @@ impl fmt::Display for IsolationReport {
         let counts: Vec<String> = counts
             .map(|(it, count)| format!("{it} ({count})"))
             .collect();
-        write!(f, "{first}\n  found at least: {}", counts.join(", "))?;
+        first.fmt(f)?;
+        write!(f, "\n  found at least: {}", counts.join(", "))?;
         match self.strongest {
             Some(level) => write!(f, "\n  the strongest level that holds: {level}"),
             None => f.write_str("\n  no isolation level holds"),

@@ -94,6 +94,8 @@ pub struct Violation {
     pub(crate) term: Option<String>,
     /// The values that it is about, which a summary of the operations may hide.
     pub(crate) detail: Option<String>,
+    /// For an imported history, the lines of each operation.
+    pub(crate) places: Vec<String>,
 }
 
 impl fmt::Display for Anomaly {
@@ -132,6 +134,16 @@ impl Violation {
         }
     }
 
+    fn shown_operations(&self) -> impl Iterator<Item = String> {
+        self.operations
+            .iter()
+            .enumerate()
+            .map(|(index, it)| match self.places.get(index) {
+                Some(place) => format!("{place}  {}", it.summary()),
+                None => it.to_string(),
+            })
+    }
+
     fn write_cycle(&self, f: &mut fmt::Formatter<'_>, term: &str) -> fmt::Result {
         let (name, count) = (self.anomaly, self.operations.len());
         let next = if count == 2 { "other" } else { "next" };
@@ -139,7 +151,7 @@ impl Violation {
             f,
             "the history shows {name}{term}: each must come before the {next}"
         )?;
-        for (operation, letter) in self.operations.iter().zip('A'..='Z') {
+        for (operation, letter) in self.shown_operations().zip('A'..='Z') {
             write!(f, "\n  {letter}  {operation}")?;
         }
         let letters = ('A'..='Z').take(count);
@@ -155,6 +167,7 @@ impl Violation {
     }
 }
 
+/// The alternate form (`{:#}`) leaves out the faults.
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let term = self.term.as_ref().map(|it| format!(" ({it})"));
@@ -174,7 +187,7 @@ impl fmt::Display for Violation {
                 f,
                 "the history shows {name}{term} of {noun} {key:?}: {meaning}"
             )?;
-            for operation in &self.operations {
+            for operation in self.shown_operations() {
                 write!(f, "\n  {operation}")?;
             }
             self.detail
@@ -182,6 +195,9 @@ impl fmt::Display for Violation {
                 .try_for_each(|it| write!(f, "\n  {it}"))?;
         } else {
             self.write_cycle(f, &term)?;
+        }
+        if f.alternate() || !self.places.is_empty() {
+            return Ok(());
         }
         let shown = self.faults.iter().take(FAULTS_SHOWN);
         let shown: Vec<String> = shown.map(ToString::to_string).collect();
@@ -212,7 +228,15 @@ impl History {
         let (begin_us, end_us) = (begins.min().unwrap_or_default(), ends.max());
         let faults = self.faults.iter();
         let faults = faults.filter(|fault| fault.overlaps(begin_us, end_us));
+        let place = |it: &Operation| {
+            let first = self.source_line(it.begin_us)?;
+            Some(match it.end_us.and_then(|it| self.source_line(it)) {
+                Some(last) => format!("lines {first} to {last}"),
+                None => format!("from line {first} on"),
+            })
+        };
         Violation {
+            places: operations.iter().filter_map(place).collect(),
             anomaly,
             faults: faults.cloned().collect(),
             key: operations[0].first_key().clone(),

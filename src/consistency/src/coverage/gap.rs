@@ -41,12 +41,17 @@ pub enum Gap {
     NoSharedMessage,
     /// This list or log has no final read with a result.
     NoFinalRead(String),
+    /// The search for an order of this key has used up its budget.
+    UncheckedKey(String),
 }
 
 impl Gap {
     /// Whether further operations cannot close it.
     pub fn is_permanent(&self) -> bool {
-        matches!(self, Self::FaultsBeforeClients | Self::IdleFault(_))
+        matches!(
+            self,
+            Self::FaultsBeforeClients | Self::IdleFault(_) | Self::UncheckedKey(_)
+        )
     }
 }
 
@@ -99,6 +104,10 @@ impl fmt::Display for Gap {
             ),
             Self::NoSharedMessage => f.write_str(
                 "a client must poll a message that another one sent, also after the last fault",
+            ),
+            Self::UncheckedKey(key) => write!(
+                f,
+                "key {key:?} is not checked, since the search for an order used up its budget; write unique values, or use fewer clients"
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

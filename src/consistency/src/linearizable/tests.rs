@@ -2,6 +2,7 @@
 
 use fastrand::Rng;
 
+use super::search::{Searched, search};
 use crate::{Action, Anomaly, History, Operation, Outcome};
 
 /// A history of one key, from parts such as `w a 1 2`: the operation, its values, its begin and its end. `?` after the operation makes it unknown, `!` failed, and `~` a mismatch.
@@ -79,18 +80,21 @@ fn a_violation_shows_its_operations_and_the_faults_between_them() {
 }
 
 #[test]
-fn a_key_with_ambiguous_writers_is_named_as_unchecked() {
-    let repeated = history("w? a 1 2, w a 3 4");
-    assert_eq!(repeated.unchecked_keys().count(), 0);
-    let ambiguous = history("w a 1 2, w b 3 4, w a 5 6, r a 7 8");
-    assert_eq!(ambiguous.unchecked_keys().collect::<Vec<_>>(), ["k"]);
-    assert_eq!(ambiguous.violations(), []);
-    let deleted = history("w a 1 2, d? 3 4, r 5 6");
-    assert_eq!(
-        (deleted.unchecked_keys().count(), deleted.violations()),
-        (1, vec![])
-    );
-    assert_eq!(history("w a 1 2, d! 3 4, r 5 6").violations().len(), 1);
+fn values_that_repeat_are_searched() {
+    for (text, is_legal) in [
+        ("w a 1 2, w b 3 4, w a 5 6, r a 7 8", true),
+        ("w a 1 2, w b 3 4, w a 5 6, r b 7 8", false),
+        ("w a 1 2, d? 3 4, r 5 6", true),
+        ("w a 1 2, d 3 4, r a 5 6", false),
+        ("w? a 1 2, w b 3 4, r a 5 6, w b 7 8, r a 9 10", false),
+        ("w? a 1 2, c? a c 1 2, w b 3 4, w b 5 6, r c 7 8", true),
+        ("w a 1 2, w b 3 4, w a 5 6, c~ a b 7 8", false),
+    ] {
+        let history = history(text);
+        assert_eq!(history.violations().is_empty(), is_legal, "{text}");
+        assert_eq!(history.unchecked_keys().count(), 0);
+        assert_eq!(search(&history.keys[0].entries, 0), Searched::OutOfBudget);
+    }
 }
 
 /// Whether some order of `left` fits their times, and a register that has `value`.
@@ -143,12 +147,12 @@ fn a_violation_shows_the_swap_that_overwrote_a_later_write() {
     assert!(is_contradiction(shown));
 }
 
-/// Up to 8 operations. Most of them see a recent value, so that many histories are legal. With `repeats`, all writes have one value.
-fn random_history(random: &mut Rng, repeats: bool) -> History {
+/// Up to 8 operations. Most of them see a recent value, so that many histories are legal. The writes have this many different `values`.
+fn random_history(random: &mut Rng, values: u64) -> History {
     let mut history = History::default();
     let mut recent = vec![None];
     for index in 0..random.u64(1..=8) {
-        let value = format!("v{}", if repeats { 0 } else { index });
+        let value = format!("v{}", index % values);
         let seen = match random.u8(..10) {
             0 => Some(format!("v{}", random.u8(..8))),
             1 | 2 => recent[random.usize(..recent.len())].clone(),
@@ -158,7 +162,7 @@ fn random_history(random: &mut Rng, repeats: bool) -> History {
             (0, _) => Action::Write {
                 value: value.as_str().into(),
             },
-            (1, Some(old)) if !repeats => Action::Cas {
+            (1, Some(old)) if values > 1 => Action::Cas {
                 old: old.into(),
                 value: value.as_str().into(),
             },
@@ -183,10 +187,11 @@ fn random_history(random: &mut Rng, repeats: bool) -> History {
 
 #[test]
 fn the_verdict_is_that_of_a_search_through_all_orders() {
-    const ROUNDS: usize = 40_000;
+    const ROUNDS: usize = 80_000;
     let (mut random, mut illegal) = (Rng::with_seed(1), 0);
     for round in 0..ROUNDS {
-        let history = random_history(&mut random, round % 10 == 0);
+        let values = [1, 2, 3, 8, 8][round % 5];
+        let history = random_history(&mut random, values);
         let operations: Vec<Operation> = history.operations().collect();
         let counts = |it: &&Operation| match it.action {
             Action::Read { .. } => it.outcome == Outcome::Ok,
@@ -195,9 +200,11 @@ fn the_verdict_is_that_of_a_search_through_all_orders() {
         let is_legal = has_an_order(&operations.iter().filter(counts).collect::<Vec<_>>(), None);
         let violations = history.violations();
         assert_eq!(violations.is_empty(), is_legal, "{operations:#?}");
+        let searched = search(&history.keys[0].entries, u64::MAX);
+        assert_eq!(searched == Searched::Legal, is_legal, "{operations:#?}");
         for violation in violations
             .iter()
-            .filter(|it| it.anomaly == Anomaly::StaleRead)
+            .filter(|it| it.anomaly == Anomaly::StaleRead && it.detail.is_none())
         {
             assert!(is_contradiction(&violation.operations), "{violation}");
         }

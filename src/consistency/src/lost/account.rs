@@ -79,6 +79,7 @@ impl fmt::Display for Losses {
             self.lost, self.acknowledged, self.node
         )?;
         self.keys.iter().try_for_each(|it| write!(f, "\n  {it}"))?;
-        write!(f, "\n{}", self.first)
+        writeln!(f)?;
+        self.first.fmt(f)
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The most appends to one key. Each read can depend on all of them.
-const APPENDS_MAX: usize = 256;
+const APPENDS_MAX: usize = 2048;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Transactions {

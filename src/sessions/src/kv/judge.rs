@@ -241,12 +241,6 @@ impl KvSession {
                 evidence = evidence.leaving_out(node, reason);
             }
         }
-        for key in history.unchecked_keys() {
-            evidence = evidence.leaving_out(
-                format!("key {key:?}"),
-                "it was deleted, or its values repeat",
-            );
-        }
         Ok(self.cluster().with_left_out(evidence))
     }
 }

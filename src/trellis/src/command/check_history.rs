@@ -1,25 +1,30 @@
-//! `trellis check-history`: checks a stored history of clients again.
+//! `trellis check-history`: checks a stored history of clients, or one of Jepsen.
 
 use std::{
     fs::File,
-    io::{BufRead as _, BufReader},
+    io::{BufRead as _, BufReader, Read as _},
     path::{Path, PathBuf},
 };
 
 use clap::Args;
-use trellis_sessions::kv::consistency::{Anomaly, ClientKind, History, Isolation};
+use trellis_sessions::kv::consistency::{Anomaly, ClientKind, Gap, History, Isolation};
 
 use super::{
     console::print_result,
     exit::{FAILED, Failure},
 };
 
-/// Checks a history of clients again: its keys, transactions or logs, and its final reads.
+/// The size limit of a file in EDN.
+const EDN_BYTES_MAX: u64 = 512 << 20;
+/// An imported history with fewer successes gets a note.
+const FEW_SUCCESSES: u64 = 100;
+
+/// Checks a history of clients, from a run or from Jepsen.
 ///
 /// Exit code: 0 no violation, 1 a violation or too little evidence, 2 an invalid file.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The history.ndjson in the folder of a scenario
+    /// The history.ndjson in the folder of a scenario, or a file of Jepsen whose name ends in .edn
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The level that its transactions must have, such as "snapshot isolated" [default: the one that the scenario claimed, or serializable]
@@ -35,15 +40,27 @@ struct Judgement {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let history = read(&arguments.file)?;
+    let is_imported = arguments
+        .file
+        .extension()
+        .is_some_and(|it| it.eq_ignore_ascii_case("edn"));
+    let history = if is_imported {
+        import(&arguments.file)?
+    } else {
+        read(&arguments.file)?
+    };
     let mut lines: Vec<String> = Vec::new();
+    let mut successes = 0;
     for (node, counts) in history.counts_since(0) {
-        lines.push(format!("{node}: {counts}"));
-    }
-    for key in history.unchecked_keys() {
-        lines.push(format!(
-            "not checked: key {key:?}, which was deleted, or whose values repeat"
-        ));
+        successes += counts.successes();
+        lines.push(if is_imported {
+            format!(
+                "{successes} operations ok, {} failed, {} unknown",
+                counts.failed, counts.unknown
+            )
+        } else {
+            format!("{node}: {counts}")
+        });
     }
     let Judgement {
         property,
@@ -64,23 +81,61 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "not checked: {unanswered} final reads without a result"
         ));
     }
+    if is_imported && violations.is_empty() && successes < FEW_SUCCESSES {
+        lines.push("note: the history is small, so it says little about its system".to_owned());
+    }
     print_result(readable::text(&lines.join("\n")))?;
-    let problem = match history.stored_gap() {
+    // The rules of evidence belong to the claim of a scenario.
+    let gap = match history.unchecked_keys().next() {
+        Some(key) => Some(Gap::UncheckedKey(key.to_owned()).to_string()),
+        None if is_imported => {
+            (successes == 0).then(|| "too little evidence: no operation succeeded".to_owned())
+        }
+        None => history.stored_gap().map(|it| it.to_string()),
+    };
+    let problem = match gap {
         _ if !violations.is_empty() => format!("the history is not {property}"),
         _ if !lost.is_empty() => "acknowledged writes are lost".to_owned(),
-        Some(gap) => gap.to_string(),
+        Some(gap) => gap,
         None => {
-            let count = history.judged_len();
-            let rest = match history.len() - count {
-                0 => String::new(),
-                rest => format!("; {rest} more were not checked"),
-            };
             return print_result(format!(
-                "the history of {count} operations is {property}{rest}"
+                "the history of {} operations is {property}",
+                history.len()
             ));
         }
     };
     Err(Failure::new(FAILED, problem))
+}
+
+fn import(path: &Path) -> Result<History, Failure> {
+    let shown = path.display();
+    let unreadable = |error| Failure::usage(format!("cannot read {shown}: {error}"));
+    let file = File::open(path).map_err(unreadable)?;
+    let length = file.metadata().map_err(unreadable)?.len();
+    let mut bytes = Vec::new();
+    // A pipe has no length.
+    if length > EDN_BYTES_MAX
+        || file
+            .take(EDN_BYTES_MAX + 1)
+            .read_to_end(&mut bytes)
+            .map_err(unreadable)? as u64
+            > EDN_BYTES_MAX
+    {
+        return Err(Failure::usage(format!(
+            "{shown} has more than {} MiB; check its keys in separate files",
+            EDN_BYTES_MAX >> 20
+        )));
+    }
+    let text = str::from_utf8(&bytes).map_err(|error| {
+        let line = bytes[..error.valid_up_to()]
+            .split(|it| *it == b'\n')
+            .count();
+        Failure::usage(format!(
+            "{shown}: line {line}: invalid UTF-8; save the file in that encoding"
+        ))
+    })?;
+    History::from_edn(text)
+        .map_err(|error| Failure::usage(readable::text(&format!("{shown}: {error}")).into_owned()))
 }
 
 fn read(path: &Path) -> Result<History, Failure> {
@@ -112,7 +167,7 @@ fn judge(
             violations.extend(report.violations.first().map(|_| report.to_string()));
             isolation.to_string()
         }
-        kind if kind != ClientKind::Transactions && isolation.is_some() => {
+        kind if kind != ClientKind::Transactions && isolation.is_some() && !history.is_empty() => {
             return Err(Failure::usage(
                 "--isolation needs a history with transactions",
             ));
