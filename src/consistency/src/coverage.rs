@@ -101,6 +101,7 @@ impl History {
                 .or_else(of_nodes)
                 .or_else(|| self.gap_of_transactions(judged.counts_since(0))),
             ClientKind::Logs => gap.or_else(of_nodes).or_else(|| self.gap_of_logs()),
+            ClientKind::Queues => gap.or_else(of_nodes).or_else(|| self.gap_of_queues()),
         }
     }
 
@@ -150,7 +151,10 @@ impl History {
     pub fn stored_gap(&self) -> Option<Gap> {
         let unread = || self.unread().map(|key| Gap::NoFinalRead(key.to_owned()));
         let silent = || self.silent.first().cloned().map(Gap::SilentNode);
-        self.gap_of_claim().or_else(unread).or_else(silent)
+        self.gap_of_claim()
+            .or_else(unread)
+            .or_else(silent)
+            .or_else(|| self.gap_of_drains())
     }
 
     /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.

@@ -15,7 +15,9 @@ use crate::{
 };
 
 /// The latest version of the text form, which is in its header.
-pub const FORMAT_VERSION: u64 = 2;
+pub const FORMAT_VERSION: u64 = 3;
+/// The version of a history without queues.
+const VERSION_OF_LISTS: u64 = 2;
 /// The version of a history without deletes, transactions and logs.
 const VERSION_OF_KEYS: u64 = 1;
 
@@ -141,7 +143,8 @@ impl History {
         let header = Line::History(Header {
             version: match self.kind() {
                 ClientKind::Keys if !entries.any(Entry::is_delete) => VERSION_OF_KEYS,
-                _ => FORMAT_VERSION,
+                ClientKind::Queues => FORMAT_VERSION,
+                _ => VERSION_OF_LISTS,
             },
             lines: self.faults.len() + self.len() + self.final_reads.len(),
             claim: self.claim.clone(),
@@ -217,7 +220,9 @@ impl History {
                 return Err(format!("a history has at most {OPERATIONS_MAX} operations"));
             }
             Action::Transaction { ops } => self.transactions.admit(ops)?,
-            Action::Send { value, .. } if !sent.insert([operation.key.clone(), value.clone()]) => {
+            Action::Send { value, .. } | Action::Enqueue { value }
+                if !sent.insert([operation.key.clone(), value.clone()]) =>
+            {
                 return Err(format!("{value:?} is sent again; messages must be unique"));
             }
             _ => {}
@@ -225,6 +230,13 @@ impl History {
         self.push(&operation);
         if self.kind() == ClientKind::Transactions && !self.of_logs.is_empty() {
             return Err("a history has transactions or logs, not both".to_owned());
+        }
+        if self
+            .of_logs
+            .last()
+            .is_some_and(|it| it.action.is_of_queue() != (self.kind() == ClientKind::Queues))
+        {
+            return Err("a history has logs or queues, not both".to_owned());
         }
         Ok(())
     }
@@ -234,9 +246,11 @@ impl History {
 fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)) {
     change(&mut operation.key);
     match &mut operation.action {
-        Action::Write { value } | Action::Send { value, .. } => change(value),
+        Action::Write { value } | Action::Send { value, .. } | Action::Enqueue { value } => {
+            change(value)
+        }
         Action::Delete => {}
-        Action::Read { value } => value.iter_mut().for_each(change),
+        Action::Read { value } | Action::Dequeue { value } => value.iter_mut().for_each(change),
         Action::Cas { old, value } => [old, value].into_iter().for_each(change),
         Action::Poll { messages, .. } => messages.iter_mut().for_each(|it| change(&mut it.1)),
         Action::Transaction { ops } => {
@@ -273,8 +287,11 @@ fn announced(header: &str) -> Result<Header, String> {
 
 fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
     let field = |name| text.parse::<serde_json::Value>().ok()?.get(name).cloned();
-    let has_read_nothing =
-        operation.outcome == Outcome::Ok && operation.action == Action::Read { value: None };
+    let has_read_nothing = operation.outcome == Outcome::Ok
+        && matches!(
+            operation.action,
+            Action::Read { value: None } | Action::Dequeue { value: None }
+        );
     if has_read_nothing && field("value").is_none() {
         return Err("a read that is ok needs `value`; that of an absent key is null".to_owned());
     }

@@ -22,7 +22,7 @@ pub(crate) const NEVER: u64 = u64::MAX;
 pub struct History {
     pub(crate) keys: IndexMap<SmolStr, Register>,
     pub(crate) transactions: Transactions,
-    /// The sends and polls of all logs.
+    /// The operations on all logs, or on all queues.
     pub(crate) of_logs: Vec<Operation>,
     pub(crate) nodes: IndexSet<SmolStr>,
     pub(crate) faults: Vec<FaultSpan>,
@@ -51,6 +51,8 @@ pub enum ClientKind {
     Transactions,
     /// They send to logs, and poll them.
     Logs,
+    /// They enqueue to queues, and dequeue from them.
+    Queues,
 }
 
 /// Identifies an operation that has begun.
@@ -136,7 +138,10 @@ impl History {
                     .push(Call::of(operation, node, answerer), ops);
                 return Ticket(Slot::Transaction(index));
             }
-            Action::Send { .. } | Action::Poll { .. } => {
+            Action::Send { .. }
+            | Action::Poll { .. }
+            | Action::Enqueue { .. }
+            | Action::Dequeue { .. } => {
                 self.of_logs.push(operation.clone());
                 return Ticket(Slot::Log(self.of_logs.len() - 1));
             }
@@ -215,7 +220,13 @@ impl History {
             Slot::Log(index) => {
                 let operation = &mut self.of_logs[index];
                 (operation.outcome, operation.end_us) = (outcome, Some(end_us));
-                if let Some(done @ (Action::Send { .. } | Action::Poll { .. })) = done {
+                if let Some(
+                    done @ (Action::Send { .. }
+                    | Action::Poll { .. }
+                    | Action::Enqueue { .. }
+                    | Action::Dequeue { .. }),
+                ) = done
+                {
                     operation.action = done.clone();
                 }
             }
@@ -228,6 +239,8 @@ impl History {
             ClientKind::Transactions
         } else if self.of_logs.is_empty() {
             ClientKind::Keys
+        } else if self.of_logs[0].action.is_of_queue() {
+            ClientKind::Queues
         } else {
             ClientKind::Logs
         }

@@ -7,6 +7,7 @@
 //! | single keys | [`History::violations`], for linearizability |
 //! | lists, in transactions | [`History::check_transactions`], for an [`Isolation`] |
 //! | logs | [`History::log_violations`] |
+//! | queues | [`History::queue_violations`] |
 //!
 //! [`History::lost_writes`] checks that final reads show all acknowledged writes, which linearizability and isolation do not imply.
 //! [`History::gap`] tells whether a history has enough operations for a pass to mean anything.
@@ -30,6 +31,7 @@ mod linearizable;
 mod logs;
 mod lost;
 mod operation;
+mod queues;
 mod transactions;
 mod violation;
 
@@ -39,5 +41,6 @@ pub use history::{ClientKind, History, OPERATIONS_MAX, Ticket};
 pub use logs::Offset;
 pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
+pub use queues::Undelivered;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};

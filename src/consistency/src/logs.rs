@@ -39,7 +39,10 @@ struct Findings<'a>(BTreeMap<Anomaly, Finding<'a>>);
 impl History {
     /// The names of the logs to which something was sent.
     pub fn logs(&self) -> impl Iterator<Item = &str> {
-        let sends = self.of_logs.iter().filter(|it| !it.action.is_read());
+        let sends = self
+            .of_logs
+            .iter()
+            .filter(|it| matches!(it.action, Action::Send { .. }));
         let names: BTreeSet<&str> = sends.map(|it| it.key.as_str()).collect();
         names.into_iter()
     }
@@ -64,7 +67,9 @@ impl History {
                 let taken: BTreeSet<&Offset> = messages(last).map(|(offset, _)| offset).collect();
                 let mut account = Account::of(last);
                 for (send, is_found) in log.acknowledged_before(last) {
-                    account.add(is_found, || self.explain(Finding::lost(send, last)));
+                    account.add(is_found, send.begin_us, || {
+                        self.explain(Finding::lost(send, last))
+                    });
                     account.is_overwritten |=
                         !is_found && messages(send).any(|(offset, _)| taken.contains(offset));
                 }

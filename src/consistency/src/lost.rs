@@ -77,7 +77,7 @@ impl History {
                 _ => _ = read.insert(operation.key.as_str()),
             }
         }
-        let mut all = self.lists().chain(self.logs());
+        let mut all = self.lists().chain(self.logs()).chain(self.queues());
         all.find(|key| !read.contains(key))
     }
 
@@ -105,13 +105,20 @@ impl History {
         accounts.sort_by_key(begin_us);
         let read = accounts.first()?.read;
         accounts.retain(|it| {
-            it.read.node == read.node && discriminant(&it.read.action) == discriminant(&read.action)
+            (it.read.node == read.node || read.action.is_of_queue())
+                && discriminant(&it.read.action) == discriminant(&read.action)
         });
+        let mut written_us: Vec<u64> = accounts
+            .iter()
+            .flat_map(|it| it.lost_us.iter().copied())
+            .collect();
+        written_us.sort_unstable();
         Some(Losses {
             first: accounts[0].first.clone()?,
             node: read.node.to_string(),
             acknowledged: accounts.iter().map(|it| it.acknowledged).sum(),
-            lost: accounts.iter().map(|it| it.lost).sum(),
+            lost: written_us.len(),
+            written_us,
             is_overwritten: accounts.iter().any(|it| it.is_overwritten),
             keys: accounts
                 .iter()
@@ -128,6 +135,7 @@ impl History {
         of_keys
             .chain(self.accounts_of_lists())
             .chain(self.accounts_of_logs())
+            .chain(self.accounts_of_queues())
             .collect()
     }
 
@@ -141,12 +149,16 @@ impl History {
                 && register.text(it.value()).map(AsRef::as_ref) == read.action.value()
         };
         let mut account = Account::of(read);
-        account.add(register.entries.iter().rev().any(can_be_last), || {
-            self.violation(
-                Anomaly::LostWrite,
-                vec![self.operation(key, write), read.clone()],
-            )
-        });
+        account.add(
+            register.entries.iter().rev().any(can_be_last),
+            write.begin_us,
+            || {
+                self.violation(
+                    Anomaly::LostWrite,
+                    vec![self.operation(key, write), read.clone()],
+                )
+            },
+        );
         Some(account)
     }
 }

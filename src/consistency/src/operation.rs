@@ -22,7 +22,7 @@ pub struct Operation {
     /// The node that answered in its place, after a redirect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_by: Option<SmolStr>,
-    /// The key, or the log; empty for a transaction.
+    /// The key, log or queue; empty for a transaction.
     pub key: SmolStr,
     /// What it does to the key.
     #[serde(flatten)]
@@ -87,6 +87,16 @@ pub enum Action {
     },
     /// Makes the key absent.
     Delete,
+    /// Adds a message to the queue.
+    Enqueue {
+        /// The message, which no other one equals.
+        value: SmolStr,
+    },
+    /// Takes a message from the queue.
+    Dequeue {
+        /// The result; none for an empty queue, and unless it is ok.
+        value: Option<SmolStr>,
+    },
 }
 
 /// One part of a transaction. Each key holds a list, which is empty at first.
@@ -213,26 +223,37 @@ impl Action {
     /// The one value that it writes, sends or has read.
     pub fn value(&self) -> Option<&str> {
         match self {
-            Self::Write { value } | Self::Cas { value, .. } | Self::Send { value, .. } => {
-                Some(value)
-            }
-            Self::Read { value } => value.as_deref(),
+            Self::Write { value }
+            | Self::Cas { value, .. }
+            | Self::Send { value, .. }
+            | Self::Enqueue { value } => Some(value),
+            Self::Read { value } | Self::Dequeue { value } => value.as_deref(),
             Self::Transaction { .. } | Self::Poll { .. } | Self::Delete => None,
         }
     }
 
-    /// Whether it changes nothing.
+    pub(crate) fn is_of_queue(&self) -> bool {
+        matches!(self, Self::Enqueue { .. } | Self::Dequeue { .. })
+    }
+
+    /// Whether it changes nothing, or is a dequeue.
     pub fn is_read(&self) -> bool {
         match self {
-            Self::Read { .. } | Self::Poll { .. } => true,
+            Self::Read { .. } | Self::Poll { .. } | Self::Dequeue { .. } => true,
             Self::Transaction { ops } => ops.iter().all(|it| it.appended().is_none()),
-            Self::Write { .. } | Self::Cas { .. } | Self::Send { .. } | Self::Delete => false,
+            Self::Write { .. }
+            | Self::Cas { .. }
+            | Self::Send { .. }
+            | Self::Delete
+            | Self::Enqueue { .. } => false,
         }
     }
 
     fn summary(&self, has_result: bool) -> String {
         match self {
             Self::Write { value } => format!("write {value:?}"),
+            Self::Enqueue { value } => format!("enqueue {value}"),
+            Self::Dequeue { value } => format!("dequeue {}", value.as_deref().unwrap_or("nothing")),
             Self::Delete => "delete".to_owned(),
             Self::Read { value: Some(value) } => format!("read {value:?}"),
             Self::Read { value: None } => "read nothing".to_owned(),

@@ -112,7 +112,7 @@ impl History {
             }
             let is_found = found.contains(value);
             account.is_overwritten |= is_found && call.begin_us > first_lost_us;
-            account.add(is_found, || {
+            account.add(is_found, call.begin_us, || {
                 first_lost_us = call.end_us;
                 let operations = vec![self.transaction(writer), explain::only_key(read, key)];
                 let violation = self.violation(Anomaly::LostWrite, operations);

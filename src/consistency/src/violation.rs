@@ -174,15 +174,18 @@ impl fmt::Display for Violation {
         let term = term.unwrap_or_default();
         if self.reasons.is_empty() {
             let ((name, meaning), key) = (self.anomaly.texts(), &self.key);
-            let is_log = matches!(
-                self.operations[0].action,
-                Action::Send { .. } | Action::Poll { .. }
-            );
             let meaning = match (self.anomaly, &self.operations[0].action) {
                 (Anomaly::LostWrite, Action::Delete) => "it was deleted, and is back",
+                (Anomaly::DoubledWrite, Action::Enqueue { .. }) => {
+                    "it was sent once, and delivered twice"
+                }
                 _ => meaning,
             };
-            let noun = if is_log { "log" } else { "key" };
+            let noun = match &self.operations[0].action {
+                Action::Send { .. } | Action::Poll { .. } => "log",
+                action if action.is_of_queue() => "queue",
+                _ => "key",
+            };
             write!(
                 f,
                 "the history shows {name}{term} of {noun} {key:?}: {meaning}"

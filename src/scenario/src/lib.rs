@@ -79,8 +79,8 @@ pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, ch
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, Reads, Requests, Shows,
-    Transfers, Writes, keep_mining,
+    Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, NothingDoubled, Reads, Requests,
+    Shows, Transfers, Writes, keep_mining,
 };
 
 /// For the other crates of Trellis. It can change in any release.

@@ -16,7 +16,7 @@ use trellis_runtime::Journal;
 
 use self::{
     nodes::{Nodes, Truth},
-    world::{Bug, World},
+    world::{Bug, Subject, World},
 };
 use crate::StepResult;
 
@@ -43,6 +43,10 @@ fn is_right(world: &World, truth: Truth, verdict: &StepResult) -> bool {
     match error.kind() {
         Some(VerdictKind::Violation) => truth != Truth::True,
         Some(VerdictKind::Environment) => world.has_long_stall(),
+        // A dequeue without an answer may have taken a missing message.
+        Some(VerdictKind::Inconclusive) if world.subject == Subject::Queues => {
+            truth == Truth::Either
+        }
         // Only these bugs keep the evidence from Trellis.
         Some(VerdictKind::Inconclusive) => {
             truth != Truth::True

@@ -12,7 +12,7 @@ mod thread;
 mod transfers;
 mod writes;
 
-pub use history::{Clients, ConsistentLogs, Isolated, Linearizable, Shows};
+pub use history::{Clients, ConsistentLogs, Isolated, Linearizable, NothingDoubled, Shows};
 pub use inscriptions::Inscriptions;
 pub use mining::keep_mining;
 pub use reads::Reads;

@@ -13,6 +13,7 @@ mod patience;
 mod port;
 mod preflight;
 pub(crate) mod probe;
+mod queues;
 mod recorder;
 mod session;
 mod single;

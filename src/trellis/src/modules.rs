@@ -124,9 +124,9 @@ pub mod scenario {
         Failure, Fault, FaultKind, Faults, FinalTransactions, Finally, FullDisk, Impairment,
         Inscriptions, InvalidScenario, Isolated, Kills, Latency, Linearizable, Liveness, Load,
         Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient, NodeClients, NodeValues,
-        NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults, Rate, Reads, Report,
-        Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder, ScenarioFailed, Shape,
-        Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
+        NothingDoubled, NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults, Rate,
+        Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
+        ScenarioFailed, Shape, Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
     };
 
     // The same module as at the root, so that globs of both do not conflict.

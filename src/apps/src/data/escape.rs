@@ -10,7 +10,7 @@ use crate::data::{
 };
 
 /// The variables in `[client]` that are always text.
-pub(crate) const OPERANDS: [&str; 5] = ["key", "value", "old", "log", "mark"];
+pub(crate) const OPERANDS: [&str; 6] = ["key", "value", "old", "log", "queue", "mark"];
 
 /// The escaping of inserted values. The filter `safe` turns it off for one value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -33,6 +33,8 @@ pub(crate) struct KeyRequests {
     pub(crate) send: Option<Request>,
     pub(crate) poll: Option<Request>,
     pub(crate) log_console: Option<Console>,
+    pub(crate) enqueue: Option<Request>,
+    pub(crate) dequeue: Option<Request>,
     pub(crate) signs: Signs,
     /// Whether redirects to other nodes are followed.
     pub(crate) follows_redirects: bool,
@@ -113,6 +115,7 @@ impl KeyAccess {
                 it.transaction.is_some() || it.transaction_console.is_some()
             }
             (Self::Requests(it), ClientKind::Logs) => it.send.is_some() || it.log_console.is_some(),
+            (Self::Requests(it), ClientKind::Queues) => it.enqueue.is_some(),
             _ => false,
         }
     }

@@ -1,4 +1,4 @@
-//! Operations on keys, lists and logs, by the `[client]` table of an application file.
+//! Operations on keys, lists, logs and queues, by the `[client]` table of an application file.
 
 mod absence;
 pub(crate) mod answerers;
@@ -243,7 +243,10 @@ impl NodeClient {
                 .any(|it| self.cluster.lookalikes().contains(&entry(it)));
             received.answer.is_success = is_stored
                 || request.filter.is_some()
-                    && matches!(call, Call::Read { .. } | Call::Poll { .. })
+                    && matches!(
+                        call,
+                        Call::Read { .. } | Call::Poll { .. } | Call::Dequeue { .. }
+                    )
                     && error_body::is_error(body)
                     && absence::is_stated(body, call.key());
         }
@@ -330,6 +333,7 @@ fn probe(driver: &DriverCommand) -> Value {
     match driver.kinds[0] {
         ClientKind::Transactions => Call::Transaction(&[ListAction::read(PROBE_KEY)]).to_json(),
         ClientKind::Logs => Call::Poll { log, after }.to_json(),
+        ClientKind::Queues => Call::Dequeue { queue: PROBE_KEY }.to_json(),
         _ => PROBE.to_json(),
     }
 }

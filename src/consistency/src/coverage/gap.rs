@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{COMMITS_MIN, CONFLICTS_MIN, Counts, SUCCESSES_MIN};
-use crate::FaultSpan;
+use crate::{FaultSpan, Undelivered};
 
 /// Evidence that a history lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +43,10 @@ pub enum Gap {
     NoFinalRead(String),
     /// The search for an order of this key has used up its budget.
     UncheckedKey(String),
+    /// No client dequeued a message after the last fault.
+    NoDelivery,
+    /// Too many messages may be lost, or taken by dequeues with an unknown outcome.
+    Undelivered(Undelivered),
 }
 
 impl Gap {
@@ -108,6 +112,14 @@ impl fmt::Display for Gap {
             Self::UncheckedKey(key) => write!(
                 f,
                 "key {key:?} is not checked, since the search for an order used up its budget; write unique values, or use fewer clients"
+            ),
+            Self::NoDelivery => {
+                f.write_str("a client must dequeue a message, also after the last fault")
+            }
+            Self::Undelivered(it) => write!(
+                f,
+                "{} acknowledged messages were not delivered, and {} dequeues with an unknown outcome may have taken them; if their errors mean that nothing was taken, list those in `refused`",
+                it.messages, it.unknown_dequeues
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

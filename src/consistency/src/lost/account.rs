@@ -1,4 +1,4 @@
-//! The account of acknowledged writes, which is the same for keys, lists and logs.
+//! The account of acknowledged writes, which is the same for keys, lists, logs and queues.
 
 use std::fmt;
 
@@ -14,6 +14,8 @@ pub struct Losses {
     pub acknowledged: usize,
     /// Those that it lacks.
     pub lost: usize,
+    /// When each of these was sent, the earliest first.
+    pub written_us: Vec<u64>,
     /// Whether a later append or message has taken the place of one, which therefore is not merely late.
     pub is_overwritten: bool,
     /// The earliest of them.
@@ -22,11 +24,11 @@ pub struct Losses {
     pub(super) keys: Vec<String>,
 }
 
-/// What a final read shows of one key, list or log.
+/// What a final read shows of one key, list, log or queue.
 pub(crate) struct Account<'a> {
     pub(super) read: &'a Operation,
-    pub(super) acknowledged: usize,
-    pub(super) lost: usize,
+    pub(crate) acknowledged: usize,
+    pub(super) lost_us: Vec<u64>,
     pub(crate) is_overwritten: bool,
     pub(crate) first: Option<Violation>,
 }
@@ -36,17 +38,22 @@ impl<'a> Account<'a> {
         Self {
             read,
             acknowledged: 0,
-            lost: 0,
+            lost_us: Vec::new(),
             is_overwritten: false,
             first: None,
         }
     }
 
     /// Enters a write that was acknowledged before the read.
-    pub(crate) fn add(&mut self, is_found: bool, explain: impl FnOnce() -> Violation) {
+    pub(crate) fn add(
+        &mut self,
+        is_found: bool,
+        begin_us: u64,
+        explain: impl FnOnce() -> Violation,
+    ) {
         self.acknowledged += 1;
         if !is_found {
-            self.lost += 1;
+            self.lost_us.push(begin_us);
             self.first.get_or_insert_with(explain);
         }
     }
@@ -68,16 +75,24 @@ impl<'a> Account<'a> {
 
 impl fmt::Display for Losses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let writes = match self.first.operations[0].action {
-            Action::Send { .. } => "messages",
-            Action::Transaction { .. } => "appends",
-            _ => "writes",
-        };
-        write!(
-            f,
-            "{} of {} acknowledged {writes} are not on {}:",
-            self.lost, self.acknowledged, self.node
-        )?;
+        let Self {
+            lost,
+            acknowledged,
+            node,
+            ..
+        } = self;
+        let write = &self.first.operations[0];
+        write!(f, "{lost} of {acknowledged} acknowledged ")?;
+        match write.action {
+            Action::Enqueue { .. } => write!(
+                f,
+                "messages are lost; {} acknowledged the first",
+                write.answerer()
+            )?,
+            Action::Send { .. } => write!(f, "messages are not on {node}:")?,
+            Action::Transaction { .. } => write!(f, "appends are not on {node}:")?,
+            _ => write!(f, "writes are not on {node}:")?,
+        }
         self.keys.iter().try_for_each(|it| write!(f, "\n  {it}"))?;
         writeln!(f)?;
         self.first.fmt(f)

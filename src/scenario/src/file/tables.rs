@@ -8,9 +8,9 @@ use serde::{Deserialize, Deserializer, de::Error as _};
 use super::network::NetworkTable;
 use crate::{
     AllSubmitted, Always, Clients, ConsistentLogs, Convergence, FaultKind, Faults,
-    FinalTransactions, Finally, Isolated, Kills, Latency, Linearizable, Liveness, NothingLost,
-    Pauses, Query, RandomFaults, Reads, Requests, Restarts, ScenarioBuilder, Shows, Transfers,
-    Writes,
+    FinalTransactions, Finally, Isolated, Kills, Latency, Linearizable, Liveness, NothingDoubled,
+    NothingLost, Pauses, Query, RandomFaults, Reads, Requests, Restarts, ScenarioBuilder, Shows,
+    Transfers, Writes,
     kv::{Anomaly, Isolation, Read},
 };
 
@@ -28,6 +28,13 @@ pub(super) enum WorkloadTable {
     Reads {},
     Clients(ClientsTable),
     Transactions(ClientsTable),
+    Queues {
+        clients: usize,
+        queues: usize,
+        #[serde(default, deserialize_with = "trellis_settings::deserialize_duration")]
+        #[schemars(with = "Option<String>")]
+        give_up_after: Option<Duration>,
+    },
     Logs {
         clients: usize,
         logs: usize,
@@ -131,6 +138,7 @@ pub(super) enum ExpectTable {
         #[serde(default)]
         exactly_once: bool,
     },
+    NothingDoubled {},
     Shows {
         #[serde(deserialize_with = "anomaly")]
         #[schemars(with = "String")]
@@ -207,6 +215,18 @@ impl WorkloadTable {
                 };
                 scenario.workload(table.apply(Clients::with_logs))
             }
+            Self::Queues {
+                clients,
+                queues: keys,
+                give_up_after,
+            } => scenario.workload(
+                ClientsTable {
+                    clients,
+                    keys,
+                    give_up_after,
+                }
+                .apply(Clients::with_queues),
+            ),
             Self::RandomFaults {
                 faults,
                 may_refuse_to_start,
@@ -282,6 +302,7 @@ impl ExpectTable {
             Self::FinalTransactions { within } => {
                 scenario.expect(FinalTransactions::everywhere_within(within))
             }
+            Self::NothingDoubled {} => scenario.expect(NothingDoubled),
             Self::Shows { anomaly } => scenario.expect(Shows::anomaly(anomaly)),
             Self::Liveness { blocks_every } => {
                 scenario.expect(Liveness::blocks_every(blocks_every))

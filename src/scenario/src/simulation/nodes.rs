@@ -1,7 +1,7 @@
 //! The nodes of a world: a store with a leader, which is correct apart from its bug. They note what is true, without any rule of Trellis.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::Range,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -81,6 +81,11 @@ struct Facts {
     served: u64,
     /// The requests that a running majority has failed long after any failover.
     failed_late: u64,
+    /// The acknowledged messages that wait in queues, and those that a bug has taken from there.
+    waiting: BTreeSet<String>,
+    dropped: usize,
+    /// The dequeues whose clients got neither a result nor a refusal.
+    unanswered: usize,
 }
 
 impl Nodes {
@@ -195,6 +200,11 @@ impl Nodes {
                 is_refuted: true, ..
             } => Truth::False,
             Facts {
+                dropped,
+                unanswered,
+                ..
+            } if dropped > unanswered => Truth::False,
+            Facts {
                 has_bug_shown: true,
                 ..
             } => Truth::Either,
@@ -216,6 +226,8 @@ impl Nodes {
         let longest_ms = if path == "/work" { 4 } else { 200 };
         let [there, back] =
             [(); 2].map(|()| Duration::from_millis(self.state().random.u64(1..longest_ms)));
+        let dequeues = usize::from(path.starts_with("/dequeue"));
+        self.state().facts.unanswered += dequeues;
         sleep(there).await;
         let mut changes = self.changes.subscribe();
         while self.state().nodes[node].process == Process::Paused {
@@ -226,6 +238,9 @@ impl Nodes {
             .handle(node, &path, &body)
             .ok_or_else(|| RequestError::Driver("connection refused".to_owned()))?;
         sleep(back).await;
+        if status != 500 {
+            self.state().facts.unanswered -= dequeues;
+        }
         let location = (status == 307).then(|| {
             (
                 LOCATION,
@@ -261,6 +276,7 @@ impl State {
         if self.nodes.iter().all(|it| it.process == Process::Down) && self.shows(Bug::Volatile) {
             self.data.clear();
             self.facts.is_refuted |= self.facts.acknowledged > 0;
+            self.facts.dropped += std::mem::take(&mut self.facts.waiting).len();
         }
     }
 
@@ -406,6 +422,28 @@ impl State {
                 } else {
                     json!(offset)
                 }
+            }
+            ["enqueue", queue, value] => {
+                if self.began.elapsed().as_secs() < 8
+                    && self.random.u8(..5) == 0
+                    && self.shows(Bug::DropsMessages)
+                {
+                    self.facts.dropped += usize::from(is_answered);
+                } else {
+                    self.append(queue, value, false);
+                    self.facts
+                        .waiting
+                        .extend(is_answered.then(|| value.to_owned()));
+                }
+                json!(true)
+            }
+            ["dequeue", queue] if !self.is_rough() => {
+                let taken = self.data.get_mut(queue).and_then(Vec::pop);
+                json!(
+                    taken
+                        .map(|it| it.0)
+                        .inspect(|it| _ = self.facts.waiting.remove(it))
+                )
             }
             ["poll", ..] if self.is_rough() => json!([]),
             ["poll", log, after] => {

@@ -38,6 +38,7 @@ client.refused = [503]
 client.follow_redirects = true
 client.transaction = { request = "POST /transact", body = "{{ ops | tojson }}" }
 client.log = { send = "POST /send/{{ log }}/{{ value }}", poll = "GET /poll/{{ log }}/{{ after }}" }
+client.queue = { enqueue = "POST /enqueue/{{ queue }}/{{ value }}", dequeue = "POST /dequeue/{{ queue }}" }
 "#;
 
 struct Script<'a> {
@@ -57,6 +58,7 @@ pub(super) async fn play(world: &World, nodes: &Nodes, journal: Journal) -> Step
         Subject::Keys => script.history(ClientKind::Keys).await,
         Subject::Transactions => script.history(ClientKind::Transactions).await,
         Subject::Logs => script.history(ClientKind::Logs).await,
+        Subject::Queues => script.history(ClientKind::Queues).await,
         Subject::OneLeader => script.one_leader().await,
     }
 }
@@ -154,6 +156,10 @@ impl<'a> Script<'a> {
                     .await
             }
             ClientKind::Logs => kv.confirm_logs(WITHIN).await,
+            ClientKind::Queues => {
+                drop(kv.confirm_nothing_lost(WITHIN).await?);
+                kv.confirm_no_doubles(WITHIN).await
+            }
             _ => {
                 drop(kv.confirm_linearizable(WITHIN).await?);
                 kv.confirm_nothing_lost(WITHIN).await

@@ -40,6 +40,7 @@ pub(super) enum Subject {
     Copies,
     Transactions,
     Logs,
+    Queues,
     OneLeader,
 }
 
@@ -89,7 +90,7 @@ pub(super) struct Fault {
 
 impl World {
     pub(super) fn of(seed: u64) -> Self {
-        use Subject::{Copies, Keys, Load, Logs, OneLeader, Transactions, Writer};
+        use Subject::{Copies, Keys, Load, Logs, OneLeader, Queues, Transactions, Writer};
         let random = &mut Rng::with_seed(seed);
         let subject = pick(
             random,
@@ -101,6 +102,7 @@ impl World {
                 Copies,
                 Transactions,
                 Logs,
+                Queues,
                 OneLeader,
             ],
         );
@@ -110,12 +112,12 @@ impl World {
             Keys => &[Bug::Volatile, Bug::RefusesAfterRestart],
             Copies => &[Bug::Volatile, Bug::NoReplication],
             Transactions => &[Bug::Volatile],
-            Logs => &[Bug::Volatile, Bug::DropsMessages],
+            Logs | Queues => &[Bug::Volatile, Bug::DropsMessages],
             OneLeader => &[Bug::SecondLeader, Bug::HiddenLeader],
         };
         let nodes = pick(random, &[1, 3, 3]);
         // Clients make many operations a second.
-        let longest_s = if matches!(subject, Keys | Transactions | Logs) {
+        let longest_s = if matches!(subject, Keys | Transactions | Logs | Queues) {
             8
         } else {
             50

@@ -11,6 +11,12 @@ use crate::{
 
 /// How long the clients may need to complete their evidence after the workloads.
 const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
+const KINDS: [ClientKind; 4] = [
+    ClientKind::Keys,
+    ClientKind::Transactions,
+    ClientKind::Logs,
+    ClientKind::Queues,
+];
 
 /// Clients that stay with one node each, and write unique values to shared keys, lists or logs.
 ///
@@ -39,6 +45,11 @@ impl Clients {
         Self::of(ClientKind::Logs, count, logs)
     }
 
+    /// `count` clients that enqueue to this many queues, and dequeue from them.
+    pub fn with_queues(count: usize, queues: usize) -> Self {
+        Self::of(ClientKind::Queues, count, queues)
+    }
+
     fn of(kind: ClientKind, count: usize, keys: usize) -> Self {
         Self {
             kind,
@@ -61,6 +72,7 @@ impl fmt::Display for Clients {
         let shared = match self.kind {
             ClientKind::Transactions => "lists",
             ClientKind::Logs => "logs",
+            ClientKind::Queues => "queues",
             _ => "keys",
         };
         write!(f, "{} clients on {} {shared}", self.count, self.keys)
@@ -125,8 +137,7 @@ pub(crate) struct HistoryUse {
 impl HistoryUse {
     /// The state before any workload, for an application with this port.
     pub(crate) fn of(port: &dyn ReplicatedKv) -> Self {
-        let kinds = [ClientKind::Keys, ClientKind::Transactions, ClientKind::Logs];
-        let lacking = kinds.map(|it| port.lacks(it.into()).map(|needed| (it, needed)));
+        let lacking = KINDS.map(|it| port.lacks(it.into()).map(|needed| (it, needed)));
         Self {
             has_port: true,
             lacking: lacking.into_iter().flatten().collect(),
@@ -136,7 +147,7 @@ impl HistoryUse {
 
     /// Whether the application serves clients of any kind.
     pub(crate) fn serves_any(&self) -> bool {
-        self.has_port && self.lacking.len() < 3
+        self.has_port && self.lacking.len() < KINDS.len()
     }
 
     pub(crate) fn mistake(&self) -> Option<&'static str> {
@@ -267,6 +278,31 @@ impl Expectation for ConsistentLogs {
         if !self.allows_doubles {
             evidence = context.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?;
         }
+        context.record_evidence(self, evidence);
+        Ok(())
+    }
+}
+
+/// No message of the [`Clients`] is in its log twice, or is delivered twice by its queue.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct NothingDoubled;
+
+impl fmt::Display for NothingDoubled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("no message is doubled")
+    }
+}
+
+#[async_trait]
+impl Expectation for NothingDoubled {
+    fn plan(&self, plan: &mut Plan) {
+        let queues = plan.history.clients.filter(|it| *it == ClientKind::Queues);
+        plan.history.needed.push(queues.or(Some(ClientKind::Logs)));
+    }
+
+    async fn evaluate(&self, context: &Context) -> StepResult {
+        let evidence = context.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?;
         context.record_evidence(self, evidence);
         Ok(())
     }

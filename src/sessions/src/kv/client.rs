@@ -187,6 +187,10 @@ pub(super) async fn perform(
             let polled = port.poll_messages(node, key, after.as_ref()).await?;
             *messages = polled.into_iter().map(|(at, it)| (at, it.into())).collect();
         }
+        Action::Enqueue { value } => port.enqueue_message(node, key, value).await?,
+        Action::Dequeue { value } => {
+            *value = port.dequeue_message(node, key).await?.map(Into::into)
+        }
         _ => unreachable!("no generator makes other actions"),
     }
     Ok(Some(done))

@@ -226,6 +226,7 @@ impl KvSession {
             own if own == kind => return Ok(()),
             ClientKind::Transactions => "run transactions",
             ClientKind::Logs => "use logs",
+            ClientKind::Queues => "use queues",
             _ => "use single keys",
         };
         Err(StepError::mistake(format!(

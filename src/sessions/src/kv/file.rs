@@ -131,6 +131,10 @@ impl ReplicatedKv for FileKv {
                 file.serves(ClientKind::Logs),
                 "a table `log` in each [client] table of its file, or a driver with `log = true`",
             ),
+            KvFeature::Queues => (
+                file.serves(ClientKind::Queues),
+                "a table `queue` in each [client] table of its file, or a driver with `queue = true`",
+            ),
             KvFeature::Leader => (file.has_leader(), "`roles.leader` in its file"),
             KvFeature::Followers => (
                 file.reports(ReplicaField::Leader),
@@ -262,6 +266,26 @@ impl ReplicatedKv for FileKv {
     ) -> Result<Vec<(Offset, String)>, KvError> {
         let polled = self.client(node).poll_messages(log, after).await;
         polled.map_err(Self::error)
+    }
+
+    async fn enqueue_message(
+        &self,
+        node: &NodeHandle,
+        queue: &str,
+        value: &str,
+    ) -> Result<(), KvError> {
+        self.client(node)
+            .enqueue(queue, value)
+            .await
+            .map_err(Self::error)
+    }
+
+    async fn dequeue_message(
+        &self,
+        node: &NodeHandle,
+        queue: &str,
+    ) -> Result<Option<String>, KvError> {
+        self.client(node).dequeue(queue).await.map_err(Self::error)
     }
 
     async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {

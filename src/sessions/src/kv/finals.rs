@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use trellis_apps::__private::with_answerers;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, ClientKind, ListAction, Offset, Operation, Outcome};
@@ -20,7 +21,7 @@ use crate::{StepError, StepResult};
 /// The number of lists that one transaction reads.
 const LISTS_MAX: usize = 16;
 /// After so many empty polls in a row, a node has no further message.
-const EMPTY_POLLS_MAX: usize = 5;
+pub(super) const EMPTY_POLLS_MAX: usize = 5;
 
 /// The last write to a list or a log.
 pub(super) struct Marker {
@@ -29,7 +30,7 @@ pub(super) struct Marker {
 }
 
 impl KvSession {
-    /// Replaces the final reads of the lists or logs. It ends early at a node that lacks a write.
+    /// Replaces the final reads of the lists, logs or queues. It ends early at a node that lacks a write.
     ///
     /// # Errors
     /// A marker that is not acknowledged, or a node that cannot be read up to it, `within` the time.
@@ -38,7 +39,10 @@ impl KvSession {
         purpose: Purpose,
         within: Duration,
     ) -> StepResult<Evidence> {
-        let work = Box::pin(self.read_nodes(purpose, within));
+        let work: BoxFuture<_> = match self.client_kind() {
+            ClientKind::Queues => Box::pin(self.drain(purpose, within)),
+            _ => Box::pin(self.read_nodes(purpose, within)),
+        };
         self.waiter().interruptible(work).await?
     }
 
@@ -335,7 +339,11 @@ impl KvSession {
     }
 
     /// Waits before the next attempt, or returns `error` if there is none.
-    async fn wait_after(&self, error: KvError, patience: &mut Patience) -> Result<(), KvError> {
+    pub(super) async fn wait_after(
+        &self,
+        error: KvError,
+        patience: &mut Patience,
+    ) -> Result<(), KvError> {
         patience.bear(error)?;
         self.await_leader().await;
         Ok(())

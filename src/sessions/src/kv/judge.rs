@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, History, Operation, Violation};
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_runtime::__private::{Excuses, Symptom};
 
 use super::{KvSession, patience::Purpose, verify::Failure};
@@ -44,6 +44,12 @@ impl KvSession {
         match self.confirm_all_writes(Purpose::Losses, within).await {
             Err(lost) if !self.recorder.history().lost_writes().is_empty() => {
                 self.require_connected_writer().and(Err(lost))
+            }
+            Err(invented)
+                if invented.kind() == Some(VerdictKind::Violation)
+                    && self.client_kind() == ClientKind::Queues =>
+            {
+                Err(invented)
             }
             confirmed => completed.and(confirmed),
         }

@@ -1,4 +1,4 @@
-//! Verdicts on transactions and on logs.
+//! Verdicts on transactions, logs and queues.
 
 use std::time::Duration;
 
@@ -57,16 +57,22 @@ impl KvSession {
     /// # Errors
     /// The violations; the missing evidence; or no clients that use logs.
     pub async fn confirm_logs(&self, within: Duration) -> StepResult<Evidence> {
+        self.require_kind(ClientKind::Logs)?;
         self.confirm_logs_without(|it| it != Anomaly::DoubledWrite, within)
             .await
     }
 
-    /// The same for doubled messages alone.
+    /// The same for doubled messages alone. A queue must not invent any either.
     ///
     /// # Errors
     /// As for [`KvSession::confirm_logs`].
     pub async fn confirm_no_doubles(&self, within: Duration) -> StepResult<Evidence> {
         self.recorder.history().forbid_doubles();
+        if self.client_kind() == ClientKind::Queues {
+            let check = || self.violations().into_iter().map(with_text).collect();
+            return self.confirm_by(&check, Purpose::Order, false, within).await;
+        }
+        self.require_kind(ClientKind::Logs)?;
         self.confirm_logs_without(|it| it == Anomaly::DoubledWrite, within)
             .await
     }
@@ -78,7 +84,13 @@ impl KvSession {
         within: Duration,
     ) -> StepResult<Evidence> {
         let read = self.read_finally(purpose, within).await;
-        self.refuse(self.losses())?;
+        let mut invented = self.recorder.history().queue_violations();
+        invented.retain(|it| it.anomaly != Anomaly::DoubledWrite);
+        self.refuse(
+            self.losses()
+                .into_iter()
+                .chain(invented.into_iter().map(with_text)),
+        )?;
         Ok(self.cluster().with_left_out(read?))
     }
 
@@ -93,6 +105,7 @@ impl KvSession {
                     .violations
             }
             ClientKind::Logs => history.log_violations(),
+            ClientKind::Queues => history.queue_violations(),
             _ => history.violations(),
         }
     }
@@ -102,7 +115,6 @@ impl KvSession {
         is_forbidden: fn(Anomaly) -> bool,
         within: Duration,
     ) -> StepResult<Evidence> {
-        self.require_kind(ClientKind::Logs)?;
         let check = || {
             let mut violations = self.violations();
             // The account of losses reports those.
@@ -132,6 +144,9 @@ impl KvSession {
             Ok(())
         };
         let known = check();
+        // Only a wait shows that a message of a queue is not merely late.
+        let has_queues = self.client_kind() == ClientKind::Queues;
+        let losses = || self.losses().filter(|_| !has_queues);
         if !known.is_empty() {
             self.stop_clients().await;
             drop(
@@ -141,7 +156,7 @@ impl KvSession {
                 )
                 .await,
             );
-            self.refuse(self.losses().into_iter().chain(known))?;
+            self.refuse(losses().into_iter().chain(known))?;
         }
         completed?;
         let read = self.read_finally(purpose, within).await;
@@ -149,9 +164,7 @@ impl KvSession {
         if found.is_empty() && forbids_losses && purpose == Purpose::Losses {
             self.require_connected_writer()?;
         }
-        let losses = self
-            .losses()
-            .filter(|_| forbids_losses || !found.is_empty());
+        let losses = losses().filter(|_| forbids_losses || !found.is_empty());
         self.refuse(losses.into_iter().chain(found))?;
         Ok(read?.left_out().fold(self.evidence()?, |all, (node, why)| {
             all.leaving_out(node, why)

@@ -67,10 +67,12 @@ pub enum KvFeature {
     Transactions,
     /// Sends to logs, and polls.
     Logs,
-    /// Any of keys, transactions and logs.
+    /// Any of keys, transactions, logs and queues.
     Clients,
     /// Deletes of keys.
     Deletes,
+    /// Enqueues and dequeues.
+    Queues,
 }
 
 impl From<ClientKind> for KvFeature {
@@ -78,6 +80,7 @@ impl From<ClientKind> for KvFeature {
         match kind {
             ClientKind::Transactions => Self::Transactions,
             ClientKind::Logs => Self::Logs,
+            ClientKind::Queues => Self::Queues,
             _ => Self::Keys,
         }
     }
@@ -88,12 +91,13 @@ impl From<ClientKind> for KvFeature {
 pub trait ReplicatedKv: Send + Sync + 'static {
     /// What the application would need for `feature`; `None` if it has it. Steps that depend on a missing feature are refused.
     ///
-    /// By default it lacks only deletes, transactions and logs.
+    /// By default it lacks only deletes, transactions, logs and queues.
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         match feature {
             KvFeature::Deletes => Some("a port with deletes"),
             KvFeature::Transactions => Some("a port with transactions"),
             KvFeature::Logs => Some("a port with logs"),
+            KvFeature::Queues => Some("a port with queues"),
             _ => None,
         }
     }
@@ -254,6 +258,33 @@ pub trait ReplicatedKv: Send + Sync + 'static {
     ) -> Result<Vec<(Offset, String)>, KvError> {
         let _ = (node, log, after);
         Err(not_implemented("poll_messages"))
+    }
+
+    /// Adds `value` to `queue`.
+    ///
+    /// # Errors
+    /// As for [`ReplicatedKv::put`].
+    async fn enqueue_message(
+        &self,
+        node: &NodeHandle,
+        queue: &str,
+        value: &str,
+    ) -> Result<(), KvError> {
+        let _ = (node, queue, value);
+        Err(not_implemented("enqueue_message"))
+    }
+
+    /// Takes a message from `queue` for good, unless that is empty.
+    ///
+    /// # Errors
+    /// Unless it is [`KvError::NotLeader`], a message may have been taken anyway.
+    async fn dequeue_message(
+        &self,
+        node: &NodeHandle,
+        queue: &str,
+    ) -> Result<Option<String>, KvError> {
+        let _ = (node, queue);
+        Err(not_implemented("dequeue_message"))
     }
 
     /// Adds `node` as a learner, through `leader`.

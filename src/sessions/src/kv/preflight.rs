@@ -89,6 +89,7 @@ impl KvSession {
             let tried = match work {
                 Work::Keys(_) => self.try_operations(&node, &key).await.map(Some),
                 Work::Transactions(_) => self.try_transactions(&node, &key).await.map(|()| None),
+                Work::Queues(queues) => self.try_queue(&node, queues.name(0)).await.map(|()| None),
                 Work::Logs(logs) => self
                     .try_log(&node, logs.name(0), &mut earliest)
                     .await

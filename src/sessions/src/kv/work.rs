@@ -2,6 +2,7 @@
 
 mod keys;
 mod logs;
+mod queues;
 mod transactions;
 
 use std::{sync::Arc, time::Duration};
@@ -12,6 +13,7 @@ use trellis_consistency::{Action, ClientKind, ListAction};
 use self::{
     keys::KeyGenerator,
     logs::{LogGenerator, Logs},
+    queues::{QueueGenerator, Queues},
     transactions::{ActiveLists, TransactionGenerator},
 };
 use super::KvSession;
@@ -27,6 +29,7 @@ pub(super) enum Work {
     Keys(Arc<[String]>),
     Transactions(Arc<ActiveLists>),
     Logs(Arc<Logs>),
+    Queues(Arc<Queues>),
 }
 
 /// Chooses the operations of one client, and the pauses between them.
@@ -51,6 +54,10 @@ impl Work {
                 let names = (1..=count).map(|it| session.own_name(format!("log-{it}")));
                 Self::Logs(Arc::new(Logs::new(names)))
             }
+            ClientKind::Queues => {
+                let names = (1..=count).map(|it| session.own_name(format!("queue-{it}")));
+                Self::Queues(Arc::new(Queues::new(names)))
+            }
             _ => Self::Keys(keys.collect()),
         }
     }
@@ -60,6 +67,7 @@ impl Work {
             Self::Keys(_) => ClientKind::Keys,
             Self::Transactions(_) => ClientKind::Transactions,
             Self::Logs(_) => ClientKind::Logs,
+            Self::Queues(_) => ClientKind::Queues,
         }
     }
 
@@ -81,6 +89,7 @@ impl Work {
                 Box::new(TransactionGenerator::new(session, lists, random))
             }
             Self::Logs(logs) => Box::new(LogGenerator::new(session, logs, number, random)),
+            Self::Queues(queues) => Box::new(QueueGenerator::new(session, queues, random)),
         }
     }
 }
@@ -106,10 +115,19 @@ impl Generator for Writes {
                 (String::new(), Action::Transaction { ops })
             }
             Work::Logs(logs) => (logs.name(self.turn).to_owned(), send(&value)),
+            Work::Queues(queues) => (
+                queues.name(self.turn).to_owned(),
+                Action::Enqueue {
+                    value: value.into(),
+                },
+            ),
         }
     }
 
-    fn answered(&mut self, _: Option<Action>) -> Duration {
+    fn answered(&mut self, done: Option<Action>) -> Duration {
+        if let Work::Queues(queues) = &self.work {
+            queues.count(self.turn, done.as_ref());
+        }
         WRITE_EVERY
     }
 

@@ -172,8 +172,20 @@ fn judge(
                 "--isolation needs a history with transactions",
             ));
         }
-        ClientKind::Logs => {
-            for violation in history.log_violations() {
+        kind @ (ClientKind::Logs | ClientKind::Queues) => {
+            let found = if kind == ClientKind::Logs {
+                history.log_violations()
+            } else {
+                history.queue_violations()
+            };
+            let undelivered = history.undelivered();
+            notes.extend((undelivered.messages > 0).then(|| {
+                format!(
+                    "{} messages were not delivered, and {} dequeues have an unknown outcome",
+                    undelivered.messages, undelivered.unknown_dequeues
+                )
+            }));
+            for violation in found {
                 match violation.anomaly {
                     Anomaly::LostWrite => {}
                     Anomaly::DoubledWrite if !history.forbids_doubles() => {

@@ -32,12 +32,12 @@ impl Checker<'_> {
             };
         }
         let needs_keys = raw.requests_of_keys().next().is_some()
-            || raw.transaction.is_none() && raw.log.is_none();
+            || raw.transaction.is_none() && raw.log.is_none() && raw.queue.is_none();
         if needs_keys && (raw.write.is_none() || raw.read.is_none()) {
             let key = if raw.write.is_none() { "write" } else { "read" };
             let error = self.at(table.span(), format!("missing key `{key}`"));
             return Err(error.with_help(
-                "[client] needs `write` and `read`, a table `transaction` or `log`, or a `driver`",
+                "[client] needs `write` and `read`, a table `transaction`, `log` or `queue`, or a `driver`",
             ));
         }
         let console = raw
@@ -66,6 +66,11 @@ impl Checker<'_> {
             transaction: optional(transaction.as_ref(), &["ops"])?,
             send: optional(log.map(|it| &it.send), &["log", "value"])?,
             poll: optional(log.map(|it| &it.poll), &["log", "after"])?,
+            enqueue: optional(
+                raw.queue.as_ref().map(|it| &it.enqueue),
+                &["queue", "value"],
+            )?,
+            dequeue: optional(raw.queue.as_ref().map(|it| &it.dequeue), &["queue"])?,
             signs: self.signs(raw)?,
             follows_redirects: raw
                 .follow_redirects
@@ -80,6 +85,8 @@ impl Checker<'_> {
             &keys.transaction,
             &keys.send,
             &keys.poll,
+            &keys.enqueue,
+            &keys.dequeue,
         ];
         if let Some(key) = &raw.follow_redirects
             && requests.into_iter().flatten().all(|it| it.port().is_none())
@@ -92,33 +99,39 @@ impl Checker<'_> {
 
     fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
         let (text, [has_cas, has_delete], served, start_within) = match raw.get_ref() {
-            RawDriver::Short(command) => (command, [false; 2], [true, false, false], None),
+            RawDriver::Short(command) => (command, [false; 2], [true, false, false, false], None),
             RawDriver::Long {
                 command,
                 cas,
                 delete,
                 transactions,
                 log,
+                queue,
                 keys,
                 start_within,
             } => {
-                let keys = keys.unwrap_or(*cas || *delete || !(*transactions || *log));
+                let keys = keys.unwrap_or(*cas || *delete || !(*transactions || *log || *queue));
                 (
                     command,
                     [*cas, *delete],
-                    [keys, *transactions, *log],
+                    [keys, *transactions, *log, *queue],
                     *start_within,
                 )
             }
         };
-        let all = [ClientKind::Keys, ClientKind::Transactions, ClientKind::Logs];
+        let all = [
+            ClientKind::Keys,
+            ClientKind::Transactions,
+            ClientKind::Logs,
+            ClientKind::Queues,
+        ];
         let kinds = all.into_iter().zip(served).filter(|it| it.1);
         let kinds: Vec<ClientKind> = kinds.map(|it| it.0).collect();
         if kinds.is_empty() || (has_cas || has_delete) && !served[0] {
             let span = self.span_of(&raw.span(), "keys");
             return Err(self.at(
                 span,
-                "a driver without keys needs `transactions` or `log`, and has no `cas` or `delete`",
+                "a driver without keys needs `transactions`, `log` or `queue`, and has no `cas` or `delete`",
             ));
         }
         let command = self.lasting_command(&Spanned::new(raw.span(), text.clone()), "driver")?;

@@ -24,6 +24,8 @@ pub(in crate::file) struct RawClient {
     pub(in crate::file) transaction: Option<Spanned<RawTransaction>>,
     /// Requests that send to logs, and poll them.
     pub(in crate::file) log: Option<Spanned<RawLog>>,
+    /// Requests that enqueue and dequeue messages.
+    pub(in crate::file) queue: Option<RawQueue>,
     /// Instead of requests, a program that reads operations as JSON lines.
     pub(in crate::file) driver: Option<Spanned<RawDriver>>,
     /// Reads `key` from the node's own copy.
@@ -45,7 +47,7 @@ pub(in crate::file) struct RawClient {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, delete = true, transactions = true, log = true, keys = true, start_within = \"30s\" }"
+    expecting = "expected a command such as \"run ./client\", or { command = \"run ./client\", cas = true, delete = true, transactions = true, log = true, queue = true, keys = true, start_within = \"30s\" }"
 )]
 pub(in crate::file) enum RawDriver {
     Short(String),
@@ -64,7 +66,10 @@ pub(in crate::file) enum RawDriver {
         /// Whether it sends to logs, and polls them.
         #[serde(default)]
         log: bool,
-        /// Whether it writes and reads keys. By default it does, unless it has `transactions` or `log` and no `cas` or `delete`.
+        /// Whether it enqueues and dequeues messages.
+        #[serde(default)]
+        queue: bool,
+        /// Whether it writes and reads keys. By default it does, unless it has `transactions`, `log` or `queue` and no `cas` or `delete`.
         keys: Option<bool>,
         /// The time from its start to its first answer. The default is "30s".
         #[serde(default, deserialize_with = "deserialize_duration")]
@@ -110,6 +115,15 @@ pub(in crate::file) struct RawLog {
     pub(in crate::file) echo: Option<Text>,
 }
 
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::file) struct RawQueue {
+    /// Adds `value` to `queue`.
+    pub(in crate::file) enqueue: Spanned<RawRequest>,
+    /// Takes one message from `queue`, and gives its value; nothing or `null` if the queue is empty.
+    pub(in crate::file) dequeue: Spanned<RawRequest>,
+}
+
 impl RawTransaction {
     pub(in crate::file) fn request(&self) -> Option<Spanned<RawRequest>> {
         let request = self.request.as_ref()?;
@@ -146,7 +160,8 @@ impl RawClient {
     pub(in crate::file) fn requests(&self) -> Vec<Spanned<RawRequest>> {
         let logs = self.log.iter().map(Spanned::get_ref);
         let logs = logs.flat_map(|it| [&it.send, &it.poll]);
-        let all = self.requests_of_keys().chain(logs).cloned();
+        let queues = self.queue.iter().flat_map(|it| [&it.enqueue, &it.dequeue]);
+        let all = self.requests_of_keys().chain(logs).chain(queues).cloned();
         let transaction = self.transaction.as_ref();
         all.chain(transaction.and_then(|it| it.get_ref().request()))
             .collect()

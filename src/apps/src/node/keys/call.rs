@@ -39,13 +39,20 @@ pub(super) enum Call<'a> {
         log: &'a str,
         after: Option<&'a Offset>,
     },
+    Enqueue {
+        queue: &'a str,
+        value: &'a str,
+    },
+    Dequeue {
+        queue: &'a str,
+    },
 }
 
 impl Call<'_> {
     pub(super) fn operation(self) -> Operation {
         match self {
-            Self::Write { .. } | Self::Delete { .. } => Operation::Write,
-            Self::Read { .. } => Operation::Read,
+            Self::Write { .. } | Self::Delete { .. } | Self::Enqueue { .. } => Operation::Write,
+            Self::Read { .. } | Self::Dequeue { .. } => Operation::Read,
             Self::Swap { .. } => Operation::Swap,
             Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => Operation::Other,
         }
@@ -58,6 +65,7 @@ impl Call<'_> {
             }
             Self::Transaction(_) => ClientKind::Transactions,
             Self::Send { .. } | Self::Poll { .. } => ClientKind::Logs,
+            Self::Enqueue { .. } | Self::Dequeue { .. } => ClientKind::Queues,
         }
     }
 
@@ -73,12 +81,14 @@ impl Call<'_> {
             Self::Transaction(_) => (&keys.transaction, "transaction"),
             Self::Send { .. } => (&keys.send, "log"),
             Self::Poll { .. } => (&keys.poll, "log"),
+            Self::Enqueue { .. } => (&keys.enqueue, "queue"),
+            Self::Dequeue { .. } => (&keys.dequeue, "queue"),
         };
         let missing = || KeyError::Other(format!("the [client] table has no `{name}`"));
         request.as_ref().ok_or_else(missing)
     }
 
-    /// Its key or log; empty for a transaction.
+    /// Its key, log or queue; empty for a transaction.
     pub(super) fn key(&self) -> &str {
         match self {
             Self::Write { key, .. }
@@ -86,6 +96,7 @@ impl Call<'_> {
             | Self::Swap { key, .. }
             | Self::Delete { key } => key,
             Self::Send { log, .. } | Self::Poll { log, .. } => log,
+            Self::Enqueue { queue, .. } | Self::Dequeue { queue } => queue,
             Self::Transaction(_) => "",
         }
     }
@@ -96,7 +107,7 @@ impl Call<'_> {
             Self::Write { key, value } => &[key, value],
             Self::Read { key, .. } | Self::Delete { key } => &[key],
             Self::Swap { key, old, value } => &[key, value, old],
-            Self::Transaction(_) | Self::Send { .. } | Self::Poll { .. } => {
+            _ => {
                 let line = self.to_json();
                 let fields = line.as_object().into_iter().flatten();
                 let fields = fields.filter(|(name, _)| *name != "op");
@@ -126,6 +137,10 @@ impl Call<'_> {
             Self::Transaction(ops) => json!({ "op": "transaction", "ops": ops_json(ops) }),
             Self::Send { log, value } => json!({ "op": "send", "log": log, "value": value }),
             Self::Poll { log, after } => json!({ "op": "poll", "log": log, "after": after }),
+            Self::Enqueue { queue, value } => {
+                json!({ "op": "enqueue", "queue": queue, "value": value })
+            }
+            Self::Dequeue { queue } => json!({ "op": "dequeue", "queue": queue }),
         }
     }
 }

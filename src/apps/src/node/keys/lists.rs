@@ -1,4 +1,4 @@
-//! Transactions on lists, and sends and polls of logs.
+//! Transactions on lists, and the messages of logs and queues.
 
 use serde_json::Value;
 use trellis_consistency::{ListAction, Offset};
@@ -70,6 +70,26 @@ impl NodeClient {
         let messages = items(&result).and_then(|all| all.iter().map(message).collect());
         let expected = r#"pairs of offset and value, as in [[17, "a"], [18, "b"]]"#;
         messages.ok_or_else(|| self.unexpected("a poll", &result, expected))
+    }
+
+    /// Adds `value` to `queue`.
+    ///
+    /// # Errors
+    /// The message was not acknowledged.
+    pub async fn enqueue(&self, queue: &str, value: &str) -> Result<(), KeyError> {
+        self.perform(Call::Enqueue { queue, value }).await.map(drop)
+    }
+
+    /// Takes a message from `queue`, unless that is empty.
+    ///
+    /// # Errors
+    /// The answer shows neither a message nor an empty queue.
+    pub async fn dequeue(&self, queue: &str) -> Result<Option<String>, KeyError> {
+        let value = self.perform(Call::Dequeue { queue }).await?;
+        Ok(value
+            .as_str()
+            .filter(|it| !it.is_empty())
+            .map(str::to_owned))
     }
 
     /// A driver must keep to its protocol. A node may answer anything during a fault.

@@ -1,0 +1,176 @@
+//! The check of queues: each acknowledged message is dequeued in the end, and none that was not enqueued. No order is required.
+//!
+//! A final read is a dequeue that found a queue drained. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation, lost::Account};
+
+/// A pass leaves at most one in so many messages in doubt.
+const DOUBTFUL_PARTS: usize = 4;
+
+/// What the drained queues have not delivered.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Undelivered {
+    /// The acknowledged messages that no dequeue gave.
+    pub messages: usize,
+    /// The dequeues with an unknown outcome.
+    pub unknown_dequeues: usize,
+}
+
+/// One drained queue.
+struct Drained<'a> {
+    last: &'a Operation,
+    acknowledged: usize,
+    missing: Vec<&'a Operation>,
+    /// The unknown dequeues before it was first empty, and in all.
+    unknown_before: usize,
+    unknown: usize,
+}
+
+impl History {
+    /// The names of the queues that may have got a message.
+    pub fn queues(&self) -> impl Iterator<Item = &str> {
+        self.enqueues()
+            .map(|it| it.key.as_str())
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+    }
+
+    /// The first message of a queue that is doubled, the first that was refused, and the first that is invented.
+    pub fn queue_violations(&self) -> Vec<Violation> {
+        let enqueues: HashMap<_, _> = self.enqueues().map(|it| (message(it), it)).collect();
+        let mut delivered = HashMap::new();
+        let mut found = BTreeMap::new();
+        for dequeue in self.deliveries() {
+            let earlier = delivered.insert(message(dequeue), dequeue);
+            let enqueue = enqueues
+                .get(&message(dequeue))
+                .copied()
+                .filter(|it| Some(it.begin_us) <= dequeue.end_us);
+            let anomaly = match enqueue.map(|it| it.outcome) {
+                None => Anomaly::PhantomValue,
+                Some(Outcome::Failed) => Anomaly::RefusedWrite,
+                _ if earlier.is_some() => Anomaly::DoubledWrite,
+                _ => continue,
+            };
+            found
+                .entry(anomaly)
+                .or_insert(([enqueue, earlier, Some(dequeue)], 0_usize))
+                .1 += 1;
+        }
+        found
+            .into_iter()
+            .map(|(anomaly, (operations, count))| Violation {
+                detail: Some(format!(
+                    "found in {count} of {} deliveries",
+                    self.deliveries().count()
+                )),
+                ..self.violation(anomaly, operations.into_iter().flatten().cloned().collect())
+            })
+            .collect()
+    }
+
+    /// What its drained queues have not delivered.
+    pub fn undelivered(&self) -> Undelivered {
+        let queues = self.drained();
+        Undelivered {
+            messages: queues.iter().map(|it| it.missing.len()).sum(),
+            unknown_dequeues: queues.iter().map(|it| it.unknown).sum(),
+        }
+    }
+
+    /// The gap of drained queues that lack more messages than a pass may leave in doubt.
+    pub fn gap_of_drains(&self) -> Option<Gap> {
+        let queues = self.drained();
+        let undelivered = self.undelivered();
+        // Otherwise a long wait at a node with errors would explain any loss.
+        let is_unexplained = queues.iter().any(|it| it.missing.len() > it.unknown_before);
+        let is_much =
+            undelivered.messages * DOUBTFUL_PARTS > queues.iter().map(|it| it.acknowledged).sum();
+        (is_unexplained || is_much).then_some(Gap::Undelivered(undelivered))
+    }
+
+    pub(crate) fn gap_of_queues(&self) -> Option<Gap> {
+        let since_us = self.last_change_us();
+        (!self
+            .deliveries()
+            .any(|it| it.client.is_some() && it.begin_us >= since_us))
+        .then_some(Gap::NoDelivery)
+    }
+
+    pub(crate) fn accounts_of_queues(&self) -> impl Iterator<Item = Account<'_>> {
+        self.drained().into_iter().map(|queue| {
+            let mut account = Account::of(queue.last);
+            let lost = queue.missing.len().saturating_sub(queue.unknown);
+            account.acknowledged = queue.acknowledged - lost;
+            for enqueue in &queue.missing[..lost] {
+                account.add(false, enqueue.begin_us, || Violation {
+                    detail: Some(format!("this queue lacks {} messages, and {} of its dequeues have an unknown outcome", queue.missing.len(), queue.unknown)),
+                    ..self.violation(Anomaly::LostWrite, vec![(*enqueue).clone(), queue.last.clone()])
+                });
+            }
+            account
+        })
+    }
+
+    fn drained(&self) -> Vec<Drained<'_>> {
+        let lasts = self
+            .answered_final_reads()
+            .filter(|it| it.action.is_of_queue());
+        let mut queues: BTreeMap<_, _> = lasts
+            .map(|last| {
+                (
+                    &last.key,
+                    Drained {
+                        last,
+                        acknowledged: 0,
+                        missing: Vec::new(),
+                        unknown_before: 0,
+                        unknown: 0,
+                    },
+                )
+            })
+            .collect();
+        let delivered: HashSet<_> = self.deliveries().map(message).collect();
+        for it in &self.of_logs {
+            let Some(queue) = queues.get_mut(&it.key) else {
+                continue;
+            };
+            match (&it.action, it.outcome) {
+                (Action::Enqueue { .. }, Outcome::Ok) if it.end_us <= Some(queue.last.begin_us) => {
+                    queue.acknowledged += 1;
+                    queue
+                        .missing
+                        .extend((!delivered.contains(&message(it))).then_some(it));
+                }
+                (Action::Dequeue { .. }, Outcome::Unknown) => {
+                    queue.unknown += 1;
+                    queue.unknown_before += usize::from(it.begin_us <= queue.last.begin_us);
+                }
+                _ => {}
+            }
+        }
+        queues.into_values().collect()
+    }
+
+    fn enqueues(&self) -> impl Iterator<Item = &Operation> {
+        self.of_logs
+            .iter()
+            .filter(|it| matches!(it.action, Action::Enqueue { .. }))
+    }
+
+    fn deliveries(&self) -> impl Iterator<Item = &Operation> {
+        self.of_logs.iter().chain(&self.final_reads).filter(|it| {
+            it.outcome == Outcome::Ok && matches!(it.action, Action::Dequeue { value: Some(_) })
+        })
+    }
+}
+
+fn message(operation: &Operation) -> (&str, Option<&str>) {
+    (&operation.key, operation.action.value())
+}

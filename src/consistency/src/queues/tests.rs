@@ -1,0 +1,64 @@
+use crate::{Action, Anomaly, History, Operation, Outcome};
+
+/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. It has been stored and read again.
+fn history(text: &str) -> History {
+    let mut history = History::default();
+    for (word, at) in format!("+1 +2 +3 -3 -1 -2 {text}").split(' ').zip(0..) {
+        let value = word[1..].trim_end_matches(['?', '!']);
+        let action = match &word[..1] {
+            "+" => Action::Enqueue {
+                value: value.into(),
+            },
+            _ => Action::Dequeue {
+                value: (!value.is_empty()).then(|| value.into()),
+            },
+        };
+        let outcome = match &word[1 + value.len()..] {
+            "?" => Outcome::Unknown,
+            "!" => Outcome::Failed,
+            _ => Outcome::Ok,
+        };
+        let operation = Operation::new("A", "q", action, 2 * at).ended(outcome, 2 * at + 1);
+        match word {
+            "." => history.add_final_reads([operation]),
+            _ => _ = history.push(&operation),
+        }
+    }
+    History::from_lines(history.lines()).unwrap()
+}
+
+#[test]
+fn a_loss_is_certain_only_beyond_the_unknown_dequeues() {
+    for (text, lost, may_pass) in [
+        ("+a? +b! .", 0, true),
+        ("+a . -a", 0, true),
+        ("+a -? .", 0, true),
+        ("+a -! .", 1, false),
+        ("+a +b +c -? .", 2, false),
+        ("+a . -?", 0, false),
+        ("+a +b -? -? .", 0, false),
+    ] {
+        let history = history(text);
+        assert_eq!(history.losses().map_or(0, |it| it.lost), lost, "{text}");
+        assert_eq!(history.gap_of_drains().is_none(), may_pass, "{text}");
+    }
+}
+
+#[test]
+fn each_anomaly_is_named() {
+    for (text, expected) in [
+        ("+a? -a", None),
+        ("+a? -a -a", Some(Anomaly::DoubledWrite)),
+        ("+a! -a", Some(Anomaly::RefusedWrite)),
+        ("-a +a", Some(Anomaly::PhantomValue)),
+    ] {
+        assert_eq!(
+            history(text)
+                .queue_violations()
+                .first()
+                .map(|it| it.anomaly),
+            expected,
+            "{text}"
+        );
+    }
+}

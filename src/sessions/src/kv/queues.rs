@@ -1,0 +1,190 @@
+//! The preflight of queues, and the drain that takes the place of their final reads.
+
+use std::time::Duration;
+
+use trellis_apps::__private::with_answerers;
+use trellis_clock::{Instant, sleep};
+use trellis_consistency::{Action, Operation, Outcome};
+use trellis_domain::{Evidence, NodeHandle};
+
+use super::{
+    KvError, KvSession,
+    finals::EMPTY_POLLS_MAX,
+    patience::{Patience, Purpose, Readers},
+};
+use crate::{StepError, StepResult};
+
+/// The pause between two drains, while missing messages may still be delivered.
+const DRAIN_EVERY: Duration = Duration::from_secs(2);
+/// The dequeues in which the preflight must get its message, and then an empty queue.
+const DEQUEUES_MAX: usize = 15;
+
+impl KvSession {
+    pub(super) async fn try_queue(&self, node: &NodeHandle, queue: &str) -> Result<(), KvError> {
+        let sent = self.enqueue_new(node, queue).await?;
+        let mut taken = Vec::new();
+        for _ in 0..DEQUEUES_MAX {
+            match self.dequeue(node, queue).await? {
+                Some(value) => taken.push(value),
+                None if taken.contains(&sent) => return Ok(()),
+                None => self.await_leader().await,
+            }
+        }
+        taken.truncate(3);
+        Err(KvError::Other(format!(
+            "after an enqueue of {sent:?}, dequeues from {queue} gave {taken:?}; expected that value, and then nothing or null"
+        )))
+    }
+
+    /// Empties all queues through each node. For [`Purpose::Losses`], it then waits `within` this time for missing messages.
+    pub(super) async fn drain(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
+        if purpose == Purpose::Copies && self.running().len() > 1 {
+            return Err(StepError::mistake(
+                "a dequeue cannot show the copy of each node; claim that `no acknowledged write is lost`",
+            ));
+        }
+        self.stop_clients().await;
+        let began = Instant::now();
+        self.recorder.history().clear_final_reads_of_lists(None);
+        let queues: Vec<String> = self
+            .recorder
+            .history()
+            .queues()
+            .map(str::to_owned)
+            .collect();
+        let mut readers = self.drain_nodes(&queues, began + within).await?;
+        let empty_us = self.recorder.now_us();
+        let deadline = Instant::now() + within;
+        loop {
+            let last = |queue: &String| {
+                Operation::new(
+                    readers.served[0].as_str(),
+                    queue,
+                    Action::Dequeue { value: None },
+                    empty_us,
+                )
+                .ended(Outcome::Ok, self.recorder.now_us())
+            };
+            self.recorder
+                .history()
+                .add_final_reads(queues.iter().map(last));
+            let gap = self.recorder.history().gap_of_drains();
+            let Some(gap) = gap.filter(|_| purpose != Purpose::Order) else {
+                break;
+            };
+            if Instant::now() >= deadline {
+                return Err(StepError::inconclusive(gap.to_string()));
+            }
+            // A node that cannot be drained again may have the missing messages by now.
+            self.recorder.history().clear_final_reads_of_lists(None);
+            sleep(DRAIN_EVERY.min(within)).await;
+            readers = self.drain_nodes(&queues, deadline).await?;
+        }
+        let history = self.recorder.history();
+        let evidence = readers.evidence(history.len(), began)?;
+        let undelivered = history.undelivered();
+        if purpose == Purpose::Order || undelivered.messages == 0 {
+            return Ok(evidence);
+        }
+        let reason = format!(
+            "{} dequeues with an unknown outcome may have taken them",
+            undelivered.unknown_dequeues
+        );
+        let messages = format!("{} undelivered messages", undelivered.messages);
+        self.cluster()
+            .progress()
+            .note(&format!("note: {messages} are not judged: {reason}"));
+        Ok(evidence.leaving_out(messages, reason))
+    }
+
+    /// Nodes may each hold a part of a queue. At least one of the result has served.
+    async fn drain_nodes(&self, queues: &[String], deadline: Instant) -> StepResult<Readers> {
+        loop {
+            let mut readers = Readers::default();
+            let mut undrained: Vec<&String> = queues.iter().collect();
+            for node in self.nodes_for(Purpose::Losses) {
+                for queue in queues {
+                    let (drained, answerers) =
+                        with_answerers(node.name(), self.drain_queue(&node, queue, deadline)).await;
+                    match drained {
+                        Ok(()) => {
+                            undrained.retain(|it| *it != queue);
+                            readers.add(node.name(), answerers);
+                        }
+                        Err(KvError::NotLeader { .. }) => readers.refused.push(node.name().clone()),
+                        Err(error) => {
+                            return Err(StepError::from(error)
+                                .within(format!("cannot drain {queue} through {node}")));
+                        }
+                    }
+                }
+            }
+            let Some(queue) = undrained.first() else {
+                readers.refused.retain(|it| !readers.served.contains(it));
+                return Ok(readers);
+            };
+            if Instant::now() >= deadline {
+                return Err(StepError::inconclusive(format!(
+                    "no node serves {queue} in the end"
+                )));
+            }
+            self.await_leader().await;
+        }
+    }
+
+    async fn drain_queue(
+        &self,
+        node: &NodeHandle,
+        queue: &str,
+        deadline: Instant,
+    ) -> Result<(), KvError> {
+        let mut patience = Patience::new(Purpose::Losses, deadline);
+        let mut empty = 0;
+        let mut probes = Vec::new();
+        // A queue may deliver one message for ever.
+        for _ in 0..10 * self.clients.values_used() + 1000 {
+            match self.dequeue(node, queue).await {
+                Ok(None) if empty + 1 == EMPTY_POLLS_MAX => return Ok(()),
+                Ok(Some(value)) if probes.contains(&value) => {}
+                Ok(value) => {
+                    empty = if value.is_some() { 0 } else { empty + 1 };
+                    patience.progress();
+                }
+                Err(refusal @ KvError::NotLeader { .. }) => {
+                    self.wait_after(refusal, &mut patience).await?
+                }
+                Err(error) => {
+                    self.wait_after(error, &mut patience).await?;
+                    // Each dequeue without a result can hide a loss.
+                    loop {
+                        match self.enqueue_new(node, queue).await {
+                            Ok(value) => break probes.push(value),
+                            Err(error) => self.wait_after(error, &mut patience).await?,
+                        }
+                    }
+                }
+            }
+        }
+        Err(KvError::Other("it does not become empty".to_owned()))
+    }
+
+    async fn enqueue_new(&self, node: &NodeHandle, queue: &str) -> Result<String, KvError> {
+        let value = self.clients.next_value();
+        self.record(
+            node,
+            queue,
+            Action::Enqueue {
+                value: value.as_str().into(),
+            },
+        )
+        .await?;
+        Ok(value)
+    }
+
+    async fn dequeue(&self, node: &NodeHandle, queue: &str) -> Result<Option<String>, KvError> {
+        let done = self
+            .record(node, queue, Action::Dequeue { value: None })
+            .await?;
+        Ok(done.value().map(str::to_owned))
+    }
+}
