@@ -247,7 +247,7 @@ fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)
     change(&mut operation.key);
     match &mut operation.action {
         Action::Write { value } | Action::Send { value, .. } | Action::Enqueue { value } => {
-            change(value)
+            change(value);
         }
         Action::Delete => {}
         Action::Read { value } | Action::Dequeue { value } => value.iter_mut().for_each(change),
@@ -371,7 +371,7 @@ mod tests {
     #[test]
     fn transactions_and_logs_that_cannot_be_judged_are_refused() {
         let append = |n| format!(r#"{{"op":"append","key":"k","value":"{n}"}},"#);
-        let appends = format!(r#""ops":[{}"#, (0..300).map(append).collect::<String>());
+        let appends = format!(r#""ops":[{}"#, (0..3000).map(append).collect::<String>());
         for (text, from, to, expected) in [
             (
                 TRANSACTIONS,
@@ -395,7 +395,7 @@ mod tests {
                 TRANSACTIONS,
                 r#""ops":["#,
                 &appends,
-                "line 2: a key has at most 256 appends",
+                "line 2: a key has at most 2048 appends",
             ),
             (LOGS, r#""b""#, r#""a""#, "line 3: \"a\" is sent again"),
             (

@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
             }
             match self.rest.as_bytes() {
                 [b';', ..] => {
-                    _ = self.take(self.rest.find(['\n', '\r']).unwrap_or(self.rest.len()))
+                    _ = self.take(self.rest.find(['\n', '\r']).unwrap_or(self.rest.len()));
                 }
                 [b'#', b'_', ..] => {
                     self.take(2);
