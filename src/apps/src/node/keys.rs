@@ -6,8 +6,12 @@ mod call;
 mod classify;
 mod console;
 mod lists;
+mod operands;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use node_http::Connections;
 use serde_json::Value;
@@ -45,6 +49,7 @@ pub struct KeyConnection {
     drivers: Drivers,
     pub(crate) http: Arc<Connections>,
     is_patient: bool,
+    statements: Arc<Mutex<Vec<String>>>,
 }
 
 impl KeyConnection {
@@ -220,7 +225,8 @@ impl NodeClient {
     }
 
     async fn by_request(&self, keys: &KeyRequests, call: Call<'_>) -> Result<Value, KeyError> {
-        let (request, operands) = (call.request(keys)?, call.operands());
+        let request = call.request(keys)?;
+        let operands = self.operands_for(request, call);
         let entry = |value: &str| (call.key().to_owned(), value.to_owned());
         if let Call::Write { value, .. } | Call::Swap { value, .. } = call
             && (keys.signs.occur_in(value)
@@ -263,7 +269,15 @@ impl NodeClient {
         let class = classify(call.operation(), said);
         let text = |more: &str| {
             let request = self.rendered(request, &operands);
-            format!("{request} returned {}{more}", received.answer)
+            let value = operands.get("value").and_then(minijinja::Value::as_str);
+            let doubt = self
+                .quoting_doubt(call.key(), value.unwrap_or_default())
+                .map(|it| format!("; {it}"));
+            format!(
+                "{request} returned {}{more}{}",
+                received.answer,
+                doubt.unwrap_or_default()
+            )
         };
         Err(match (class, self.unfollowed(request, &received)) {
             (Class::Value(value), _) => return Ok(value),

@@ -148,6 +148,7 @@ impl NodeClient {
             let mut answers = Vec::new();
             let mut complaint = None;
             for statement in statements {
+                self.note_statement(|| statement.clone());
                 let printed =
                     lease
                         .say(&format!("{statement}\n{echo}"))
@@ -211,7 +212,8 @@ impl NodeClient {
             return Ok(statement);
         }
         let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
-        let rendered = template::render(text, &self.variables(operands));
+        let operands = self.typed(operands.clone(), &[text]);
+        let rendered = template::render(text, &self.variables(&operands));
         rendered.map_err(|error| KeyError::Driver(failed(error)))
     }
 }

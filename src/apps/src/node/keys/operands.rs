@@ -1,0 +1,116 @@
+//! Operands in statements: their type, the quotes that Trellis cannot add, and what was sent in the end.
+
+use std::sync::{LazyLock, PoisonError};
+
+use regex::Regex;
+
+use super::{Call, KeyConnection, PROBE_KEY};
+use crate::{
+    data::{
+        self,
+        escape::Escape,
+        template::{self, Variables},
+    },
+    file::keys::KeyAccess,
+    node::client::NodeClient,
+    request::{Request, RequestKind},
+};
+
+/// As many as the longest transaction of the preflight has.
+const STATEMENTS_KEPT: usize = 6;
+
+impl KeyConnection {
+    /// The last statements that consoles and the input of commands have got.
+    pub fn last_statements(&self) -> Vec<String> {
+        self.statements
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+}
+
+impl NodeClient {
+    /// Why a write may have reached its node with another key or value than these.
+    pub fn quoting_doubt(&self, key: &str, value: &str) -> Option<String> {
+        let KeyAccess::Requests(keys) = self.file.client.as_ref()? else {
+            return None;
+        };
+        let bodies: Vec<_> = [&keys.write, &keys.read]
+            .into_iter()
+            .flatten()
+            .filter_map(unescaped_body)
+            .map(|it| it.replace(char::is_whitespace, ""))
+            .collect();
+        let (name, text) = [("key", key), ("value", value)]
+            .into_iter()
+            .find(|(name, text)| {
+                let bare = format!("{{{{{name}}}}}");
+                text.contains(['\'', '"', '`', '\\', '\n', '\r'])
+                    && bodies.iter().any(|it| it.contains(&bare) && *it != bare)
+            })?;
+        Some(format!(
+            r#"the {name} {text:?} was inserted into a statement without quoting, so the node may have got another one; escape it in the file, as in {{{{ {name} | replace("'", "''") }}}}"#
+        ))
+    }
+
+    /// Makes an offset that came as digits in a text a number, if one of the `templates` computes with it. Others may rely on the text.
+    pub(super) fn typed(&self, mut operands: Variables, templates: &[&str]) -> Variables {
+        // These operators also take a text, and give a wrong result for it.
+        static OPERATOR: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r"\{[{%][^}]*(?:after\b[^|}]*(?:[*<>]|[=!]= *\d|is (?:number|integer)|\] *\| *m(?:ax|in))|[*<>] *after\b)").expect("the pattern is valid")
+        });
+        if let Some(number) = operands
+            .get("after")
+            .and_then(|it| it.as_str()?.parse::<u64>().ok())
+        {
+            let variables = self.variables(&operands);
+            if templates
+                .iter()
+                .any(|it| OPERATOR.is_match(it) || template::render(it, &variables).is_err())
+            {
+                operands.insert("after".to_owned(), number.into());
+            }
+        }
+        operands
+    }
+
+    /// The operands of `call` for `request`, whose input is noted as a statement.
+    pub(super) fn operands_for(&self, request: &Request, call: Call<'_>) -> Variables {
+        let mut operands = call.operands();
+        if matches!(call, Call::Poll { .. }) {
+            operands = self.typed(operands, &request.templates());
+        }
+        if let Some(input) = request.input.as_ref().filter(|_| call.key() != PROBE_KEY) {
+            self.note_statement(|| {
+                data::fill_text(
+                    &template::render(input, &self.variables(&operands)).unwrap_or_default(),
+                )
+            });
+        }
+        operands
+    }
+
+    pub(super) fn note_statement(&self, statement: impl FnOnce() -> String) {
+        // The clients of a history send too many, and have passed the preflight.
+        if let Some(connection) = self.connection.as_ref().filter(|it| !it.is_patient) {
+            let statement = statement();
+            let mut kept = connection
+                .statements
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            if kept.len() == STATEMENTS_KEPT {
+                kept.remove(0);
+            }
+            kept.push(statement);
+        }
+    }
+}
+
+fn unescaped_body(request: &Request) -> Option<&String> {
+    match &request.kind {
+        RequestKind::Http { body, headers, .. } => body
+            .as_ref()
+            .filter(|it| Escape::of_body(it, headers) == Escape::Nothing),
+        _ => request.input.as_ref(),
+    }
+}
