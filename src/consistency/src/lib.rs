@@ -32,6 +32,7 @@ mod logs;
 mod lost;
 mod operation;
 mod queues;
+mod series;
 mod transactions;
 mod violation;
 
@@ -42,5 +43,6 @@ pub use logs::Offset;
 pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
 pub use queues::Undelivered;
+pub use series::Second;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};

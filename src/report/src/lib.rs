@@ -7,6 +7,7 @@ mod event;
 mod event_log;
 mod fact;
 mod failure;
+mod finding;
 mod folder;
 mod history;
 mod junit;
@@ -27,6 +28,7 @@ pub use event::{
 pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
 pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};
 pub use failure::{FailedStep, FailureReport, LogLine};
+pub use finding::{FaultFact, Finding};
 pub use folder::{RunFolder, RunFolderError};
 pub use history::{AttemptHistory, History, Span};
 pub use log_excerpt::LogExcerpt;

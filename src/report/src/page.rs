@@ -4,6 +4,7 @@
 
 mod attempt;
 mod budget;
+mod clients;
 mod observed;
 
 use std::{
@@ -34,6 +35,8 @@ const AFTER_DATA: &str = concat!(
     include_str!("page/web/elements.js"),
     include_str!("page/web/overview.js"),
     include_str!("page/web/steps.js"),
+    include_str!("page/web/charts.js"),
+    include_str!("page/web/anomaly.js"),
     include_str!("page/web/timeline.js"),
     include_str!("page/web/logs.js"),
     include_str!("page/web/scenario.js"),

@@ -13,7 +13,7 @@ use std::{
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 use trellis_domain::{Evidence, NodeName};
-use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact};
+use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact, Finding};
 
 use self::incidents::Incident;
 use crate::LogDigest;
@@ -64,6 +64,8 @@ struct State {
     /// A folder on the disk that the nodes write to.
     output: Option<PathBuf>,
     logs: BTreeMap<NodeName, LogDigest>,
+    /// What has refuted the claim of the step.
+    finding: Option<Finding>,
 }
 
 impl Default for Journal {
@@ -144,9 +146,36 @@ impl Journal {
         }
     }
 
+    /// Like [`Journal::observe`], for tables with times of the attempt. Each gets `attempt_us`, which relates those to the time of its event.
+    pub fn observe_timed(&self, facts: impl FnOnce() -> Vec<Fact>) {
+        self.observe(|| {
+            let mut facts = facts();
+            for table in facts.iter_mut().filter_map(|it| it.value.as_object_mut()) {
+                table.insert("attempt_us".to_owned(), self.elapsed_us().into());
+            }
+            facts
+        });
+    }
+
+    /// Records what has refuted the claim of the current step.
+    pub fn found(&self, finding: Finding) {
+        self.observe_timed(|| vec![Fact::new("failure", None, &finding)]);
+        self.0
+            .state
+            .send_modify(|state| state.finding = Some(finding));
+    }
+
+    /// What was last [found](Journal::found) in that step.
+    pub fn finding(&self) -> Option<Finding> {
+        self.0.state.borrow().finding.clone()
+    }
+
     /// Sets the current step.
     pub fn begin_step(&self, text: String) {
-        self.0.state.send_modify(|state| state.step = text);
+        self.0.state.send_modify(|state| {
+            state.step = text;
+            state.finding = None;
+        });
     }
 
     /// The step that runs, or ran last.

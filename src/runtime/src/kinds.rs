@@ -37,6 +37,7 @@ impl Cluster {
         }
         self.prepare_start(&self.permit(name, Operation::Restart)?)
             .await?;
+        self.timeline().explain_downtime(name, "upgrade");
         // The new kind may have other alarms.
         self.inner.logs.catch_up().await;
         let announced = self.announce(permit.operation(), name).await;

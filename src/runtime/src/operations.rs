@@ -116,6 +116,7 @@ impl Cluster {
         let permit = self.permit(name, Operation::Restart)?;
         if !permit.node().state.is_down() {
             self.stop(name).await?;
+            self.timeline().explain_downtime(name, "restart");
         }
         self.start_again(&permit).await
     }
@@ -202,6 +203,7 @@ impl Cluster {
         if let Some(fleet) = &self.inner.fleet {
             fleet.set_wiped(permit.name(), false);
         }
+        self.timeline().explain_downtime(name, "restore");
         self.record_operation(&permit, took, &format!("{label:?} of {source}"));
         Ok(())
     }

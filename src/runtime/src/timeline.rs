@@ -12,7 +12,7 @@ use trellis_bootstrap::SharedInventory;
 use trellis_clock::Epoch;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;
-use trellis_report::Fact;
+use trellis_report::{Fact, Finding};
 
 pub use view::{FaultKind, FaultPeriod, Member, TimelineView};
 
@@ -70,6 +70,20 @@ impl Timeline {
         u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
     }
 
+    /// A finding of the current step, with the faults from `begin_us` to `end_us`.
+    pub fn finding(&self, begin_us: u64, end_us: u64) -> Finding {
+        let mut finding = Finding::default();
+        finding.claim = self.journal.step();
+        finding.begin_us = begin_us;
+        finding.end_us = end_us;
+        finding.faults = self
+            .view()
+            .during(begin_us, end_us)
+            .filter_map(FaultPeriod::fact)
+            .collect();
+        finding
+    }
+
     /// The handle for the cluster of a dependency.
     pub(crate) fn for_dependency(&self) -> Self {
         Self {
@@ -100,7 +114,11 @@ impl Timeline {
             _ => None,
         };
         let announce = |kind| {
-            self.change(|view, now_us| view.announce(kind, node, self.is_dependency, now_us))
+            self.change(|view, now_us| {
+                let index = view.announce(kind, node, self.is_dependency, now_us)?;
+                view.rename(index, &operation.to_string());
+                Some(index)
+            })
         };
         Injection {
             timeline: self,
@@ -123,7 +141,11 @@ impl Timeline {
 
     /// Names the open downtime of `node` after its `cause`.
     pub(crate) fn explain_downtime(&self, node: &NodeName, cause: &str) {
-        self.change(|view, _| view.explain_downtime(node, cause));
+        self.change(|view, _| {
+            if let Some(index) = view.find(FaultKind::Downtime, node, self.is_dependency) {
+                view.rename(index, cause);
+            }
+        });
     }
 
     /// Opens those of `faults` that are new.
@@ -170,10 +192,22 @@ impl Timeline {
 
     fn change<T>(&self, change: impl FnOnce(&mut TimelineView, u64) -> T) -> T {
         let mut result = None;
+        let mut changed = Vec::new();
         self.view.send_if_modified(|view| {
+            let view = Arc::make_mut(view);
             let before = view.version();
-            result = Some(change(Arc::make_mut(view), self.now_us()));
+            result = Some(change(view, self.now_us()));
+            changed = std::mem::take(&mut view.unreported);
             view.version() != before
+        });
+        changed.dedup();
+        self.journal.observe_timed(|| {
+            let view = self.view();
+            changed
+                .iter()
+                .filter_map(|index| view.faults()[*index].fact())
+                .map(|it| Fact::new("fault", None, it))
+                .collect()
         });
         result.expect("send_if_modified calls its closure once")
     }

@@ -5,6 +5,7 @@ mod client;
 mod clients;
 mod file;
 mod finals;
+pub(crate) mod findings;
 pub(crate) mod haste;
 mod judge;
 mod lists;

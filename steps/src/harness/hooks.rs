@@ -188,6 +188,12 @@ impl Context {
         // The node states after the last step, before they are stopped.
         let nodes = world.cluster().ok().map(describe_nodes);
         let situation = Situation::of(world);
+        if let Some(situation) = situation
+            .as_ref()
+            .filter(|it| !passed && it.finding.headline.is_empty())
+        {
+            world.attempt.journal.found(situation.finding.clone());
+        }
         let (kinds, incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
         if !incidents.is_empty() {
             // The event log also has the ends and alarms that a fault or a step allows.

@@ -1,9 +1,9 @@
-//! The two lines below the headline of a failure: the active faults and who leads, and the nodes with the suspect.
+//! The two lines below the headline of a failure: its faults and who leads, and the nodes with the suspect.
 
 use std::collections::BTreeSet;
 
 use trellis_domain::NodeName;
-use trellis_report::ClusterEvent;
+use trellis_report::{ClusterEvent, FaultFact, Finding};
 use trellis_runtime::FaultKind;
 use trellis_sessions::kv::{KvFeature, ReplicaView};
 
@@ -16,6 +16,10 @@ type Nodes<'a> = BTreeSet<&'a NodeName>;
 
 /// A cluster after the last step of its scenario.
 pub(super) struct Situation {
+    /// That of a checker, or else one for the time of the last step.
+    pub(super) finding: Finding,
+    /// The fault that ended last.
+    last_ended: Option<FaultFact>,
     /// The open faults, each with the nodes that it names.
     faults: Vec<(String, Vec<NodeName>)>,
     view: Option<ReplicaView>,
@@ -28,7 +32,19 @@ pub(super) struct Situation {
 impl Situation {
     /// `None` without a cluster.
     pub(super) fn of(world: &TrellisWorld) -> Option<Self> {
-        let timeline = world.cluster().ok()?.timeline().view();
+        let timeline = world.cluster().ok()?.timeline();
+        let since = |begin_us| timeline.finding(begin_us, timeline.now_us());
+        let finding = world
+            .attempt
+            .journal
+            .finding()
+            .unwrap_or_else(|| since(world.attempt.steps.begun_us));
+        let last_ended = since(0)
+            .faults
+            .into_iter()
+            .filter(|it| it.end_us.is_some())
+            .max_by_key(|it| it.end_us);
+        let timeline = timeline.view();
         let faults = timeline.open().filter(|it| it.kind != FaultKind::Join);
         let kv = world.kv().ok().filter(|it| it.has(KvFeature::Leader));
         let nodes = world.inventory().ok()?;
@@ -36,6 +52,8 @@ impl Situation {
             .nodes()
             .map(|it| (it.name().clone(), it.state.to_string()));
         Some(Self {
+            finding,
+            last_ended,
             faults: faults
                 .map(|it| (it.to_string(), it.nodes.clone()))
                 .collect(),
@@ -59,15 +77,22 @@ impl Situation {
     /// `error` with its lines after the first one.
     pub(super) fn inserted_in(&self, error: &str) -> String {
         let (headline, details) = error.split_at(error.find('\n').unwrap_or(error.len()));
-        let faults = match listed(self.faults.iter().map(|(name, _)| name.clone())) {
-            none if none.is_empty() => "no active fault".to_owned(),
-            faults => format!("active: {faults}"),
+        let circumstances = self.finding.circumstances();
+        // The error of a checker has that line already, unless a crash comes before it.
+        let (faults, suspects, details) = match details.strip_prefix(&format!("\n{circumstances}"))
+        {
+            Some(details) => {
+                let names = self.nodes.iter().map(|(name, _)| name);
+                (
+                    circumstances,
+                    names
+                        .filter(|name| self.finding.nodes.iter().any(|it| it == name.as_str()))
+                        .collect(),
+                    details,
+                )
+            }
+            None => (self.faults_and_leader(), self.suspects(headline), details),
         };
-        let leader = self
-            .view
-            .as_ref()
-            .map(|it| format!("; {}", it.leadership()));
-        let (leader, suspects) = (leader.unwrap_or_default(), self.suspects(headline));
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(name, _)| !suspects.contains(name));
         let nodes = listed(nodes.into_iter().map(|(name, state)| {
@@ -78,7 +103,25 @@ impl Situation {
             };
             format!("{name} {state}{mark}")
         }));
-        format!("{headline}\n{faults}{leader}\n{nodes}{details}")
+        format!("{headline}\n{faults}\n{nodes}{details}")
+    }
+
+    fn faults_and_leader(&self) -> String {
+        let active = listed(self.faults.iter().map(|(name, _)| name.clone()));
+        let faults = match &self.last_ended {
+            _ if self.finding.operations.is_empty()
+                && self.finding.faults.len() > self.faults.len() =>
+            {
+                self.finding.circumstances()
+            }
+            _ if !active.is_empty() => format!("active: {active}"),
+            Some(fault) => format!("after the {fault}"),
+            None => "no active fault".to_owned(),
+        };
+        match &self.view {
+            Some(view) => format!("{faults}; {}", view.leadership()),
+            None => faults,
+        }
     }
 
     /// The nodes that crashed, or else those of the first sign that applies to some nodes but not to all.

@@ -46,6 +46,8 @@ pub(crate) struct Attempt {
 pub(crate) struct StepsSoFar {
     /// The number of steps of the feature that have begun.
     pub(crate) begun: u64,
+    /// When the last of them began.
+    pub(crate) begun_us: u64,
     /// The number of those with random faults.
     pub(crate) random: usize,
     /// How long the current step has waited for nodes to have their roles.

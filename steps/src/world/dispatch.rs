@@ -33,6 +33,7 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<Ru
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.attempt.journal.begin_step(text);
     world.attempt.steps.begun += 1;
+    world.attempt.steps.begun_us = world.attempt.journal.elapsed_us();
     if step.ty == StepType::When {
         world.attempt.steps.last_action = world.log_marks();
     }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize as _, Serialize};
 
-use crate::{AttemptHistory, Span};
+use super::clients::{Period, periods};
+use crate::{AttemptHistory, FaultFact, Finding, Span};
 
 /// The maximum number of points of one line in a chart.
 const POINTS_MAX: u64 = 1_000;
@@ -18,6 +19,11 @@ pub(super) struct Observed {
     states: BTreeMap<&'static str, BTreeMap<String, Vec<Span>>>,
     /// Numbers over time, by title and node.
     charts: BTreeMap<String, BTreeMap<String, Vec<Point>>>,
+    /// The time of the run from which those of the fields below count.
+    origin_us: u64,
+    faults: Vec<FaultFact>,
+    clients: Vec<Period>,
+    finding: Option<Finding>,
 }
 
 impl Observed {
@@ -26,11 +32,38 @@ impl Observed {
         let gap_us = history.until_us.saturating_sub(from_us) / POINTS_MAX;
         let mut observed = Self::default();
         for (kind, nodes) in history.facts {
-            for (node, spans) in nodes {
-                observed.add(&kind, &node, spans, gap_us);
+            if !observed.add_timed(&kind, &nodes) {
+                for (node, spans) in nodes {
+                    observed.add(&kind, &node, spans, gap_us);
+                }
             }
         }
         observed
+    }
+
+    /// Returns whether these values have times of their own. An application may use the same kinds for others.
+    fn add_timed(&mut self, kind: &str, nodes: &BTreeMap<String, Vec<Span>>) -> bool {
+        let spans = nodes.values().flatten();
+        let origins = spans
+            .clone()
+            .filter_map(|it| Some(it.from_us.saturating_sub(it.value["attempt_us"].as_u64()?)));
+        let Some(origin_us) = origins.min() else {
+            return false;
+        };
+        match kind {
+            "operations" => self.clients = periods(nodes),
+            "failure" => self.finding = spans.flat_map(|it| Finding::deserialize(&it.value)).next(),
+            "fault" => {
+                let latest: BTreeMap<_, _> = spans
+                    .flat_map(|it| FaultFact::deserialize(&it.value))
+                    .map(|it| ((it.begin_us, it.number), it))
+                    .collect();
+                self.faults = latest.into_values().collect();
+            }
+            _ => return false,
+        }
+        self.origin_us = origin_us;
+        true
     }
 
     fn add(&mut self, kind: &str, node: &str, spans: Vec<Span>, gap_us: u64) {

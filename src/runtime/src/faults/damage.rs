@@ -90,7 +90,8 @@ impl Cluster {
             damaged.nodes.remove(name);
         } else {
             damaged.nodes.insert(name.clone(), 0);
-            self.timeline().explain_downtime(name, "damage");
+            self.timeline()
+                .explain_downtime(name, if is_wipe { "wipe" } else { "damage" });
         }
         self.progress().note(&format!("{name}: {done}"));
         self.record_operation(&permit, begun.elapsed(), &done);

@@ -5,6 +5,7 @@ use std::{fmt, time::Duration};
 use trellis_clock::Epoch;
 use trellis_domain::{NodeName, NodeState};
 use trellis_network::NetworkFault;
+use trellis_report::FaultFact;
 
 use super::cuts::{cut_off, link_of};
 
@@ -15,6 +16,8 @@ pub struct TimelineView {
     faults: Vec<FaultPeriod>,
     /// The indices of the faults that have not ended.
     open: Vec<usize>,
+    /// Those of the faults whose change the event log lacks.
+    pub(super) unreported: Vec<usize>,
     version: u64,
     /// The time of a failover, if the application declares it.
     pub(crate) failover: Option<Duration>,
@@ -81,6 +84,7 @@ pub struct FaultPeriod {
     pub(crate) victims: Vec<NodeName>,
     /// The ends of its link, if it cuts only one, between members.
     pub(crate) link: Option<[NodeName; 2]>,
+    number: usize,
     name: String,
     /// Its operation has begun, and the state of the node does not show it yet.
     is_announced: bool,
@@ -162,12 +166,11 @@ impl TimelineView {
         true
     }
 
-    /// Names the open downtime of `node` after its `cause`.
-    pub(super) fn explain_downtime(&mut self, node: &NodeName, cause: &str) {
-        if let Some(index) = self.find(FaultKind::Downtime, node, false) {
-            self.faults[index].name = format!("{cause} of {node}");
-            self.version += 1;
-        }
+    /// Names a fault of one node after its `cause`.
+    pub(super) fn rename(&mut self, index: usize, cause: &str) {
+        self.faults[index].name = format!("{cause} of {}", self.faults[index].nodes[0]);
+        self.unreported.push(index);
+        self.version += 1;
     }
 
     /// Enters the state of a node.
@@ -258,7 +261,12 @@ impl TimelineView {
         self.version
     }
 
-    fn find(&self, kind: FaultKind, node: &NodeName, is_dependency: bool) -> Option<usize> {
+    pub(super) fn find(
+        &self,
+        kind: FaultKind,
+        node: &NodeName,
+        is_dependency: bool,
+    ) -> Option<usize> {
         self.open.iter().copied().find(|index| {
             let it = &self.faults[*index];
             it.kind == kind && it.is_of_dependency == is_dependency && it.nodes.contains(node)
@@ -274,7 +282,9 @@ impl TimelineView {
         begin_us: u64,
     ) {
         self.open.push(self.faults.len());
+        self.unreported.push(self.faults.len());
         self.faults.push(FaultPeriod {
+            number: self.faults.len(),
             kind,
             victims: nodes.clone(),
             link: None,
@@ -291,11 +301,22 @@ impl TimelineView {
     fn end(&mut self, index: usize, at_us: u64) {
         self.faults[index].end_us = Some(at_us);
         self.open.retain(|it| *it != index);
+        self.unreported.push(index);
         self.version += 1;
     }
 }
 
 impl FaultPeriod {
+    /// None for a first start, which is no fault to a reader.
+    pub(super) fn fact(&self) -> Option<FaultFact> {
+        let mut fact = FaultFact::default();
+        fact.number = self.number;
+        fact.name.clone_from(&self.name);
+        fact.begin_us = self.begin_us;
+        fact.end_us = self.end_us;
+        (self.kind != FaultKind::Join).then_some(fact)
+    }
+
     /// Whether `node` may be unable to work for as long as this fault lasts: the fault names it, or is one of a dependency.
     ///
     /// Other nodes may suffer too, for example until they have elected a leader. The reader decides for how long.

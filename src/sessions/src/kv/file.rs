@@ -182,6 +182,14 @@ impl ReplicatedKv for FileKv {
         self.app.file().watch_every()
     }
 
+    fn quoting_doubt(&self, node: &NodeHandle, key: &str, value: &str) -> Option<String> {
+        self.client(node).quoting_doubt(key, value)
+    }
+
+    fn last_statements(&self) -> Vec<String> {
+        self.connection.last_statements()
+    }
+
     fn can_swap(&self) -> bool {
         self.app.file().has_cas()
     }

@@ -3,18 +3,15 @@
 use std::{path::PathBuf, time::Duration};
 
 use trellis_clock::timeout;
-use trellis_consistency::{Anomaly, ClientKind, History, Operation, Violation};
+use trellis_consistency::{Anomaly, ClientKind, History, Operation};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_runtime::__private::{Excuses, Symptom};
 
-use super::{KvSession, patience::Purpose, verify::Failure};
+use super::{KvSession, findings::Found, patience::Purpose, verify::Failure};
 use crate::{Needs, StepError, StepResult};
 
 /// Each search for gaps reads the whole history, so the next one waits until that has grown by one part in so many.
 const GROWTH_PARTS: u64 = 200;
-
-/// A violation, and its text in a failure.
-pub(super) type Reported = (Violation, String);
 
 impl KvSession {
     /// Lets the clients work until their history has enough evidence, stops them, and checks that it is linearizable.
@@ -22,10 +19,10 @@ impl KvSession {
     /// # Errors
     /// The violations; the missing evidence; or no clients.
     pub async fn confirm_linearizable(&self, within: Duration) -> StepResult<Evidence> {
-        self.check_linearizable(None)?;
+        self.require_linearizable().await?;
         self.require_kind(ClientKind::Keys)?;
         let completed = self.complete_history(within).await;
-        self.check_linearizable(None)?;
+        self.require_linearizable().await?;
         completed?;
         self.evidence()
     }
@@ -122,7 +119,19 @@ impl KvSession {
             Some(key) => self.recorder.history().violations_of_key(key),
             None => self.recorder.history().violations(),
         };
-        self.refuse(violations.into_iter().map(with_text))
+        self.refuse(violations.into_iter().map(Found::Violation))
+    }
+
+    /// Like [`KvSession::check_linearizable`]. After a fault, the failure also counts the lost writes.
+    async fn require_linearizable(&self) -> StepResult {
+        let violations = self.recorder.history().violations();
+        let losses = match violations.first() {
+            None => return Ok(()),
+            Some(first) if first.faults.is_empty() => None,
+            Some(_) => Box::pin(self.count_losses()).await,
+        };
+        let found: Vec<_> = violations.into_iter().map(Found::Violation).collect();
+        Err(self.failure(&found[0], &found[1..], losses.as_ref()))
     }
 
     /// Fails if the earliest missing write may be safe on the node that acknowledged it, behind a cut.
@@ -147,19 +156,6 @@ impl KvSession {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Records `violations`, and fails with them if there are any.
-    pub(super) fn refuse(&self, violations: impl IntoIterator<Item = Reported>) -> StepResult {
-        let mut texts = Vec::new();
-        for (violation, text) in violations {
-            self.recorder.record(&violation);
-            texts.push(text);
-        }
-        if texts.is_empty() {
-            return Ok(());
-        }
-        Err(StepError::violation(texts.join("\n")))
     }
 
     /// Stops the clients, and writes the history to `path` if there were any, or if it has an anomaly. If that fails, so does the scenario.
@@ -249,9 +245,4 @@ impl KvSession {
         }
         Ok(self.cluster().with_left_out(evidence))
     }
-}
-
-pub(super) fn with_text(violation: Violation) -> Reported {
-    let text = violation.to_string();
-    (violation, text)
 }

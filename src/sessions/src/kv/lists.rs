@@ -6,11 +6,7 @@ use trellis_clock::timeout;
 use trellis_consistency::{Anomaly, ClientKind, Isolation, Violation};
 use trellis_domain::Evidence;
 
-use super::{
-    KvSession,
-    judge::{Reported, with_text},
-    patience::Purpose,
-};
+use super::{KvSession, findings::Found, patience::Purpose};
 use crate::StepResult;
 
 /// The time for final reads that only count the losses behind a known violation.
@@ -30,8 +26,8 @@ impl KvSession {
         self.recorder.history().claim_isolation(isolation);
         let check = || {
             let report = self.recorder.history().check_transactions(isolation);
-            let first = report.violations.first().cloned();
-            Vec::from_iter(first.map(|it| (it, report.to_string())))
+
+            Vec::from_iter((!report.violations.is_empty()).then_some(Found::Isolation(report)))
         };
         let evidence = self
             .confirm_by(&check, Purpose::Order, isolation.is_in_real_time(), within)
@@ -69,7 +65,12 @@ impl KvSession {
     pub async fn confirm_no_doubles(&self, within: Duration) -> StepResult<Evidence> {
         self.recorder.history().forbid_doubles();
         if self.client_kind() == ClientKind::Queues {
-            let check = || self.violations().into_iter().map(with_text).collect();
+            let check = || {
+                self.violations()
+                    .into_iter()
+                    .map(Found::Violation)
+                    .collect()
+            };
             return self.confirm_by(&check, Purpose::Order, false, within).await;
         }
         self.require_kind(ClientKind::Logs)?;
@@ -89,7 +90,7 @@ impl KvSession {
         self.refuse(
             self.losses()
                 .into_iter()
-                .chain(invented.into_iter().map(with_text)),
+                .chain(invented.into_iter().map(Found::Violation)),
         )?;
         Ok(self.cluster().with_left_out(read?))
     }
@@ -119,7 +120,7 @@ impl KvSession {
             let mut violations = self.violations();
             // The account of losses reports those.
             violations.retain(|it| is_forbidden(it.anomaly) && it.anomaly != Anomaly::LostWrite);
-            violations.into_iter().map(with_text).collect()
+            violations.into_iter().map(Found::Violation).collect()
         };
         self.confirm_by(
             &check,
@@ -133,7 +134,7 @@ impl KvSession {
     /// A violation is certain with any amount of evidence, so it comes before each other error. Losses often cause the others, so they come first.
     async fn confirm_by(
         &self,
-        check: &(dyn Fn() -> Vec<Reported> + Sync),
+        check: &(dyn Fn() -> Vec<Found> + Sync),
         purpose: Purpose,
         forbids_losses: bool,
         within: Duration,
@@ -171,8 +172,7 @@ impl KvSession {
         }))
     }
 
-    fn losses(&self) -> Option<Reported> {
-        let losses = self.recorder.history().losses()?;
-        Some((losses.first.clone(), losses.to_string()))
+    fn losses(&self) -> Option<Found> {
+        self.recorder.history().losses().map(Found::Losses)
     }
 }

@@ -139,6 +139,17 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         None
     }
 
+    /// Why `node` may have got another key or value than these, if the port cannot quote them.
+    fn quoting_doubt(&self, node: &NodeHandle, key: &str, value: &str) -> Option<String> {
+        let _ = (node, key, value);
+        None
+    }
+
+    /// The statements that it has sent last, for the message of a failed preflight.
+    fn last_statements(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Whether it implements [`ReplicatedKv::swap`].
     fn can_swap(&self) -> bool {
         false

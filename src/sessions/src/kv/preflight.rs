@@ -45,7 +45,13 @@ impl KvSession {
             }
             Ok(())
         });
-        let (waiter, seen) = (self.waiter(), || problem.last());
+        let waiter = self.waiter();
+        let seen = || {
+            self.port()
+                .last_statements()
+                .iter()
+                .fold(problem.last(), |all, it| format!("{all}\n  sent: {it}"))
+        };
         let passed = waiter.supervised(Needs::AnyNode, GOAL, PASSED_WITHIN, &seen, tries);
         passed.await?.unwrap_or_else(|_| {
             // A broken node looks the same as a wrong request.

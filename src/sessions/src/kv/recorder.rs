@@ -15,7 +15,7 @@ use trellis_apps::__private::with_answerers;
 use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
 use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
-use trellis_report::{ClusterEvent, OperationRecord};
+use trellis_report::{ClusterEvent, Fact, OperationRecord};
 use trellis_runtime::{Cluster, FaultKind, Journal, Timeline, TimelineView};
 
 use super::{KvError, ReplicaObserver};
@@ -32,7 +32,8 @@ struct Inner {
     version: AtomicU64,
     /// The times during which clients ran.
     runs_us: Mutex<Vec<Range<u64>>>,
-    leader_changes: AtomicU64,
+    /// Each new leader, with the time at which it was seen.
+    leaders: Mutex<Vec<(u64, String)>>,
     has_anomaly: AtomicBool,
 }
 
@@ -51,7 +52,7 @@ impl Recorder {
             timeline: cluster.timeline().clone(),
             version: AtomicU64::default(),
             runs_us: Mutex::default(),
-            leader_changes: AtomicU64::default(),
+            leaders: Mutex::default(),
             has_anomaly: AtomicBool::default(),
         }));
         let leaders = recorder.clone().follow_leaders(replicas.clone());
@@ -84,8 +85,18 @@ impl Recorder {
         self.0.journal.elapsed_us()
     }
 
-    pub(super) fn leader_changes(&self) -> u64 {
-        self.0.leader_changes.load(Ordering::Relaxed)
+    pub(super) fn leader_changes(&self) -> usize {
+        self.all_leaders().len().saturating_sub(1)
+    }
+
+    /// The leaders from `begin_us` to `end_us`.
+    pub(super) fn leaders(&self, begin_us: u64, end_us: u64) -> Vec<String> {
+        let all = self.all_leaders();
+        let [first, last] = [begin_us, end_us].map(|at_us| all.partition_point(|it| it.0 <= at_us));
+        all[first.saturating_sub(1)..last]
+            .iter()
+            .map(|it| it.1.clone())
+            .collect()
     }
 
     pub(super) fn has_anomaly(&self) -> bool {
@@ -112,8 +123,7 @@ impl Recorder {
     /// Writes a violation to the event log, from which reports draw it.
     pub(super) fn record(&self, violation: &Violation) {
         self.0.has_anomaly.store(true, Ordering::Relaxed);
-        let record = |it: &Operation| OperationRecord::new(it.summary(), it.begin_us, it.end_us);
-        let mut operations: Vec<_> = violation.operations.iter().map(record).collect();
+        let mut operations: Vec<_> = violation.operations.iter().map(record_of).collect();
         for (operation, reason) in operations.iter_mut().zip(&violation.reasons) {
             operation.before_next = Some(reason.clone());
         }
@@ -125,8 +135,13 @@ impl Recorder {
         });
     }
 
-    /// Writes the history to `path`. Blocks.
+    /// Writes the history to `path`, and its rate and latency to the event log. Blocks.
     pub(super) fn save(&self, path: &Path) -> io::Result<()> {
+        for (node, second) in self.history().seconds() {
+            self.0
+                .journal
+                .observe_timed(|| vec![Fact::new("operations", Some(node), second)]);
+        }
         let mut file = BufWriter::new(File::create(path)?);
         for line in self.history().masked_lines(readable::masked) {
             writeln!(file, "{line}")?;
@@ -153,13 +168,21 @@ impl Recorder {
         runs_us.unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn all_leaders(&self) -> MutexGuard<'_, Vec<(u64, String)>> {
+        self.0
+            .leaders
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     async fn follow_leaders(self, replicas: ObservationHandle<ReplicaObserver>) {
-        let (mut views, mut last) = (replicas.snapshots(), None);
+        let mut views = replicas.snapshots();
         while let Some(view) = views.changed().await {
+            let mut all = self.all_leaders();
             if let Some(leader) = &view.snapshot.leader
-                && last.replace(leader.clone()).is_some_and(|it| it != *leader)
+                && all.last().is_none_or(|it| it.1 != leader.as_str())
             {
-                self.0.leader_changes.fetch_add(1, Ordering::Relaxed);
+                all.push((self.now_us(), leader.to_string()));
             }
         }
     }
@@ -242,4 +265,8 @@ fn outcome<T>(result: &Result<T, KvError>) -> Outcome {
         Err(KvError::NotLeader { .. }) => Outcome::Failed,
         Err(_) => Outcome::Unknown,
     }
+}
+
+pub(super) fn record_of(operation: &Operation) -> OperationRecord {
+    OperationRecord::new(operation.summary(), operation.begin_us, operation.end_us)
 }

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use trellis_apps::__private::with_answerers;
-use trellis_clock::Instant;
+use trellis_clock::{Instant, timeout};
 use trellis_consistency::{Action, ClientKind, Losses, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::{
     KvError, KvFeature, KvSession, Read, ReplicaView,
-    haste::Haste,
+    findings::Found,
+    haste::{Haste, TRIAL},
     patience::{Patience, Purpose, Readers},
 };
 use crate::{Needs, StepError, StepResult};
@@ -179,13 +180,31 @@ impl KvSession {
         readers.evidence(acknowledged.keys.len() * readers.served.len(), began)
     }
 
+    /// What one pass of reads lacks, for the report of another violation. A search has no use for it.
+    pub(super) async fn count_losses(&self) -> Option<Losses> {
+        let acknowledged = self
+            .to_verify()
+            .ok()
+            .filter(|_| std::env::var_os(TRIAL).is_none())?;
+        let read = self.verify_running(
+            Read::Linearizable,
+            Purpose::Losses,
+            &acknowledged,
+            Instant::now(),
+        );
+        let read = timeout(RETURNED_MAX, read).await;
+        // They did not wait for late writes, so they are no final reads.
+        self.recorder.history().clear_final_reads_of_keys();
+        match read {
+            Ok(Err(Failure::Lost(losses))) => Some(*losses),
+            _ => None,
+        }
+    }
+
     /// The error for `failure`. A lost write is recorded as an anomaly.
     pub(super) fn report(&self, failure: Failure) -> StepError {
         match failure {
-            Failure::Lost(losses) => {
-                self.recorder.record(&losses.first);
-                StepError::violation(losses.to_string())
-            }
+            Failure::Lost(losses) => self.failure(&Found::Losses(*losses), &[], None),
             Failure::Unread(error) => StepError::from(error).within("all nodes refuse reads"),
             Failure::Other(error) => error,
         }

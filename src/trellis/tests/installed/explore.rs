@@ -47,7 +47,10 @@ fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
     let printed = trellis.call(&[&explore[..], &limits].concat());
     printed.assert(
         1,
-        &["the history shows a stale read", "faults then: isolation"],
+        &[
+            "the history shows a stale read",
+            "these operations: isolation",
+        ],
     );
     let feature = shrunk(&trellis, "a");
     assert!(

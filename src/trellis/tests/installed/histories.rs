@@ -302,7 +302,7 @@ fn a_scenario_file_has_clients_and_random_faults() {
     assert!(
         fs::read_to_string(trellis.path(stored))
             .unwrap()
-            .contains("downtime of")
+            .contains("kill of")
     );
     trellis.ok(&["check-history", stored]);
 }

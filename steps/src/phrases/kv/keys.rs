@@ -8,6 +8,7 @@ use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
+    __private::wrong_read,
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
@@ -156,7 +157,14 @@ async fn expect_read(
         (Some(found), None) => format!("{found:?} on {name}"),
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),
     };
-    Err(StepError::violation(format!("key {key:?} reads {text}")))
+    let headline = format!("key {key:?} reads {text}");
+    Err(wrong_read(
+        world.kv()?,
+        &node,
+        &key,
+        found.as_deref(),
+        &headline,
+    ))
 }
 
 /// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. With transactions or logs, it checks each append or message. Fails if no write was acknowledged, or a node is unreachable, refuses or redirects.

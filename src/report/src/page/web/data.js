@@ -45,6 +45,10 @@
  * @property {Log[]} logs
  * @property {Record<string, Record<string, Span[]> | undefined>} states By title and node.
  * @property {Record<string, Record<string, Point[]>>} charts By kind and field, and node.
+ * @property {number} origin_us The time from which those of the next three count.
+ * @property {Fault[]} faults
+ * @property {{begin_us: number, end_us: number, rates: number[], latencies: Record<string, number[]>}[]} clients
+ * @property {{begin_us: number, lost: number, lost_us: number[], operations: unknown[]} | null} finding
  */
 
 /**
@@ -91,6 +95,7 @@
  */
 
 /** @typedef {{text: string, origin_us: number, operations: {text: string, begin_us: number, end_us?: number, before_next?: string}[]}} Anomaly */
+/** @typedef {{name: string, begin_us: number, end_us: number | null}} Fault */
 /** @typedef {{from_us: number, to_us: number | null, value: unknown}} Span */
 /** @typedef {[number, number]} Point A time, and the value from then on. */
 

@@ -78,6 +78,7 @@ function statusIcon(status) {
 
 /** Such as `12 ms`, `3.4 s` or `2 min 5 s`. @param {number} us */
 function duration(us) {
+  if (us > 0 && us < 100) return `${Math.round(us)} µs`;
   if (us < 999_500) return `${us < 9_950 ? +(us / 1e3).toFixed(1) : Math.round(us / 1e3)} ms`;
   if (us < 59_950_000) return `${+(us / 1e6).toFixed(1)} s`;
   const seconds = Math.round(us / 1e6), minutes = Math.floor(seconds / 60);

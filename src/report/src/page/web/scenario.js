@@ -19,8 +19,9 @@ function failureDetails({ reason, status }) {
 }
 
 /** The time that is selected at first: that of the failure, if there is one. @param {Attempt} attempt */
-function firstTime({ status, events, steps, from_us, until_us }) {
+function firstTime({ status, events, steps, from_us, until_us, origin_us, finding }) {
   if (status === 'passed') return from_us;
+  if (finding?.operations.length) return origin_us + finding.begin_us;
   return steps.find(step => step.error)?.to_us ?? events.find(it => it.kind === 'failure')?.at_us ?? until_us;
 }
 
@@ -64,7 +65,7 @@ function showScenario(view, scenario, options, back) {
   fill(view, heading,
     scenario.attempts.length > 1 && attemptTabs(scenario, attempt),
     failureDetails(attempt),
-    attempt.anomalies.map(anomalyChart),
+    attempt.anomalies.map(it => anomalyChart(it, attempt.faults)),
     html('div', { class: 'columns' }, steps, html('div', {}, timeline.element, logs.element)));
   timeline.draw();
   // A scroll bar changes the width, too.

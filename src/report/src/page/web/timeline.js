@@ -1,41 +1,11 @@
 // The time axis of an attempt: steps, leaders, faults, node states, heights, latency and other values.
-/* exported Timeline, anomalyChart */
+/* exported Timeline */
 
 const ROW = 22, CHART = 64, CHARACTER = 7, MARGIN = 10;
-/** The values of kind `requests` describe the second before their time. */
-const REQUESTS_WINDOW_US = 1e6;
+/** With more rows of faults than these, a name that does not fit shows only under the pointer. */
+const FAULT_ROWS = 6;
 /** @type {Map<unknown, string>} */
 const STATE_COLOURS = new Map([['running', 'good'], ['starting', 'warn'], ['paused', 'warn'], ['stopped', 'idle']]);
-
-/** @typedef {{title: string, lines: [string, Point[]][], format: (value: number) => string, isMinor?: boolean, isOfCluster?: boolean}} Chart */
-
-/** The charts of an attempt, heights and latency first. @param {Attempt} attempt @returns {Chart[]} */
-function chartsOf(attempt) {
-  const rest = new Map(Object.entries(attempt.charts));
-  const take = (/** @type {string} */ key) => {
-    const lines = Object.entries(rest.get(key) ?? {}).sort(([a], [b]) => byName(a, b));
-    rest.delete(key);
-    return lines;
-  };
-  /** @returns {[string, Point[]][]} */
-  const requests = (/** @type {string[]} */ ...fields) => fields.flatMap(field => take(`requests ${field}`).map(([, points]) => {
-    const isLatency = field.endsWith('_us');
-    // A second without answers has no latency.
-    const shifted = points.map(([at, value]) => /** @type {Point} */ ([at - REQUESTS_WINDOW_US, isLatency && !value ? NaN : value]));
-    return /** @type {[string, Point[]]} */ ([field.replace('_us', ''), shifted]);
-  }));
-  const format = (/** @type {number} */ value) => `${Number.isInteger(value) ? value : +value.toPrecision(4)}`;
-  /** @type {[string, Point[]][]} */
-  const slowest = take('latency slowest_us').map(([node, points]) => [node, points.map(([at, value]) => [at - REQUESTS_WINDOW_US, value])]);
-  const main = [
-    { title: 'Height', lines: take('chain height'), format },
-    { title: 'Latency', lines: requests('p50_us', 'p99_us'), format: duration, isOfCluster: true },
-    { title: 'Slowest answer', lines: slowest, format: duration },
-    { title: 'Requests a second', lines: requests('answered', 'failed'), format, isOfCluster: true },
-  ];
-  const others = [...rest.keys()].map(title => ({ title, lines: take(title), format, isMinor: /^(chain|packets|reorg) /.test(title) }));
-  return [...main, ...others].filter(chart => chart.lines.length);
-}
 
 /** @param {Span[]} spans @param {number} at */
 function valueAt(spans, at) {
@@ -48,6 +18,7 @@ class Timeline {
     this.attempt = attempt;
     this.colour = colour;
     this.charts = chartsOf(attempt);
+    this.faults = faultsOf(attempt);
     this.length = Math.max(attempt.until_us - attempt.from_us, 1);
     this.at = attempt.from_us;
     this.width = this.left = this.y = 0;
@@ -79,14 +50,14 @@ class Timeline {
 
   /** Draws all rows at the current width. */
   draw() {
-    const { attempt } = this, { Leader = {}, Network = {}, Nodes = {} } = attempt.states;
+    const { attempt } = this, { Leader = {}, Nodes = {} } = attempt.states;
     this.width = this.element.clientWidth;
     this.left = this.width < 500 ? 72 : 100;
     this.y = 22;
     fill(this.axis);
     if (attempt.steps.length) this.drawSteps();
     for (const [name, spans] of Object.entries(Leader)) this.drawSpans('Leader', name || 'Leader', spans, this.colour, () => true);
-    for (const spans of Object.values(Network)) this.drawSpans('Faults', 'Faults', spans, () => 'var(--warn)', () => true);
+    this.drawFaults();
     const nodes = new Map(Object.entries(Nodes));
     for (const name of [...new Set([...nodes.keys(), ...attempt.events.flatMap(it => it.node ?? [])])].sort(byName)) {
       const colour = (/** @type {string} */ state) => `color-mix(in srgb, var(--${STATE_COLOURS.get(state) ?? 'bad'}) ${state === 'running' ? 35 : 100}%, var(--paper))`;
@@ -103,7 +74,7 @@ class Timeline {
       this.endRow('Anomaly');
     }
     for (const chart of this.charts) if (this.showsMinor || !chart.isMinor) this.drawChart(chart);
-    this.drawBackground(Object.values(Network).flat());
+    this.drawBackground();
     this.axis.setAttribute('height', `${this.y + 4}`);
     this.cursor.setAttribute('y2', `${this.y}`);
     this.axis.append(this.cursor);
@@ -115,12 +86,13 @@ class Timeline {
     this.at = at;
     for (const end of ['x1', 'x2']) this.cursor.setAttribute(end, `${this.x(at)}`);
     this.axis.setAttribute('aria-valuenow', offset(this.attempt, at));
-    const { Leader = {}, Network = {}, Nodes = {} } = this.attempt.states;
+    const { Leader = {}, Nodes = {} } = this.attempt.states;
     const step = this.attempt.steps.findLastIndex(it => it.status !== 'skipped' && it.from_us <= at && at <= it.to_us);
+    const faults = this.faults.filter(it => it.from_us <= at && at <= (it.to_us ?? Infinity));
     const values = [
       step >= 0 && `step ${step + 1}`,
       ...Object.values(Leader).map(spans => `leader: ${valueAt(spans, at) ?? 'none'}`),
-      ...Object.values(Network).map(spans => `faults: ${valueAt(spans, at) ?? 'none'}`),
+      this.faults.length > 0 && `faults: ${faults.map(it => it.value).join('; ') || 'none'}`,
       ...Object.entries(Nodes).map(([name, spans]) => (valueAt(spans, at) ?? 'running') !== 'running' && `${name}: ${valueAt(spans, at)}`),
       ...this.charts.filter(chart => !chart.isMinor).map(({ title, lines, format }) => {
         const known = lines.flatMap(([name, points]) => {
@@ -164,6 +136,25 @@ class Timeline {
     this.endRow('Steps');
   }
 
+  /** A fault is often too short to hold its name, which then stands beside it. */
+  drawFaults() {
+    const top = this.y;
+    /** The right end of each row. @type {number[]} */
+    const ends = [];
+    for (const { from_us, to_us, value } of this.faults) {
+      const name = shortened(`${value}`, 48), to = to_us ?? this.attempt.until_us, room = name.length * CHARACTER + 8;
+      const left = this.x(from_us), right = this.x(to), isInside = right - left > room, isBefore = !isInside && right + room > this.width;
+      const free = [...ends, -Infinity].findIndex(end => end <= (isBefore ? left - room : left)), row = Math.min(free, FAULT_ROWS);
+      ends[row] = isInside || isBefore ? right : right + room;
+      this.y = top + row * ROW;
+      this.bar(from_us, to, 'var(--warn)', `${value}\n${duration(to - from_us)}`, isInside ? name : '', 'Faults');
+      if (isInside || row === FAULT_ROWS) continue;
+      this.axis.append(svg('text', { x: isBefore ? left - 4 : right + 4, y: this.y + 15, 'text-anchor': isBefore && 'end' }, name));
+    }
+    this.y = top;
+    ends.forEach((_, row) => this.endRow(row ? '' : 'Faults'));
+  }
+
   /** @param {string} row @param {string} label @param {Span[]} spans @param {(value: string) => string} colour @param {(value: string) => boolean} isLabelled */
   drawSpans(row, label, spans, colour, isLabelled) {
     for (const { from_us, to_us, value } of spans) {
@@ -183,18 +174,22 @@ class Timeline {
   }
 
   /** @param {Chart} chart */
-  drawChart({ title, lines, format, isOfCluster }) {
+  drawChart({ title, lines, format, isOfCluster, isLogarithmic, lost = [] }) {
     const colour = (/** @type {string} */ name) => (
-      isOfCluster ? `var(--${{ failed: 'bad', answered: 'good', p99: 'ink' }[name] ?? 'idle'})` : this.colour(name));
+      isOfCluster ? `var(--${{ failed: 'bad', answered: 'good', ok: 'good', unknown: 'c2', p99: 'ink' }[name] ?? 'idle'})` : this.colour(name));
     const legend = lines.slice(0, 8).map(([name]) => svg('tspan', { dx: 12, fill: colour(name), 'font-weight': 400 }, name));
+    if (lost.length) legend.push(svg('tspan', { dx: 12, fill: 'var(--bad)' }, `▲ ${this.attempt.finding?.lost} lost`));
     this.axis.append(svg('text', { y: this.y + 20, class: 'title' }, title, legend));
     const top = this.y + 34;
     const values = lines.flatMap(([, points]) => points.map(([, value]) => value)).filter(Number.isFinite);
-    const least = values.reduce((a, b) => Math.min(a, b), values[0] ?? 0);
+    const scale = (/** @type {number} */ value) => (isLogarithmic ? Math.log10(value) : value);
+    const least = scale(values.reduce((a, b) => Math.min(a, b), values[0] ?? 1));
     // A chain may begin at any height.
-    const low = title === 'Height' ? least : Math.min(least, 0), high = values.reduce((a, b) => Math.max(a, b), low + 1);
-    const place = (/** @type {number} */ value) => top + CHART - (value - low) / (high - low) * CHART;
-    for (const value of [low, high]) {
+    const low = title === 'Height' || isLogarithmic ? Math.floor(least) : Math.min(least, 0);
+    const most = values.reduce((a, b) => Math.max(a, scale(b)), low + 1), high = isLogarithmic ? Math.ceil(most) : most;
+    const place = (/** @type {number} */ value) => top + CHART - (scale(value) - low) / (high - low) * CHART;
+    for (const at of lost) this.axis.append(svg('path', { d: `M${this.x(at)} ${top + CHART}l4 7h-8z`, fill: 'var(--bad)', class: 'lost' }));
+    for (const value of isLogarithmic ? Array.from({ length: high - low + 1 }, (_, index) => 10 ** (low + index)) : [low, high]) {
       this.axis.append(
         svg('line', { x1: this.left, x2: this.width - MARGIN, y1: place(value), y2: place(value), class: 'grid' }),
         svg('text', { x: this.left - 6, y: place(value) + 4, 'text-anchor': 'end', class: 'soft' }, format(value)));
@@ -211,8 +206,8 @@ class Timeline {
     this.y = top + CHART + 4;
   }
 
-  /** The ticks, and a band behind all rows for each fault. @param {Span[]} faults */
-  drawBackground(faults) {
+  /** The ticks, and a band behind all rows for each fault. */
+  drawBackground() {
     const { from_us, until_us } = this.attempt;
     const least = this.length / Math.max((this.width - this.left) / 70, 1), power = 10 ** Math.floor(Math.log10(least));
     const tick = power * ([1, 2, 5].find(factor => factor * power >= least) ?? 10);
@@ -222,51 +217,9 @@ class Timeline {
         svg('line', { x1: x, x2: x, y1: 18, y2: this.y, class: 'grid', opacity: 0.6 }),
         svg('text', { x, y: 12, 'text-anchor': anchor, class: 'soft' }, `${+(count * tick / 1e6).toPrecision(6)} s`));
     }
-    for (const span of faults.filter(it => it.value !== null)) {
+    for (const span of this.faults) {
       const x = this.x(span.from_us);
-      this.axis.prepend(svg('rect', { x, y: 18, width: this.x(span.to_us ?? until_us) - x, height: this.y - 18, class: 'band' }));
+      this.axis.prepend(svg('rect', { x, y: 18, width: Math.max(this.x(span.to_us ?? until_us) - x, 2), height: this.y - 18, class: 'band' }));
     }
   }
-}
-
-/** Operations take milliseconds, so those of an anomaly get an axis of their own, which shows only their order. @param {Anomaly} anomaly */
-function anomalyChart({ text, operations }) {
-  const times = [...new Set(operations.flatMap(it => [it.begin_us, it.end_us ?? Infinity]))].sort((a, b) => a - b);
-  const percent = (/** @type {number} */ at) => times.indexOf(at) / Math.max(times.length - 1, 1) * 99;
-  const seconds = (/** @type {number} */ at) => (at === Infinity ? 'no result' : `${(at / 1e6).toFixed(4)} s`);
-  const isCycle = operations.some(it => it.before_next);
-  const rows = operations.map(({ text, begin_us, end_us = Infinity }, index) => html('div', {},
-    isCycle && html('b', {}, `${letter(index)} `), text, html('span', { class: 'soft' }, ` · ${seconds(begin_us)} to ${seconds(end_us)}`),
-    svg('svg', { height: 12 }, svg('rect', {
-      x: `${percent(begin_us)}%`, width: `${Math.max(percent(end_us) - percent(begin_us), 1)}%`, height: 8, rx: 3, fill: 'var(--bad)',
-    }))));
-  return html('section', { class: 'anomaly' },
-    html('h2', {}, text), isCycle && cycleChart(operations), html('p', { class: 'soft' }, 'The bars show the order of the operations, and are not to scale.'), rows);
-}
-
-/** The name of a transaction in a cycle. @param {number} index */
-const letter = index => (index < 26 ? String.fromCharCode(65 + index) : `${index + 1}`);
-
-/** A ring of the transactions with an arrow from each to the next, and the reason of each arrow. @param {Anomaly['operations']} operations */
-function cycleChart(operations) {
-  const count = operations.length;
-  const radius = Math.max(56, count * 9);
-  const size = 2 * radius + 32;
-  const point = (/** @type {number} */ angle) => [size / 2 + radius * Math.sin(angle), size / 2 - radius * Math.cos(angle)];
-  const parts = operations.flatMap((_, index) => {
-    const [angle, next] = [index, index + 1].map(it => (2 * Math.PI * it) / count);
-    const gap = 20 / radius;
-    const [x, y] = point(angle);
-    const [from, to] = [point(angle + gap), point(next - gap)];
-    const turn = `translate(${to}) rotate(${((next - gap) * 180) / Math.PI})`;
-    return [
-      svg('path', { d: `M${from} A${radius},${radius} 0 0 1 ${to}`, fill: 'none', stroke: 'var(--bad)', 'stroke-width': 2 }),
-      svg('path', { d: 'M4,0 L-6,-5 L-6,5 Z', transform: turn, fill: 'var(--bad)' }),
-      svg('circle', { cx: x, cy: y, r: 14, fill: 'none', stroke: 'var(--ink)' }),
-      svg('text', { x, y: y + 4, 'text-anchor': 'middle', fill: 'var(--ink)' }, letter(index)),
-    ];
-  });
-  const reasons = operations.map((it, index) => html('li', {}, `${letter(index)} is before ${letter((index + 1) % count)}: ${it.before_next}`));
-  const ring = svg('svg', { viewBox: `0 0 ${size} ${size}`, role: 'img', 'aria-label': `A cycle of ${count} transactions` }, parts);
-  return html('figure', { class: 'cycle' }, ring, html('ul', {}, reasons));
 }

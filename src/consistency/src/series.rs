@@ -1,0 +1,103 @@
+//! The rate and the latency of the operations of a history over time.
+
+use serde::Serialize;
+
+use crate::{
+    History, Outcome,
+    history::{Call, Entry, NEVER},
+};
+
+const SECOND_US: u64 = 1_000_000;
+
+/// The operations that ended on one node in one second. The last second is shorter.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Second {
+    /// Its begin.
+    pub begin_us: u64,
+    /// Its end.
+    pub end_us: u64,
+    /// The successes.
+    pub ok: usize,
+    /// Those that did not take effect.
+    pub failed: usize,
+    /// Those without a definite result.
+    pub unknown: usize,
+    /// The median latency of the successes; 0 without any.
+    pub p50_us: u64,
+    /// Their 99th percentile.
+    pub p99_us: u64,
+}
+
+impl History {
+    /// Each second from its first operation to its last, for each node.
+    pub fn seconds(&self) -> impl Iterator<Item = (&str, Second)> {
+        let calls = || {
+            self.keys
+                .values()
+                .flat_map(|it| &it.entries)
+                .map(Entry::call)
+                .chain(self.other_calls())
+        };
+        let time_us = |it: Call| {
+            if it.end_us == NEVER {
+                it.begin_us
+            } else {
+                it.end_us
+            }
+        };
+        let first_us = calls().map(|it| it.begin_us).min().unwrap_or(0);
+        let last_us = calls().map(time_us).max().unwrap_or(0);
+        let mut seconds = foldhash::HashMap::<_, (Second, Vec<u64>)>::default();
+        for call in calls() {
+            let (second, latencies) = seconds
+                .entry((call.node as usize, (time_us(call) - first_us) / SECOND_US))
+                .or_default();
+            match call.outcome {
+                Outcome::Ok => latencies.push(call.end_us - call.begin_us),
+                Outcome::Failed => second.failed += 1,
+                Outcome::Unknown => second.unknown += 1,
+            }
+        }
+        let all = (0..=(last_us - first_us) / SECOND_US)
+            .flat_map(|number| (0..self.nodes.len()).map(move |node| (node, number)));
+        all.map(move |(node, number)| {
+            let (second, mut latencies) = seconds.remove(&(node, number)).unwrap_or_default();
+            latencies.sort_unstable();
+            let percentile = |percent: usize| {
+                latencies
+                    .get(latencies.len() * percent / 100)
+                    .copied()
+                    .unwrap_or(0)
+            };
+            let begin_us = first_us + number * SECOND_US;
+            let second = Second {
+                begin_us,
+                end_us: last_us.min(begin_us + SECOND_US),
+                ok: latencies.len(),
+                p50_us: percentile(50),
+                p99_us: percentile(99),
+                ..second
+            };
+            (self.nodes[node].as_str(), second)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::linearizable::tests::history;
+
+    #[test]
+    fn an_outage_has_seconds_of_its_own() {
+        let history = history("w a 5 15, r a 20 40, r a 20 90, w! b 30 31, w? c 50 2000009");
+        let seconds: Vec<_> = history
+            .seconds()
+            .map(|(_, it)| (it.ok, it.failed, it.unknown, it.p50_us, it.p99_us))
+            .collect();
+        assert_eq!(
+            seconds,
+            [(3, 1, 0, 20, 70), (0, 0, 0, 0, 0), (0, 0, 1, 0, 0)]
+        );
+    }
+}

@@ -1,0 +1,160 @@
+//! Turns what a checker has found into a [`Finding`], and into the error that shows it.
+
+use std::fmt::{self, Write as _};
+
+use trellis_consistency::{Action, IsolationReport, Losses, Operation, Outcome, Violation};
+use trellis_domain::NodeHandle;
+use trellis_report::Finding;
+
+use super::{KvSession, recorder::record_of};
+use crate::{StepError, StepResult};
+
+/// The most lost writes whose times a finding has.
+const MARKED_MAX: usize = 200;
+
+/// What a checker has found.
+pub(super) enum Found {
+    Losses(Losses),
+    Violation(Violation),
+    /// With at least one violation.
+    Isolation(IsolationReport),
+}
+
+impl Found {
+    fn first(&self) -> &Violation {
+        match self {
+            Self::Losses(losses) => &losses.first,
+            Self::Violation(violation) => violation,
+            Self::Isolation(report) => &report.violations[0],
+        }
+    }
+
+    fn text(&self) -> &dyn fmt::Display {
+        match self {
+            Self::Losses(it) => it,
+            Self::Violation(it) => it,
+            Self::Isolation(it) => it,
+        }
+    }
+}
+
+impl KvSession {
+    /// Records what was `found`, and fails with it, if anything was.
+    pub(super) fn refuse(&self, found: impl IntoIterator<Item = Found>) -> StepResult {
+        match &Vec::from_iter(found)[..] {
+            [] => Ok(()),
+            [first, others @ ..] => Err(self.failure(first, others, None)),
+        }
+    }
+
+    /// The error for `first`. Any `losses` that came with it are only counted.
+    pub(super) fn failure(
+        &self,
+        first: &Found,
+        others: &[Found],
+        losses: Option<&Losses>,
+    ) -> StepError {
+        self.recorder.record(first.first());
+        let mut text = format!("{:#}", first.text());
+        for other in others {
+            self.recorder.record(other.first());
+            let _ = write!(text, "\n{}", other.text());
+        }
+        let (headline, details) = text.split_once('\n').unwrap_or((&text, ""));
+        let operations = &first.first().operations;
+        let mut finding = self.finding(headline.trim_end_matches(':'), operations);
+        let counted = losses.map(|it| {
+            format!(
+                "\n{} of {} acknowledged writes are not on {}",
+                it.lost, it.acknowledged, it.node
+            )
+        });
+        let losses = if let Found::Losses(own) = first {
+            Some(own)
+        } else {
+            losses
+        };
+        if let Some(losses) = losses {
+            finding.lost = losses.lost;
+            finding.acknowledged = losses.acknowledged;
+            finding.lost_us = losses
+                .written_us
+                .iter()
+                .step_by(losses.lost.div_ceil(MARKED_MAX))
+                .copied()
+                .collect();
+        }
+        self.error(
+            finding,
+            operations,
+            &format!("{}\n{details}", counted.unwrap_or_default()),
+        )
+    }
+
+    fn finding(&self, headline: &str, operations: &[Operation]) -> Finding {
+        let begin_us = operations.iter().map(|it| it.begin_us).min().unwrap_or(0);
+        let end_us = operations
+            .iter()
+            .map(|it| it.end_us.unwrap_or(it.begin_us))
+            .max()
+            .unwrap_or(0);
+        let mut finding = self.cluster().timeline().finding(begin_us, end_us);
+        finding.headline = readable::line(headline);
+        // Any node may be the one that finds a queue empty.
+        let answers = operations
+            .iter()
+            .filter(|it| it.action != Action::Dequeue { value: None });
+        finding.nodes.extend(
+            answers
+                .max_by_key(|it| it.begin_us)
+                .map(|it| it.answerer().to_owned()),
+        );
+        finding.operations = operations.iter().map(record_of).collect();
+        finding.leaders = self.recorder.leaders(begin_us, end_us);
+        finding
+    }
+
+    fn error(&self, finding: Finding, operations: &[Operation], details: &str) -> StepError {
+        let head = format!("{}\n{}", finding.headline, finding.circumstances());
+        self.cluster().journal().found(finding);
+        let doubt = operations
+            .iter()
+            .filter(|it| matches!(it.action, Action::Write { .. }))
+            .find_map(|write| {
+                let node = self.cluster().node(&write.node.parse().ok()?).ok()?;
+                self.port()
+                    .quoting_doubt(&node, &write.key, write.action.value()?)
+            });
+        match doubt {
+            Some(doubt) => StepError::inconclusive(format!("{head}\n{doubt}{details}")),
+            None => StepError::violation(head + details),
+        }
+    }
+}
+
+/// The error of a step that has just read the wrong `value` for `key`.
+pub fn wrong_read(
+    kv: &KvSession,
+    node: &NodeHandle,
+    key: &str,
+    value: Option<&str>,
+    headline: &str,
+) -> StepError {
+    let is_write =
+        |it: &Operation| it.key == key && it.outcome == Outcome::Ok && !it.action.is_read();
+    let Some(write) = kv.recorder.history().operations().filter(is_write).last() else {
+        return StepError::violation(headline);
+    };
+    let now_us = kv.recorder.now_us();
+    let read = Operation::new(
+        node.name().as_str(),
+        key,
+        Action::Read {
+            value: value.map(Into::into),
+        },
+        now_us,
+    );
+    let operations = [write, read.ended(Outcome::Ok, now_us)];
+    let details = format!("\n  {}\n  {}", operations[0], operations[1]);
+    kv.error(kv.finding(headline, &operations), &operations, &details)
+}
