@@ -27,8 +27,6 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 const PROGRESS_EVERY: Duration = Duration::from_millis(500);
 /// The number of characters of an answer in a progress report.
 const SEEN_CHARS_MAX: usize = 120;
-/// The number of shown log lines of a node that is not ready.
-const LOG_LINES: usize = 10;
 
 /// The last known readiness of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -251,7 +249,7 @@ impl ReadinessBarrier<'_> {
             let ready = state.stage == Stage::Ready;
             let (mut seen, mut log) = (state.seen, None);
             if let Some(control) = self.control.filter(|_| state.is_managed && !ready) {
-                log = control.log_tail(&node, LOG_LINES).await.ok();
+                log = control.telling_lines(&node).await;
                 let stray = control.stray_listeners(&node).await;
                 let stray: Vec<String> = stray.iter().map(ToString::to_string).collect();
                 if !stray.is_empty() {

@@ -17,6 +17,10 @@ use crate::{
     AbandonedRun, Address, Damage, DiskChange, FaultSupport, Interference, NetworkControl,
     NodeAction, NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError, ReapError,
     ReapReport, RunLedger, Shutdown,
+    backend::node_log::{
+        explained,
+        telling::{LAST_LINES, SEARCHED_MAX},
+    },
 };
 
 const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
@@ -367,6 +371,14 @@ pub trait NodeControl: NodeOperations {
     /// A failed copy.
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError>;
 
+    /// The lines that may tell why a node is not ready.
+    async fn telling_lines(&self, node: &NodeName) -> Option<LogTail> {
+        Some(explained(
+            self.log_tail(node, SEARCHED_MAX).await.ok()?,
+            &[],
+        ))
+    }
+
     /// Stops all nodes, removes all files of the cluster, and removes it from the ledger. May be called again.
     ///
     /// # Errors
@@ -448,22 +460,25 @@ impl ForeignListener {
 pub struct LogTail {
     /// The file or command with the complete log.
     pub source: String,
-    /// The last lines, oldest first.
+    /// The last lines, oldest first. After a failure, those that tell its cause may precede them.
     pub lines: Vec<String>,
 }
 
 impl fmt::Display for LogTail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.lines.is_empty() {
-            return write!(f, "  (it logged nothing; {})", self.source);
+        let mut last = &self.lines[..];
+        if let Some(count) = last.iter().position(|it| it == LAST_LINES) {
+            last[..count]
+                .iter()
+                .try_for_each(|it| writeln!(f, "  {}", readable::text(it)))?;
+            last = &last[count + 1..];
         }
-        write!(
-            f,
-            "  last {} log lines ({}):",
-            self.lines.len(),
-            self.source
-        )?;
-        for line in &self.lines {
+        match last.len() {
+            0 if self.lines.is_empty() => write!(f, "  (it logged nothing; {})", self.source)?,
+            0 => write!(f, "  (its own log files are kept beside {})", self.source)?,
+            count => write!(f, "  last {count} log lines ({}):", self.source)?,
+        }
+        for line in last {
             write!(f, "\n  | {}", readable::text(line))?;
         }
         Ok(())

@@ -9,7 +9,7 @@ mod saved_data;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -47,6 +47,8 @@ pub struct Fleet {
     /// The time limit of a command of the initialisation or the setup.
     init_within: Duration,
     registry: Registry<NodeFiles>,
+    /// The folder with the logs of all nodes.
+    logs: PathBuf,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
     /// The placements of nodes that have not joined yet.
@@ -69,6 +71,7 @@ impl Fleet {
         Ok(Self {
             capabilities: app.capabilities().intersection(deployer.capabilities()),
             network: request.network.clone(),
+            logs: request.logs.clone(),
             control: deployer.open(request).await?,
             origin: Origin::Managed {
                 deployer: deployer.name().to_owned(),

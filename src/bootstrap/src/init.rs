@@ -1,11 +1,19 @@
 //! Runs initialisation commands where a node runs, with its folders.
 
-use std::{fs::File, io::Read as _, time::Duration};
+use std::{
+    fs::{self, File},
+    io::Read as _,
+    path::PathBuf,
+    time::Duration,
+};
 
 use trellis_clock::timeout;
 use trellis_domain::NodeName;
 
-use crate::{ArtifactFile, DynError, NodeCommand, NodeControl, backend::RunEnd};
+use crate::{
+    ArtifactFile, DynError, LogTail, NodeCommand, NodeControl,
+    backend::{RunEnd, node_log},
+};
 
 /// The size limit of the output of a command.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
@@ -18,6 +26,8 @@ pub struct InitRunner<'a> {
     pub(crate) within: Duration,
     /// Whether the backend prefers the image of a command to its program.
     pub(crate) uses_images: bool,
+    /// The file for the output of a command that has failed.
+    pub(crate) log: PathBuf,
 }
 
 /// The end of an initialisation command.
@@ -37,6 +47,20 @@ impl InitRunner<'_> {
     /// The backend failed.
     pub async fn configure(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
         Ok(self.control.configure(self.node, files).await?)
+    }
+
+    /// Keeps the `output` of a failed command with the run, and returns the lines for its message. It must not be secret.
+    pub fn keep_output(&self, output: &str) -> LogTail {
+        let output = readable::masked(output);
+        let kept = fs::create_dir_all(self.log.with_file_name(""))
+            .and_then(|()| fs::write(&self.log, &*output));
+        LogTail {
+            source: kept.map_or_else(
+                |error| format!("cannot keep all: {error}"),
+                |()| self.log.display().to_string(),
+            ),
+            lines: node_log::report(output.as_bytes(), &[]),
+        }
     }
 
     /// Runs `command` to its end. In an image, its program is searched by its file name.

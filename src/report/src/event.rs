@@ -363,7 +363,7 @@ mod tests {
         };
         insta::assert_snapshot!(ended, @r"
         A (pid 1) ended by itself at 1.3s: exit code 1
-          last 2 log lines:
+          log lines:
           | one
           | two
         ");

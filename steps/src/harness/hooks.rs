@@ -194,7 +194,7 @@ impl Context {
         {
             world.attempt.journal.found(situation.finding.clone());
         }
-        let (kinds, incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
+        let (kinds, mut incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
         if !incidents.is_empty() {
             // The event log also has the ends and alarms that a fault or a step allows.
             let fact = trellis_report::Fact::new(trellis_report::Fact::INCIDENTS, None, &incidents);
@@ -255,6 +255,8 @@ impl Context {
             .unwrap_or_else(PoisonError::into_inner)
             .insert(key, evidence);
         let others = others.iter().map(ToString::to_string);
+        // An end has the cause of a stack trace, of which an alarm has only the top.
+        incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
         let errors = incidents.iter().map(ToString::to_string).chain(others);
         let errors: Vec<String> = errors.collect();
         if has_passed_steps && !errors.is_empty() {

@@ -1,6 +1,7 @@
 //! The log file of a node, and its last lines.
 
 mod copied;
+pub(crate) mod telling;
 mod text;
 
 use std::{
@@ -12,6 +13,7 @@ use std::{
 use crate::LogTail;
 
 pub use copied::CopiedLog;
+pub use telling::report;
 pub use text::{LogPart, Marker, parts, without_escapes};
 
 /// The maximum length of a shown line.
@@ -74,6 +76,21 @@ pub fn tail(path: &Path, lines: usize) -> io::Result<LogTail> {
             other => last_lines(&mut other?, lines)?,
         },
     })
+}
+
+/// The [`report`] of the log at `path`, and of the own log `files` of its node.
+///
+/// # Errors
+/// A log that cannot be read.
+pub fn explain(path: &Path, files: &[(String, Vec<u8>)]) -> io::Result<LogTail> {
+    Ok(explained(tail(path, telling::SEARCHED_MAX)?, files))
+}
+
+pub(crate) fn explained(tail: LogTail, files: &[(String, Vec<u8>)]) -> LogTail {
+    LogTail {
+        lines: report((tail.lines.join("\n") + "\n").as_bytes(), files),
+        ..tail
+    }
 }
 
 fn last_lines(file: &mut File, lines: usize) -> io::Result<Vec<String>> {

@@ -16,15 +16,12 @@ use trellis_domain::NodeName;
 
 use super::{
     exit_status::{crash, describe},
-    node_log::{self, CopiedLog},
+    node_log::{self, CopiedLog, telling::SEARCHED_MAX},
 };
 use crate::{DynError, ExitReport, LogTail, Shutdown, StopReport, StopSignal, in_one_line};
 
 /// The maximum time until a killed node has ended and its log is complete.
 const KILLED_WITHIN: Duration = Duration::from_mins(1);
-
-/// The number of log lines in an exit report.
-const REPORT_LINES: usize = 20;
 
 /// A signal to a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -212,7 +209,10 @@ impl NodeRun {
             debug!(node = %self.node, status = %end.status, "a node ended by itself");
             report = Some(ExitReport {
                 status: end.status.clone(),
-                log: self.log_tail(REPORT_LINES).await.unwrap_or_default(),
+                log: node_log::explained(
+                    self.log_tail(SEARCHED_MAX).await.unwrap_or_default(),
+                    &[],
+                ),
                 taken_port: None,
             });
         }

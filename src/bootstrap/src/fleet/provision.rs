@@ -119,6 +119,7 @@ impl Fleet {
             node,
             within: self.init_within,
             uses_images: self.uses_images,
+            log: crate::log_file(&self.logs, node).with_file_name("init.log"),
         };
         let done = provisioning.initialize(stage, &record.plan, &peers, &runner);
         done.await.map_err(|source| BootstrapError::Init {

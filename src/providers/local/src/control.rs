@@ -471,6 +471,15 @@ impl NodeControl for LocalControl {
         ProviderError::check_nothing_left(self.end_processes().await)
     }
 
+    async fn telling_lines(&self, name: &NodeName) -> Option<LogTail> {
+        self.nodes
+            .find(NodeAction::Collect, name)
+            .ok()?
+            .telling_lines()
+            .await
+            .ok()
+    }
+
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
         let (name, target) = (node.name(), target.join("config"));
         let node = self.nodes.find(NodeAction::Collect, name)?;

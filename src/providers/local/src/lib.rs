@@ -19,6 +19,7 @@ mod folder;
 mod forks;
 mod label;
 mod listeners;
+mod log_files;
 mod members;
 mod node;
 mod ports;

@@ -33,6 +33,7 @@ use crate::{
     folder::NodeFolder,
     label::Label,
     listeners::{self, TcpPort},
+    log_files::LogFiles,
     members::Transition,
     ports::{HeldPort, PortPool, has_listener},
     process::{Process, Watched},
@@ -72,6 +73,8 @@ struct State {
     shutdown: Option<Shutdown>,
     /// The shared memory that its ended processes have left.
     segments: Vec<Segment>,
+    /// As they were before the last start.
+    log_files: LogFiles,
 }
 
 /// One start of a process in the place of a node.
@@ -286,6 +289,10 @@ impl Node {
     }
 
     async fn spawn(self: &Arc<Self>, spawner: &Spawner, start: Start) -> Result<Watched, DynError> {
+        if self.process().is_some() {
+            let files = self.blocking(|node| Ok(node.log_files())).await?;
+            self.state().log_files = files;
+        }
         self.state().hand_over_ports();
         let (node, command) = (self.clone(), start.command.clone());
         let child = spawner

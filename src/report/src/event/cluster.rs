@@ -54,7 +54,7 @@ pub enum ClusterEvent {
         attempt_us: u64,
         /// Its exit status or signal.
         status: String,
-        /// The last lines of its log.
+        /// The lines of its log that tell why, and its last ones.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         log_lines: Vec<String>,
     },
@@ -179,7 +179,7 @@ impl fmt::Display for ClusterEvent {
                     "{node} ({instance}) ended by itself at {at:.1}s: {status}"
                 )?;
                 if !log_lines.is_empty() {
-                    write!(f, "\n  last {} log lines:", log_lines.len())?;
+                    f.write_str("\n  log lines:")?;
                 }
                 lines(f, log_lines)
             }

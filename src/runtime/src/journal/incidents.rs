@@ -9,9 +9,6 @@ use trellis_report::ClusterEvent;
 use super::{Journal, State};
 use crate::{OperationError, logs::contains_any};
 
-/// The number of log lines of a node that ended by itself.
-const LOG_LINES_MAX: usize = 8;
-
 /// An event that no step caused. It fails the scenario unless a step expects it.
 #[derive(Debug)]
 pub(super) struct Incident {
@@ -123,8 +120,6 @@ impl Journal {
         if !self.close_incarnation(node) {
             return;
         }
-        let lines = &report.log.lines;
-        let last = lines.len().saturating_sub(LOG_LINES_MAX);
         // In reports, the log follows the status.
         let text = report.to_string();
         let event = ClusterEvent::NodeEnded {
@@ -132,7 +127,7 @@ impl Journal {
             instance: node.instance.clone().unwrap_or_default(),
             attempt_us: self.elapsed_us(),
             status: text.lines().next().unwrap_or_default().to_owned(),
-            log_lines: lines[last..].to_vec(),
+            log_lines: report.log.lines.clone(),
         };
         let last_excused = self.0.state.borrow().may_end.get(node.name()).copied();
         let is_excused = Some(node.incarnation) <= last_excused;

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
 use trellis_bootstrap::{
     AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand,
-    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory, backend::node_log,
+    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
@@ -25,8 +25,6 @@ use crate::{
     },
 };
 
-/// The number of lines of a failed command's output in a message.
-const SHOWN_LINES_MAX: usize = 30;
 /// The time limit of a filter.
 const FILTERED_WITHIN: Duration = Duration::from_secs(10);
 
@@ -219,8 +217,10 @@ async fn run(
     let failed = |problem: &str| {
         let output = if command.is_secret {
             "; its output is secret".to_owned()
+        } else if outcome.output.trim().is_empty() {
+            "; it printed nothing".to_owned()
         } else {
-            shown_output(&outcome.output)
+            format!("; it printed:\n{}", runner.keep_output(&outcome.output))
         };
         format!("{shown} {problem}{output}")
     };
@@ -254,16 +254,4 @@ async fn run(
         text.into()
     };
     Ok(Some((name.clone(), value)))
-}
-
-fn shown_output(output: &str) -> String {
-    let lines: Vec<&str> = output.trim_end().lines().collect();
-    if lines.is_empty() {
-        return "; it printed nothing".to_owned();
-    }
-    let last = lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].iter();
-    last.fold("; it printed:".to_owned(), |text, line| {
-        let line = node_log::shown(line.as_bytes());
-        format!("{text}\n  | {}", readable::text(&line))
-    })
 }

@@ -9,21 +9,20 @@ use std::{
 
 use tracing::{debug, warn};
 use trellis_bootstrap::{
-    ExitReport, LogTail,
-    backend::{exit_status::describe, node_log::Marker},
+    DynError, ExitReport, LogTail,
+    backend::{exit_status::describe, node_log},
     in_one_line,
 };
 
 use super::{KILLED_WITHIN, Node};
 use crate::{
+    files::At as _,
+    log_files::{self, LogFiles},
     members,
     process::{Process, Watched},
     segments,
     survivors::{self, Sweep},
 };
-
-/// The number of log lines in an exit report.
-const REPORT_LINES: usize = 20;
 
 /// How soon a kill ends the grace period of a stop.
 const GRACE_CHECK_EVERY: Duration = Duration::from_millis(20);
@@ -83,7 +82,7 @@ impl Node {
 
     async fn exit_report(self: &Arc<Self>, status: ExitStatus, orphans: &[String]) -> ExitReport {
         let taken_port = self.reclaim_ports();
-        let log = self.log_tail(REPORT_LINES).await;
+        let log = self.telling_lines().await;
         let log = log.unwrap_or_else(|error| LogTail {
             source: in_one_line(&*error),
             lines: Vec::new(),
@@ -110,22 +109,34 @@ impl Node {
     /// Whether it has reserved TCP ports, and its last start logged that an address is in use.
     fn could_not_bind(&self, log: &LogTail) -> bool {
         let has_tcp_ports = !self.state().tcp_ports.is_empty();
-        has_tcp_ports && self.last_start_logged(log, &ADDRESS_IN_USE)
+        has_tcp_ports && has_logged(log, &ADDRESS_IN_USE)
     }
 
     /// Whether its disk refuses direct I/O, and its last start logged such an error.
     fn lacks_direct_io(&self, log: &LogTail) -> bool {
         let sandbox = self.state().sandbox.clone();
         sandbox.is_some_and(|sandbox| sandbox.refuses_direct_io())
-            && self.last_start_logged(log, &DIRECT_IO_REFUSED)
+            && has_logged(log, &DIRECT_IO_REFUSED)
     }
 
-    /// Whether a line since the last start has one of `texts`, which are in lower case.
-    fn last_start_logged(&self, log: &LogTail, texts: &[&str]) -> bool {
-        let start = Marker::Start(self.state().starts).to_string();
-        let lines = log.lines.iter().rev().take_while(|line| **line != start);
-        let mut lines = lines.map(|line| line.to_lowercase());
-        lines.any(|line| texts.iter().any(|text| line.contains(text)))
+    /// The lines that may tell why its last start has failed. Its own log files are kept, since its folder is not.
+    pub(crate) async fn telling_lines(self: &Arc<Self>) -> Result<LogTail, DynError> {
+        self.blocking(|node| {
+            let earlier = node.state().log_files.clone();
+            let files = node.log_files().since(&earlier);
+            let log = node.folder.log_file();
+            let mut lines = node_log::explain(log, &files).at(log)?;
+            if let Err(error) = log_files::keep(&files, &log.with_file_name("logs")) {
+                lines.source = format!("{}; cannot keep its own log files: {error}", lines.source);
+            }
+            Ok(lines)
+        })
+        .await
+    }
+
+    /// Blocks.
+    pub(super) fn log_files(&self) -> LogFiles {
+        LogFiles::find(self.folder.root(), &self.data())
     }
 
     /// Reserves the ports again; returns the first one that another process uses.
@@ -154,4 +165,10 @@ impl Node {
             .and_then(|report| report.clone())
             .expect("self owns the sender, and the value was just seen")
     }
+}
+
+/// Whether a line has one of `texts`, which are in lower case.
+fn has_logged(log: &LogTail, texts: &[&str]) -> bool {
+    let mut lines = log.lines.iter().map(|line| line.to_lowercase());
+    lines.any(|line| texts.iter().any(|text| line.contains(text)))
 }
