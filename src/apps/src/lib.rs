@@ -45,7 +45,10 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::data::json::written_number;
+    pub use crate::data::{
+        json::written_number,
+        template::{SEQUENCE, check_functions},
+    };
     pub use crate::node::{
         application::with_transport,
         client::{Transport, misspelling},

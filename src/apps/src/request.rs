@@ -35,6 +35,8 @@ pub struct Request {
     /// Whether the values that its templates insert are escaped.
     pub(crate) escapes: bool,
     pub(crate) follows_redirects: bool,
+    /// The only status that load takes for a success.
+    pub(crate) expected: Option<i32>,
     /// Whether the answer is the text of metrics, which may look like a table.
     pub(crate) is_for_metrics: bool,
     /// Whether it goes to the port `metrics`, or else to `http`, whichever the node has.
@@ -154,6 +156,7 @@ impl Request {
             filter,
             escapes: false,
             follows_redirects: true,
+            expected: None,
             is_for_metrics: false,
             finds_metrics_port: false,
             is_text: false,
@@ -230,7 +233,10 @@ impl Request {
     /// The same request for a caller that expects `status`. An expected redirect is not followed.
     #[must_use]
     pub fn expecting(self, status: i32) -> Self {
-        self.changed(|it| it.follows_redirects = !(300..400).contains(&status))
+        self.changed(|it| {
+            it.follows_redirects = !(300..400).contains(&status);
+            it.expected = Some(status);
+        })
     }
 
     /// A command, with its arguments.

@@ -20,14 +20,24 @@ const ROUNDS: usize = 3;
 const SECONDS: u32 = 5;
 /// The connections of `hey` and `wrk`; the default of `hey`.
 const CONNECTIONS: u32 = 50;
+const CONSTANT: &str = "request = 'GET /'";
+const VARYING: &str = r#"request = 'POST /{{ sequence % 100 }}', body = '{"id": {{ sequence }}}'"#;
 
 fn main() {
     let bench = Bench::start();
     for rate in [5_000, 10_000] {
-        let [ours, hey] =
-            medians(|| [bench.trellis(rate, ""), bench.hey(rate)].map(|it| it.cpu_us));
-        let ratio = ours / hey;
-        println!("CPU at {rate}/s: trellis {ours:.0} us, hey {hey:.0} us, ratio {ratio:.2}");
+        let [constant, varying, hey] = medians(|| {
+            [
+                bench.trellis(CONSTANT, rate, ""),
+                bench.trellis(VARYING, rate, ""),
+                bench.hey(rate),
+            ]
+            .map(|it| it.cpu_us)
+        });
+        for (name, ours) in [("trellis", constant), ("varying", varying)] {
+            let ratio = ours / hey;
+            println!("CPU at {rate}/s: {name} {ours:.0} us, hey {hey:.0} us, ratio {ratio:.2}");
+        }
     }
     let [ours, hey, wrk, our_cpu, wrk_cpu] = medians(|| {
         let (hey, wrk) = (bench.hey(0), bench.wrk());
@@ -94,10 +104,16 @@ impl Bench {
         bench
     }
 
-    fn trellis_command(&self, rate: u32, seconds: u32, expectation: &str) -> Command {
+    fn trellis_command(
+        &self,
+        request: &str,
+        rate: u32,
+        seconds: u32,
+        expectation: &str,
+    ) -> Command {
         let scenario = format!(
             "app = 'nginx.toml'\nrun_for = '{seconds}s'\nexternal.NGINX.url = '{}'
-            workload = [{{ type = 'requests', request = 'GET /', per_second = {rate} }}]\n{expectation}",
+            workload = [{{ type = 'requests', {request}, per_second = {rate} }}]\n{expectation}",
             self.url
         );
         let folder = self.folder.path();
@@ -108,8 +124,8 @@ impl Bench {
         trellis
     }
 
-    fn trellis(&self, rate: u32, expectation: &str) -> Measured {
-        let mut command = self.trellis_command(rate, SECONDS, expectation);
+    fn trellis(&self, request: &str, rate: u32, expectation: &str) -> Measured {
+        let mut command = self.trellis_command(request, rate, SECONDS, expectation);
         measure(&mut command, " requests answered")
     }
 
@@ -119,7 +135,7 @@ impl Bench {
         let (mut kept, mut missed, mut best) = (0, 128_000, Measured::default());
         while missed - kept > 2_000 {
             let rate = u32::midpoint(kept, missed);
-            match self.trellis(rate, expectation) {
+            match self.trellis(CONSTANT, rate, expectation) {
                 measured if measured.has_passed => (kept, best) = (rate, measured),
                 _ => missed = rate,
             }
@@ -141,7 +157,7 @@ impl Bench {
     }
 
     fn memory_kb(&self, rate: u32) -> [f64; 2] {
-        let mut command = self.trellis_command(rate, 102, "");
+        let mut command = self.trellis_command(CONSTANT, rate, 102, "");
         let quiet = command.stdout(Stdio::null()).stderr(Stdio::null());
         let mut trellis = quiet.spawn().expect("the command starts");
         let sizes = [10, 90].map(|seconds| {

@@ -60,18 +60,24 @@ impl Escape {
     }
 
     pub(crate) fn render(self, text: &str, variables: &Variables) -> Result<String, Error> {
+        match self {
+            Self::Nothing => template::render(text, variables),
+            _ => template::render_with(self.engine(), text, variables),
+        }
+    }
+
+    pub(crate) fn engine(self) -> &'static Environment<'static> {
         static URL: LazyLock<Environment<'static>> =
             LazyLock::new(|| with_json_as_text(engine(percent_encoded)));
         static JSON: LazyLock<Environment<'static>> = LazyLock::new(|| engine(inside_json_string));
         static ARGUMENT: LazyLock<Environment<'static>> =
             LazyLock::new(|| with_json_as_text(engine(|text| data::placeholder(&text.into()))));
-        let engine = match self {
-            Self::Nothing => return template::render(text, variables),
+        match self {
+            Self::Nothing => &template::ENGINE,
             Self::Url => &URL,
             Self::Json => &JSON,
             Self::Argument => &ARGUMENT,
-        };
-        template::render_with(engine, text, variables)
+        }
     }
 }
 

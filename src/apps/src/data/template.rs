@@ -15,7 +15,10 @@ use trellis_bootstrap::DynError;
 /// The variables of a template.
 pub type Variables = BTreeMap<String, Value>;
 
-static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
+/// The name of the number that each request of a cluster has for itself.
+pub const SEQUENCE: &str = "sequence";
+
+pub(super) static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
 
 pub(crate) fn engine() -> Environment<'static> {
     let mut engine = Environment::new();
@@ -78,6 +81,30 @@ pub(crate) fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> 
         .collect();
     names.sort();
     Ok(names)
+}
+
+/// Refuses a template that calls an unknown function. Its other names may be recorded values.
+pub fn check_functions(text: &str) -> Result<(), String> {
+    if !text.contains('(') {
+        return Ok(());
+    }
+    let text = super::without_comments(text);
+    let is_called = |name: &String| {
+        text.split("{{")
+            .skip(1)
+            .filter_map(|it| it.split("}}").next())
+            .any(|tag| tag.replace(' ', "").contains(&format!("{name}(")))
+    };
+    match variables_in(&text)
+        .unwrap_or_default()
+        .into_iter()
+        .find(|it| !it.contains('.') && is_called(it))
+    {
+        Some(name) => Err(format!(
+            "unknown function `{name}`; for a value that differs in each request, write {{{{ {SEQUENCE} }}}}"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// The expression and the reason of a template error.

@@ -169,7 +169,11 @@ impl<'a> Checker<'a> {
             watch_every: self.watch_every(raw)?,
             failover_within: raw.failover_within,
             watch: self.requests(&raw.watch, within)?,
-            requests: self.requests(&raw.requests, within)?.into_iter().collect(),
+            requests: self
+                .with_operands(&[template::SEQUENCE])
+                .requests(&raw.requests, within)?
+                .into_iter()
+                .collect(),
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,

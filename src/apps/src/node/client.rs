@@ -8,6 +8,7 @@ mod repeated;
 mod shown;
 #[cfg(test)]
 mod tests;
+mod varying;
 
 use std::{
     sync::{Arc, OnceLock},
@@ -30,7 +31,7 @@ use crate::{
     data::{
         self,
         escape::{self, Escape},
-        template::{self, Variables},
+        template::{self, SEQUENCE, Variables},
         value::ValueRef,
     },
     file::{AppFile, LEADER, tls::TlsSource},
@@ -274,17 +275,35 @@ impl NodeClient {
     fn render(&self, request: &Request, variables: &Variables) -> Result<Rendered, RequestError> {
         // Most requests have no template, and clients send thousands a second.
         let all = OnceLock::new();
+        let all = || {
+            all.get_or_init(|| {
+                let mut all = self.variables(variables);
+                if varying::is_varying(request) {
+                    all.entry(SEQUENCE.to_owned())
+                        .or_insert_with(|| self.next_in_sequence());
+                }
+                all
+            })
+        };
+        self.render_by(
+            request,
+            &|text, escape| match escape.insert_operands(text, variables) {
+                Some(text) => Ok(text),
+                None => escape.render(text, all()),
+            },
+        )
+    }
+
+    fn render_by(
+        &self,
+        request: &Request,
+        render: &dyn Fn(&str, Escape) -> Result<String, minijinja::Error>,
+    ) -> Result<Rendered, RequestError> {
         let render = |text: &str, escape: Escape| {
-            let escape = escaping(request, escape);
-            if let Some(text) = escape.insert_operands(text, variables) {
-                return Ok(text);
-            }
-            escape
-                .render(text, all.get_or_init(|| self.variables(variables)))
-                .map_err(|error| RequestError::Template {
-                    request: request.text().to_owned(),
-                    problem: template::explain(&error),
-                })
+            render(text, escaping(request, escape)).map_err(|error| RequestError::Template {
+                request: request.text().to_owned(),
+                problem: template::explain(&error),
+            })
         };
         let command = match &request.kind {
             RequestKind::Command(command) => command,

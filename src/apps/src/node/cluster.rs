@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, atomic::AtomicU64},
 };
 
 use minijinja::Value;
@@ -36,6 +36,8 @@ pub(crate) struct ClusterState {
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
     pub(crate) error_pages: ErrorPages,
+    /// The last value of `sequence`.
+    pub(crate) sequence: AtomicU64,
     /// Whether each console that was tried ends at an error, by its command.
     strict_consoles: Mutex<BTreeMap<String, bool>>,
     /// The keys and values of the writes whose value looks like a refusal or like a missing key.
@@ -63,6 +65,7 @@ impl ClusterState {
             drivers: Drivers::default(),
             reader: ValueReader::default(),
             error_pages: ErrorPages::default(),
+            sequence: AtomicU64::default(),
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })

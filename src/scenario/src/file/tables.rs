@@ -20,6 +20,10 @@ pub(super) enum WorkloadTable {
     Requests {
         request: String,
         body: Option<String>,
+        #[serde(default)]
+        headers: std::collections::BTreeMap<String, String>,
+        /// The only status that is a success.
+        expecting: Option<i32>,
         per_second: u32,
     },
     Writes {
@@ -192,9 +196,14 @@ impl WorkloadTable {
             Self::Requests {
                 request,
                 body,
+                headers,
+                expecting,
                 per_second,
             } => {
-                let requests = Requests::per_second(per_second, request);
+                let mut requests = Requests::per_second(per_second, request).with_headers(headers);
+                if let Some(status) = expecting {
+                    requests = requests.expecting(status);
+                }
                 scenario.workload(match body {
                     Some(body) => requests.with_body(body),
                     None => requests,

@@ -12,7 +12,10 @@ use async_trait::async_trait;
 use futures::{FutureExt as _, future::select_ok};
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{__private::misspelling, AppFile, RepeatedRequest, Request};
+use trellis_apps::{
+    __private::{check_functions, misspelling},
+    AppFile, RepeatedRequest, Request,
+};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
 use trellis_settings::Limit;
@@ -37,6 +40,7 @@ pub struct Requests {
     per_second: u32,
     request: String,
     body: Option<String>,
+    status: Option<i32>,
     headers: BTreeMap<String, String>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
@@ -58,6 +62,7 @@ impl Requests {
             per_second: rate,
             request: request.into(),
             body: None,
+            status: None,
             headers: BTreeMap::new(),
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(VerdictKind::Violation)),
@@ -68,6 +73,13 @@ impl Requests {
     #[must_use]
     pub fn with_body(mut self, body: impl Into<String>) -> Self {
         self.body = Some(body.into());
+        self
+    }
+
+    /// Takes only this status for a success, such as 404.
+    #[must_use]
+    pub fn expecting(mut self, status: i32) -> Self {
+        self.status = Some(status);
         self
     }
 
@@ -173,7 +185,18 @@ impl Requests {
     }
 
     fn parsed_request(&self, file: &AppFile) -> Result<Request, String> {
-        let request = file.request(&self.request)?;
+        for text in self
+            .headers
+            .values()
+            .chain(&self.body)
+            .chain([&self.request])
+        {
+            check_functions(text)?;
+        }
+        let mut request = file.request(&self.request)?;
+        if let Some(status) = self.status {
+            request = request.expecting(status);
+        }
         if self.body.is_some() && request.has_params() {
             return Err("the parameters are given twice: after the method, and as the body".into());
         }
@@ -229,7 +252,9 @@ async fn assist(
 impl fmt::Display for Requests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let request = trellis_apps::data::fill_text(&self.request);
-        write!(f, "{} times {request} a second", self.per_second)
+        write!(f, "{} times {request} a second", self.per_second)?;
+        self.status
+            .map_or(Ok(()), |it| write!(f, ", expecting {it}"))
     }
 }
 

@@ -1,7 +1,10 @@
 //! The effects of the phrases about requests and values.
 
 use cucumber::gherkin::Step;
-use trellis_apps::{Condition, Quantifier, ValueRef};
+use trellis_apps::{
+    __private::{SEQUENCE, check_functions},
+    Condition, Quantifier, ValueRef,
+};
 
 use super::{names, parameters::NodesRef};
 use crate::phrase::{Effect, Reads, Recorded, StepArguments, Within, invisible_in, table_of};
@@ -139,10 +142,26 @@ pub(super) fn awaitable(step: &StepArguments, position: usize) -> Result<(), Str
     }
 }
 
+/// The recorded values that a part of a request needs.
+pub(super) fn template(text: &str) -> Effects {
+    check_functions(text)?;
+    let own = Effect::Recalls(Recorded::Value, SEQUENCE.to_owned());
+    Ok(recalls(text).filter(|it| *it != own).collect())
+}
+
+/// A body in the doc string.
+pub(super) fn body(step: &StepArguments) -> Effects {
+    template(
+        step.docstring
+            .as_deref()
+            .ok_or("the step needs a doc string")?,
+    )
+}
+
 /// A request at 0.
 pub(super) fn request(step: &StepArguments) -> Effects {
     let text: String = step.get(0)?;
-    let recalled = recalls(&text).collect::<Vec<_>>();
+    let recalled = template(&text)?;
     Ok([recalled, vec![Effect::Reads(Reads::Request(text))]].concat())
 }
 
@@ -155,7 +174,7 @@ pub(super) fn sends(step: &StepArguments) -> Effects {
 
 /// The same with a body in the doc string.
 pub(super) fn sends_body(step: &StepArguments) -> Effects {
-    Ok([sends(step)?, doc_string(step)?].concat())
+    Ok([sends(step)?, body(step)?].concat())
 }
 
 /// A text at 0 that is searched in the answer.
@@ -178,7 +197,7 @@ pub(super) fn answers(step: &StepArguments) -> Effects {
     awaitable(step, 0)?;
     let text: String = step.get(1)?;
     let mut effects = mentions(step, 0)?;
-    effects.extend(recalls(&text));
+    effects.extend(template(&text)?);
     effects.push(Effect::Reads(Reads::Repeated(text)));
     Ok(effects)
 }
@@ -192,7 +211,12 @@ pub(super) fn text_and_nodes(step: &StepArguments, text: usize, nodes: usize) ->
 /// A command at 0 and `{nodes}` at 1.
 pub(super) fn runs(step: &StepArguments) -> Effects {
     let command = Effect::Reads(Reads::Command(step.get(0)?));
-    Ok([text_and_nodes(step, 0, 1)?, vec![command]].concat())
+    Ok([
+        template(&step.get::<String>(0)?)?,
+        mentions(step, 1)?,
+        vec![command],
+    ]
+    .concat())
 }
 
 /// Validates conditions on the last answer, and lists the recorded values that they use.

@@ -3,16 +3,23 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use cucumber::{then, when};
+use cucumber::{gherkin::Step, then, when};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::timeout;
 use trellis_scenario::{__private::kind_without_success, Context, Latency, Requests};
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
-use super::{ValueState, effects::request, parameters::RequestText};
+use super::{
+    ValueState,
+    effects::{body, request},
+    parameters::RequestText,
+    requests::BODY,
+};
 use crate::{
-    phrase::{Companion, Count, Percent, Position, Topic, VALUE, Within, declare},
+    phrase::{
+        Companion, Count, Effect, Percent, Position, StepArguments, Topic, VALUE, Within, declare,
+    },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
 
@@ -24,14 +31,24 @@ pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing
 
 declare! {
     Topic::Values.phrase();
-    "I keep sending {request} {count} times a second" => effects(|step| {
-        checked_rate(step.get(1)?).and_then(|_| request(step))
-    }).counts_as(&[LOAD]),
+    "I keep sending {request} {count} times a second" => effects(sends).counts_as(&[LOAD]),
+    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD]).example(BODY),
+    "I keep sending {request} {count} times a second, expecting {int}" => effects(sends).counts_as(&[LOAD]),
+    "I keep sending {request} {count} times a second, expecting {int}:" =>
+        effects(sends_body).counts_as(&[LOAD]).example(BODY),
     "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
     "the cluster runs for {duration}" => passive(),
     "the slowest of {percent} of answers took less than {duration}" => effects(|step| {
         step.get::<Percent>(0).map(|_| Vec::new())
     }),
+}
+
+fn sends(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    checked_rate(step.get(1)?).and_then(|_| request(step))
+}
+
+fn sends_body(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok([sends(step)?, body(step)?].concat())
 }
 
 /// The workloads on one cluster, and their measurements.
@@ -112,15 +129,72 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. `{{ sequence }}` is a number that no other request has. For example `I keep sending GET /health 20 times a second`.
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
+    start(world, &request, rate, None, None).await
+}
+
+/// The same with the text below as the body.
+#[when(expr = "I keep sending {request} {count} times a second:")]
+async fn keep_sending_body(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    step: &Step,
+) -> StepResult {
+    start(world, &request, rate, None, step.docstring.as_deref()).await
+}
+
+/// Sends such load, and takes only this status for a success. For example `I keep sending GET /missing 20 times a second, expecting 404`.
+#[when(expr = "I keep sending {request} {count} times a second, expecting {int}")]
+async fn keep_expecting(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    status: i32,
+) -> StepResult {
+    start(world, &request, rate, Some(status), None).await
+}
+
+/// The same with the text below as the body.
+#[when(expr = "I keep sending {request} {count} times a second, expecting {int}:")]
+async fn keep_sending_body_expecting(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    status: i32,
+    step: &Step,
+) -> StepResult {
+    start(
+        world,
+        &request,
+        rate,
+        Some(status),
+        step.docstring.as_deref(),
+    )
+    .await
+}
+
+async fn start(
+    world: &mut TrellisWorld,
+    request: &RequestText,
+    rate: Count,
+    status: Option<i32>,
+    body: Option<&str>,
+) -> StepResult {
     let load = current_load(world)?;
     let context = &load.context;
     let state = world.extension_mut::<ValueState>();
     let rate = checked_rate(rate).map_err(StepError::mistake)?;
-    let requests = Requests::per_second(rate, state.template(&request.to_string())?)
+    let mut requests = Requests::per_second(rate, state.template(&request.to_string())?)
         .with_headers(state.headers.clone());
+    if let Some(body) = body {
+        requests = requests.with_body(state.template(body)?);
+    }
+    if let Some(status) = status {
+        requests = requests.expecting(status);
+    }
     let goal = format!("a success for {requests}");
     let (shared, workload) = (Arc::clone(context), requests.clone());
     let work = async move { workload.run_in_background(&shared).await };

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
-use trellis_apps::data;
+use trellis_apps::{__private::SEQUENCE, data};
 use trellis_sessions::{StepError, StepResult};
 
 use super::ValueState;
@@ -84,7 +84,7 @@ impl ValueState {
     /// In a template, raw blocks are left to the engine.
     fn with_placeholders(&self, text: &str, is_template: bool) -> StepResult<String> {
         for name in in_text(text) {
-            if !self.recorded.contains_key(&name) {
+            if !(self.recorded.contains_key(&name) || is_template && name == SEQUENCE) {
                 let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
                 let known = known.join(", ");
                 return Err(StepError::mistake(format!(

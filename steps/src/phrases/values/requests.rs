@@ -18,7 +18,7 @@ use super::{
     comparisons::mark_rising_values,
     effects::{
         answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
-        visible,
+        template, visible,
     },
     exchanges::{expect_secret, keep_exchange, secret_is_concealed},
     last_answer::{
@@ -37,7 +37,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// The number of characters of a condition in a message.
 const SHOWN_CHARS_MAX: usize = 1_000;
 /// The doc string of examples.
-const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
+pub(super) const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
 
 declare! {
     Topic::Values.phrase();
@@ -328,7 +328,8 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 
 fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
     let rows = rows_of(step, ["header", "value"])?;
-    for (index, [name, _]) in rows.iter().enumerate() {
+    for (index, [name, value]) in rows.iter().enumerate() {
+        template(value)?;
         if rows[..index]
             .iter()
             .any(|[it, _]| it.eq_ignore_ascii_case(name))

@@ -45,6 +45,23 @@ pub(super) fn guarded<T: Send>(
     worker::on_large_stack(work).map_err(failed)?
 }
 
+/// Whether `text` has only short expressions, which can be rendered on any stack.
+pub(crate) fn is_shallow(text: &str) -> bool {
+    static SHORT_TAG: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\{\{[^{}]{1,80}\}\}").expect("the expression is valid"));
+    let is_closed = |tag: &str| {
+        ['"', '\'']
+            .iter()
+            .all(|quote| tag.matches(*quote).count().is_multiple_of(2))
+    };
+    !text.contains("{%")
+        && text.matches("{{").count()
+            == SHORT_TAG
+                .find_iter(text)
+                .filter(|it| is_closed(it.as_str()))
+                .count()
+}
+
 /// Does in a worker all that the harness will do with `text`. Only its survival counts.
 pub(crate) fn trial(text: &str, variables: &serde_json::Value) {
     if let Ok(template) = ENGINE.template_from_str(text) {

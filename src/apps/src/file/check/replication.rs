@@ -211,7 +211,7 @@ impl Checker<'_> {
     /// A checker for templates that have these operands.
     pub(super) fn with_operands(&self, operands: &'static [&'static str]) -> Self {
         let sample = |name: &str| match name {
-            "after" => 1.into(),
+            "after" | template::SEQUENCE => 1.into(),
             "ops" => {
                 let ops = [ListAction::append("key", "1"), ListAction::read("key")];
                 minijinja::Value::from(Serde(ops_json(&ops)))

@@ -8,7 +8,10 @@ use std::{
 use node_http::Connections;
 use trellis_clock::timeout;
 
-use super::{NodeClient, Rendered, RequestError, Resend, Route};
+use super::{
+    NodeClient, Rendered, RequestError, Resend, Route,
+    varying::{Varying, is_varying},
+};
 use crate::{
     data::template::Variables,
     request::{
@@ -18,12 +21,17 @@ use crate::{
     },
 };
 
-/// A request whose templates are rendered once. Make a new one when the inventory changes.
+/// A request whose templates are rendered once, unless they use `sequence`. Make a new one when the inventory changes.
 pub struct RepeatedRequest {
     client: NodeClient,
     request: Arc<Request>,
     connections: Arc<Connections>,
-    rendered: OnceLock<Rendered>,
+    prepared: OnceLock<Prepared>,
+}
+
+enum Prepared {
+    Constant(Rendered),
+    Varying(Varying),
 }
 
 /// An answer that has arrived. The time that it takes to read it is not the node's.
@@ -42,7 +50,7 @@ impl RepeatedRequest {
             client,
             request,
             connections,
-            rendered: OnceLock::new(),
+            prepared: OnceLock::new(),
         }
     }
 
@@ -58,11 +66,19 @@ impl RepeatedRequest {
     pub async fn send(&self, within: Duration) -> Result<Unread<'_>, RequestError> {
         let client = &self.client;
         let request = client.own(&self.request)?;
-        let rendered = if let Some(rendered) = self.rendered.get() {
-            rendered
+        let prepared = if let Some(prepared) = self.prepared.get() {
+            prepared
         } else {
-            let rendered = client.render(request, &Variables::new())?;
-            self.rendered.get_or_init(|| rendered)
+            let prepared = if is_varying(request) {
+                Prepared::Varying(Varying::of(client, request)?)
+            } else {
+                Prepared::Constant(client.render(request, &Variables::new())?)
+            };
+            self.prepared.get_or_init(|| prepared)
+        };
+        let rendered = match prepared {
+            Prepared::Constant(rendered) => rendered,
+            Prepared::Varying(varying) => &varying.next(client, request)?,
         };
         let route = Route {
             connections: Some(&self.connections),
@@ -87,6 +103,16 @@ impl Unread<'_> {
     /// A success with broken JSON, or on which the filter does not begin `within` this time, fails, or gives `false`, `null` or nothing.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
         let received = self.received;
+        if let Some(expected) = self.request.expected {
+            let is_success = received.answer.status == expected;
+            // An error in the body of an expected success is still one.
+            if !is_success || !matches!(expected, 0 | 200..300) {
+                return Ok(Answer {
+                    is_success,
+                    ..received.answer
+                });
+            }
+        }
         if received.is_plain_success(self.request) {
             return Ok(received.answer);
         }

@@ -1,0 +1,90 @@
+//! Requests that use `sequence`. For load, their templates are compiled once, and those without it are rendered once.
+
+use std::{
+    cell::{Cell, RefCell},
+    sync::atomic::Ordering,
+};
+
+use minijinja::{Environment, Value};
+
+use super::{NodeClient, Rendered, RequestError};
+use crate::{
+    data::{
+        escape::Escape,
+        template::{SEQUENCE, Variables, limits::is_shallow},
+    },
+    request::Request,
+};
+
+/// The templates of a request, in the order in which they are rendered.
+pub(super) struct Varying(Vec<Part>);
+
+enum Part {
+    Constant(String),
+    /// It has the template under the empty name, and all other variables as globals.
+    Compiled(Box<Environment<'static>>),
+    /// It needs the limits of templates each time.
+    Guarded(Variables),
+}
+
+pub(super) fn is_varying(request: &Request) -> bool {
+    request.templates().into_iter().any(varies)
+}
+
+fn varies(text: &str) -> bool {
+    (text.contains("{{") || text.contains("{%")) && text.contains(SEQUENCE)
+}
+
+impl NodeClient {
+    pub(super) fn next_in_sequence(&self) -> Value {
+        (self.cluster.sequence.fetch_add(1, Ordering::Relaxed) + 1).into()
+    }
+}
+
+impl Varying {
+    pub(super) fn of(client: &NodeClient, request: &Request) -> Result<Self, RequestError> {
+        let variables = client.variables(&[(SEQUENCE.to_owned(), 1.into())].into());
+        let parts = RefCell::new(Vec::new());
+        client.render_by(request, &|text, escape| {
+            let sample = escape.render(text, &variables)?;
+            parts.borrow_mut().push(if !varies(text) {
+                Part::Constant(sample.clone())
+            } else if is_shallow(text) {
+                compiled(text, escape, &variables)?
+            } else {
+                Part::Guarded(variables.clone())
+            });
+            Ok(sample)
+        })?;
+        Ok(Self(parts.into_inner()))
+    }
+
+    pub(super) fn next(
+        &self,
+        client: &NodeClient,
+        request: &Request,
+    ) -> Result<Rendered, RequestError> {
+        let sequence = client.next_in_sequence();
+        let own = || Variables::from([(SEQUENCE.to_owned(), sequence.clone())]);
+        let turn = Cell::new(0);
+        client.render_by(
+            request,
+            &|text, escape| match &self.0[turn.replace(turn.get() + 1)] {
+                Part::Constant(text) => Ok(text.clone()),
+                Part::Compiled(engine) => engine.get_template("")?.render(Value::from(own())),
+                Part::Guarded(variables) => {
+                    escape.render(text, &variables.clone().into_iter().chain(own()).collect())
+                }
+            },
+        )
+    }
+}
+
+fn compiled(text: &str, escape: Escape, variables: &Variables) -> Result<Part, minijinja::Error> {
+    let mut engine = escape.engine().clone();
+    engine.add_template_owned("", text.to_owned())?;
+    for (name, value) in variables {
+        engine.add_global(name.clone(), value.clone());
+    }
+    Ok(Part::Compiled(engine.into()))
+}
