@@ -1,6 +1,7 @@
 //! The phrases that an application file defines: their mistakes, and the steps that they stand for.
 
 mod arguments;
+mod trie;
 
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use serde_json::Value;
 use trellis_apps::{AppFile, WrittenPhrase};
 
 use self::arguments::{Argument, Named, Parameter, filled, parameters_of, stray};
+use self::trie::Trie;
 use super::{
     examples::sample_step,
     problem::{FeatureText, Problem},
@@ -21,10 +23,17 @@ use crate::{
 
 /// The most steps that one phrase stands for.
 const STEPS_MAX: usize = 1_000;
+/// The most phrases inside each other.
+const DEPTH_MAX: usize = 64;
+/// The most mistakes that are reported for one application.
+const MISTAKES_MAX: usize = 20;
 
 /// The phrases of one application.
 #[derive(Debug, Default)]
-pub(crate) struct OwnPhrases(Vec<OwnPhrase>);
+pub(crate) struct OwnPhrases {
+    all: Vec<OwnPhrase>,
+    trie: Trie,
+}
 
 #[derive(Debug)]
 pub(crate) struct OwnPhrase {
@@ -44,22 +53,31 @@ impl OwnPhrases {
             let message = format!("the phrase {:?} {message}", written.expression);
             Problem::new(&text, written.line, message)
         };
-        let (mut phrases, mut problems) = (Self::default(), Vec::new());
+        let mut phrases = Self::default();
+        let mut unread = Vec::new();
         for written in file.phrases() {
             match OwnPhrase::read(written) {
-                Ok(phrase) => phrases.0.push(phrase),
-                Err(message) => problems.push(problem(written, message)),
+                Ok(phrase) => {
+                    phrases.trie.add(&phrase.expression, phrases.all.len());
+                    phrases.all.push(phrase);
+                }
+                Err(message) => unread.push((written, message)),
             }
         }
-        for phrase in &phrases.0 {
-            let tried = phrases.try_example(phrase);
-            problems.extend(tried.err().map(|it| problem(&phrase.written, it)));
-        }
+        let tried = phrases
+            .all()
+            .filter_map(|it| Some((&it.written, phrases.try_example(it).err()?)));
+        let problems = unread
+            .into_iter()
+            .chain(tried)
+            .take(MISTAKES_MAX)
+            .map(|(written, message)| problem(written, message))
+            .collect();
         (phrases, problems)
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = &OwnPhrase> {
-        self.0.iter()
+        self.all.iter()
     }
 
     /// The phrase of the step `text`, if it has one of these.
@@ -67,7 +85,12 @@ impl OwnPhrases {
     /// # Errors
     /// Another phrase matches too.
     pub(crate) fn find(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
-        let mut matching = self.all().filter(|it| it.regex.is_match(text));
+        let candidates = self
+            .trie
+            .candidates(text)
+            .into_iter()
+            .map(|it| &self.all[it]);
+        let mut matching = candidates.filter(|it| it.regex.is_match(text));
         let Some(found) = matching.next() else {
             return Ok(None);
         };
@@ -117,6 +140,11 @@ impl OwnPhrases {
         outer.push(&phrase.written.expression);
         if is_loop {
             return Err(format!("never ends: {}", outer.join(" -> ")));
+        }
+        if outer.len() > DEPTH_MAX {
+            return Err(format!(
+                "has phrases that are nested more than {DEPTH_MAX} deep; write some of their steps out"
+            ));
         }
         if has_data(step) && !phrase.steps.iter().any(lacks_data) {
             return Err("takes no table or doc string".to_owned());

@@ -1,6 +1,6 @@
 //! The table `[phrases]`. Only the steps know what its entries mean.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
 use super::source::Source;
 
@@ -25,14 +25,21 @@ impl WrittenPhrase {
     pub(super) fn all(source: &Source) -> Vec<Self> {
         let mut entries: Vec<_> = source.raw.phrases.iter().collect();
         entries.sort_by_key(|(_, steps)| steps.span().start);
+        let mut files = HashMap::<_, (Arc<str>, Vec<usize>)>::new();
         let phrases = entries.into_iter().map(|(expression, steps)| {
             let (file, text, span) = source.locate(steps.span());
+            let (text, line_ends) = files.entry(file).or_insert_with(|| {
+                (
+                    text.into(),
+                    text.match_indices('\n').map(|it| it.0).collect(),
+                )
+            });
             Self {
                 expression: expression.clone(),
                 steps: steps.get_ref().clone(),
                 file: file.to_owned(),
-                text: text.into(),
-                line: text[..span.start].matches('\n').count() + 1,
+                text: Arc::clone(text),
+                line: line_ends.partition_point(|end| *end < span.start) + 1,
             }
         });
         phrases.collect()
