@@ -4,6 +4,7 @@
 
 mod annotations;
 mod board;
+mod bundle;
 mod empty;
 mod execute;
 mod faults;

@@ -122,6 +122,7 @@ pub struct AppFile {
     known: Vocabulary,
     written: written::Written,
     dropped_checks: Vec<String>,
+    sources: Vec<PathBuf>,
     kinds: BTreeMap<KindName, Arc<Self>>,
     /// For a kind: whether its `program` and its `image` are those of the file.
     inherits: (bool, bool),
@@ -273,6 +274,11 @@ impl AppFile {
         missing.map_or(Ok(()), |(name, variable)| {
             Err(format!("set the variable {variable} to the secret {name}"))
         })
+    }
+
+    /// The path of the file, and of each that it extends.
+    pub fn sources(&self) -> &[PathBuf] {
+        &self.sources
     }
 
     /// The values of all secrets that are set.

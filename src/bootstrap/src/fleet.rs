@@ -49,6 +49,8 @@ pub struct Fleet {
     registry: Registry<NodeFiles>,
     /// The folder with the logs of all nodes.
     logs: PathBuf,
+    /// The commands of the launches of each node.
+    commands: Mutex<BTreeMap<NodeName, Vec<String>>>,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
     /// The placements of nodes that have not joined yet.
@@ -72,6 +74,7 @@ impl Fleet {
             capabilities: app.capabilities().intersection(deployer.capabilities()),
             network: request.network.clone(),
             logs: request.logs.clone(),
+            commands: Mutex::default(),
             control: deployer.open(request).await?,
             origin: Origin::Managed {
                 deployer: deployer.name().to_owned(),
@@ -219,6 +222,13 @@ impl Fleet {
         self.control
             .set_shutdown(node, self.profile(node).shutdown)?;
         let mut command = self.app().command(&self.record(node)?.plan);
+        let image = command.image.clone().filter(|_| self.uses_images);
+        let program = image.or_else(|| Some(command.program.as_ref()?.display().to_string()));
+        let line = shlex::try_join(program.iter().chain(&command.args).map(String::as_str));
+        lock(&self.commands)
+            .entry(node.clone())
+            .or_default()
+            .extend(line);
         // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
         let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());
         unbuffered.or_insert_with(|| "1".to_owned());
@@ -275,6 +285,15 @@ impl Fleet {
         let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
         for node in owned {
             let target = target.join(node.name().as_str());
+            let commands = lock(&self.commands)
+                .get(node.name())
+                .map(|it| it.join("\n\n") + "\n");
+            if let Some(commands) = commands
+                && let Err(error) =
+                    std::fs::write(target.join("command.txt"), &*readable::masked(&commands))
+            {
+                warn!(node = %node.name(), %error, "cannot keep the command line");
+            }
             if let Err(error) = self.control.collect(&node, &target).await {
                 warn!(node = %node.name(), %error, "cannot collect the configuration");
             }

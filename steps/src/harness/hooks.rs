@@ -14,6 +14,7 @@ use trellis_runtime::{Cluster, Journal};
 
 use super::{
     board::Board,
+    bundle::{Bundle, Bundler},
     situation::Situation,
     transcript::{Look, Transcript},
 };
@@ -49,6 +50,7 @@ pub(crate) struct Context {
     pub(crate) command: String,
     pub(crate) board: Arc<Board>,
     pub(crate) look: Look,
+    pub(super) bundler: Bundler,
     /// How often each scenario runs, in a repeated run.
     pub(crate) repeat: Option<usize>,
     begun: Mutex<HashMap<ScenarioKey, usize>>,
@@ -67,6 +69,7 @@ struct Evidence {
     log_lines: Vec<LogLine>,
     bundle: PathBuf,
     seed: Option<u64>,
+    reproduction: Option<io::Result<Bundle>>,
 }
 
 impl Context {
@@ -77,6 +80,7 @@ impl Context {
             command,
             board: Arc::new(board),
             look: Look::default(),
+            bundler: Bundler::default(),
             repeat: None,
             begun: Mutex::default(),
             evidence: Mutex::default(),
@@ -84,14 +88,18 @@ impl Context {
         }
     }
 
-    /// The report and the kind of a failed attempt, with the evidence that the `after` hook kept.
-    pub(crate) fn report(
+    /// The report, the kind and the bundle of a failed attempt, with the evidence that the `after` hook kept.
+    pub(super) fn report(
         &self,
         key: &AttemptKey,
         title: String,
         step: Option<FailedStep>,
         error: String,
-    ) -> (FailureReport, Option<VerdictKind>) {
+    ) -> (
+        FailureReport,
+        Option<VerdictKind>,
+        Option<io::Result<Bundle>>,
+    ) {
         let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
             bundle: self.suite.run.folder().path().to_owned(),
@@ -111,7 +119,7 @@ impl Context {
             bundle: evidence.bundle,
             again: self.again(&key.scenario, evidence.seed),
         };
-        (report, evidence.kind)
+        (report, evidence.kind, evidence.reproduction)
     }
 
     fn again(&self, scenario: &ScenarioKey, seed: Option<u64>) -> String {
@@ -228,6 +236,7 @@ impl Context {
             log_lines: log_lines(world),
             bundle: world.attempt.folder.clone(),
             seed: world.used_seed(),
+            reproduction: None,
         };
         let released = world.release().await;
         if passed && !keep && released.is_ok() {
@@ -249,6 +258,9 @@ impl Context {
         };
         evidence.kind =
             VerdictKind::of_all(kinds.into_iter().chain(of_others).map(Some).chain(of_step));
+        if !passed {
+            evidence.reproduction = self.bundler.pack(world, &scenario).await;
+        }
         let key = AttemptKey { scenario, attempt };
         self.evidence
             .lock()

@@ -1,7 +1,7 @@
 //! Preparation of a run: chooses the application and the backend, checks the features, and creates the folder, the ledger and the suite.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     fs, io,
     path::Path,
     sync::{Arc, atomic::AtomicU64},
@@ -17,6 +17,7 @@ use trellis_settings::Settings;
 use super::{
     Harness, HarnessError,
     board::Board,
+    bundle::Bundler,
     empty,
     hooks::{Context, quoted},
     options::{HarnessOptions, Missing},
@@ -211,17 +212,29 @@ impl Harness {
         );
         let command = rerun_command(self.command, options);
         run.record(None, Event::invoked(command.clone()));
+        let default = self.apps.get(None).ok();
+        let apps = plans
+            .values()
+            .filter_map(|it| it.app.as_ref().or(default.map(SuiteApp::name)));
+        let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
         let mut scenarios = summary::counted(plans.len(), "scenario");
         if let Some(times) = options.repeat.map(usize::from) {
             run.record(None, Event::repeated(times));
             scenarios = format!("{scenarios} {}", summary::counted(times, "time"));
         }
         screen.line(format_args!(
-            "running {scenarios} on {}: at most {} at one time, at most {} nodes",
+            "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
             backend.name,
+            apps.join(", "),
             options.concurrency(),
             backend.budget
         ));
+        if let Some(variant) = default.filter(|it| it.sources().len() > 1)
+            && options.run.app.is_none()
+            && plans.values().any(|it| it.app.is_none())
+        {
+            screen.line(format_args!("warning: {} is the default only because its name comes first; choose with --app, or with `Given the application is \"NAME\"`", variant.description()));
+        }
         let suite = Suite {
             apps: self.apps,
             run,
@@ -246,6 +259,7 @@ impl Harness {
             is_colored: options.is_output_colored(),
             verbose: options.verbose,
         };
+        context.bundler = Bundler::new(self.command, options);
         context.repeat = options.repeat.map(usize::from);
         Ok(Arc::new(context))
     }

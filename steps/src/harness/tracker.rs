@@ -251,13 +251,20 @@ impl Tracker {
 
     fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
         let error = running.errors.join("\n");
-        let (mut report, kind) = self.context.report(key, title, running.failed_step, error);
+        let (mut report, kind, bundle) =
+            self.context.report(key, title, running.failed_step, error);
         let message = report.error.clone();
         if let Some(kind) = kind.filter(|_| !running.interrupted) {
             report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
             self.recording.add(Some(key), Event::attempt_failed(kind));
         }
-        if let Err(error) = report.write() {
+        if let Some(Ok(bundle)) = &bundle {
+            report.error = format!("{}\napplication: {}", report.error, bundle.application);
+        }
+        let written = report
+            .write()
+            .and_then(|()| bundle.map_or(Ok(()), |it| it?.write_report(&report)));
+        if let Err(error) = written {
             let folder = report.bundle.display();
             let context = format!("cannot write the failure report in {folder}");
             self.recording

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -96,6 +97,33 @@ impl SuiteApp {
         match &self.inner.file {
             Some(app) => Arc::clone(app.file()),
             None => Arc::new(AppFile::without_file(self.name().clone())),
+        }
+    }
+
+    /// Its file in the project, and each that this extends.
+    pub(crate) fn sources(&self) -> &[PathBuf] {
+        let sources = self
+            .inner
+            .file
+            .as_ref()
+            .map_or(&[][..], |it| it.file().sources());
+        if !self.must_be_named && sources.iter().all(|it| it.is_file()) {
+            sources
+        } else {
+            &[]
+        }
+    }
+
+    /// Such as `memory (memory.toml, which extends store.toml)`.
+    pub(crate) fn description(&self) -> String {
+        let files: Vec<_> = self
+            .sources()
+            .iter()
+            .filter_map(|it| it.file_name()?.to_str())
+            .collect();
+        match &files[..] {
+            [] => self.name().to_string(),
+            files => format!("{} ({})", self.name(), files.join(", which extends ")),
         }
     }
 

@@ -196,6 +196,7 @@ impl<'a> Checker<'a> {
             known: self.known.clone(),
             written: super::written::Written::default(),
             dropped_checks: Vec::new(),
+            sources: self.source.files().collect(),
             // After all templates.
             tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),
             kinds: BTreeMap::new(),

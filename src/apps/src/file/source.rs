@@ -52,6 +52,10 @@ impl Source {
         &self.parts[0].0
     }
 
+    pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
+        self.parts.iter().map(|(file, _)| file.clone())
+    }
+
     /// The file that has `span`, its text, and the span within that.
     pub(super) fn locate(&self, span: Range<usize>) -> (&Path, &str, Range<usize>) {
         let mut parts = self.parts.iter().rev();

@@ -24,6 +24,8 @@ pub(super) struct Observed {
     faults: Vec<FaultFact>,
     clients: Vec<Period>,
     finding: Option<Finding>,
+    /// What was tested, in lines.
+    versions: Vec<String>,
 }
 
 impl Observed {
@@ -53,6 +55,12 @@ impl Observed {
         match kind {
             "operations" => self.clients = periods(nodes),
             "failure" => self.finding = spans.flat_map(|it| Finding::deserialize(&it.value)).next(),
+            "tested" => {
+                self.versions = spans
+                    .flat_map(|it| Vec::<String>::deserialize(&it.value["versions"]))
+                    .flatten()
+                    .collect()
+            }
             "fault" => {
                 let latest: BTreeMap<_, _> = spans
                     .flat_map(|it| FaultFact::deserialize(&it.value))

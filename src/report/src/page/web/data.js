@@ -49,6 +49,7 @@
  * @property {Fault[]} faults
  * @property {{begin_us: number, end_us: number, rates: number[], latencies: Record<string, number[]>}[]} clients
  * @property {{begin_us: number, lost: number, lost_us: number[], operations: unknown[]} | null} finding
+ * @property {string[]} versions
  */
 
 /**

@@ -9,10 +9,11 @@ function attemptTabs(scenario, shown) {
 }
 
 /** The error, and the failure report. @param {Attempt} attempt */
-function failureDetails({ reason, status }) {
+function failureDetails({ reason, status, versions }) {
   if (!reason) return [status === null && html('p', { class: 'notice' }, 'This attempt has not ended.')];
   return [
     html('pre', { class: 'error', id: 'failure' }, reason.message),
+    versions.length > 0 && html('p', { class: 'soft', id: 'versions' }, versions.join(' · ')),
     reason.details && reason.details !== reason.message
       && html('details', {}, html('summary', {}, 'Failure report'), html('pre', { class: 'report' }, reason.details)),
   ];

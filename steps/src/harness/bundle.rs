@@ -1,0 +1,251 @@
+//! Makes the folder of a failure reproduce it alone, and writes its `report.md`.
+
+mod files;
+mod versions;
+
+use std::{
+    env,
+    fmt::Write as _,
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use trellis_report::{Fact, FailureReport};
+use trellis_sessions::__private::TRIAL;
+use trellis_settings::Dialect;
+
+use self::files::Project;
+use super::{hooks::quoted, options::HarnessOptions};
+use crate::world::{ScenarioKey, TrellisWorld};
+
+const COMMAND: &str = "trellis test";
+/// Trackers limit the size of a report.
+const BLOCK_BYTES_MAX: usize = 8_000;
+
+/// What all bundles of a run have in common.
+#[derive(Clone, Default)]
+pub(super) struct Bundler {
+    /// The command with the options that choose the backend; empty for a harness without bundles.
+    command: String,
+    is_of_crate: bool,
+    is_local: bool,
+}
+
+/// What `report.md` says beside the failure.
+pub(super) struct Bundle {
+    pub(super) application: String,
+    command: String,
+    is_of_crate: bool,
+    versions: Vec<String>,
+    /// Each with the name of its node.
+    command_lines: Vec<(String, String)>,
+    /// The copies of the feature and the application files.
+    shown: Vec<PathBuf>,
+    left_out: Vec<String>,
+}
+
+impl Bundler {
+    pub(super) fn new(own_command: &str, options: &HarnessOptions) -> Self {
+        let mut command = COMMAND.to_owned();
+        command.extend(
+            options
+                .run
+                .on
+                .iter()
+                .map(|it| format!(" --on {}", quoted(it))),
+        );
+        command.extend((options.run.build_images == Some(true)).then_some(" --build-images"));
+        Self {
+            command,
+            is_of_crate: own_command != COMMAND,
+            is_local: options.run.on.as_ref().is_none_or(|it| it == "local"),
+        }
+    }
+
+    /// Copies what a failed scenario needs into its folder. The trials of a search and interrupted scenarios get no bundle.
+    pub(super) async fn pack(
+        &self,
+        world: &TrellisWorld,
+        scenario: &ScenarioKey,
+    ) -> Option<io::Result<Bundle>> {
+        let is_trial = env::var_os(TRIAL).is_some_and(|it| !it.is_empty());
+        if is_trial || self.command.is_empty() || world.suite.cancel.is_cancelled() {
+            return None;
+        }
+        let app = world.app().ok()?;
+        let folder = &world.attempt.folder;
+        let command_lines = command_lines(folder);
+        let mut versions = versions::of(&command_lines, self.is_local).await;
+        versions.insert(0, format!("application: {}", app.description()));
+        world.attempt.journal.observe_timed(|| {
+            vec![Fact::new(
+                "tested",
+                None,
+                serde_json::json!({ "versions": versions }),
+            )]
+        });
+        let has_secrets = !world.attempt.plan.secrets.is_empty();
+        let (target, feature, sources) = (
+            folder.clone(),
+            scenario.feature.clone(),
+            app.sources().to_vec(),
+        );
+        let project = tokio::task::spawn_blocking(move || {
+            Project::copy(&feature, &sources, has_secrets, &target)
+        });
+        Some(
+            project
+                .await
+                .map_err(io::Error::other)
+                .flatten()
+                .and_then(|mut project| {
+                    // The settings may have credentials, and their paths lead out of the folder.
+                    let settings = &world.suite.settings;
+                    let dialect = if settings.dialect() == Dialect::LogosQa {
+                        "chain.dialect = \"logos-qa\"\n"
+                    } else {
+                        ""
+                    };
+                    fs::write(folder.join(&project.current).join("trellis.toml"), dialect)?;
+                    project.left_out.extend(settings.file().map(|_| {
+                        "trellis.toml: its nodes and clusters may have credentials".to_owned()
+                    }));
+                    let chosen = project
+                        .given
+                        .get(1)
+                        .map_or(app.name().to_string(), |it| it.display().to_string());
+                    let place = format!("{}:{}", project.given[0].display(), scenario.line);
+                    let change = project
+                        .current
+                        .to_str()
+                        .filter(|it| !it.is_empty())
+                        .map(|it| format!("cd {} && ", quoted(it)));
+                    Ok(Bundle {
+                        application: app.description(),
+                        command: format!(
+                            "{}{} --app {} --seed {} {}",
+                            change.unwrap_or_default(),
+                            self.command,
+                            quoted(&chosen),
+                            world.seed(),
+                            quoted(&place)
+                        ),
+                        is_of_crate: self.is_of_crate,
+                        versions,
+                        command_lines,
+                        shown: project
+                            .given
+                            .iter()
+                            .map(|it| project.current.join(it))
+                            .collect(),
+                        left_out: project.left_out,
+                    })
+                }),
+        )
+    }
+}
+
+impl Bundle {
+    pub(super) fn write_report(&self, report: &FailureReport) -> io::Result<()> {
+        let step = report.step.as_ref().map(|it| format!("{}\n\n", it.text));
+        let mut text = format!(
+            "# {}\n",
+            code(report.error.lines().next().unwrap_or_default())
+        );
+        let mut section = |title: &str, language: &str, content: &str| {
+            if !content.is_empty() {
+                let _ = write!(text, "\n{title}\n\n{}", block(language, content));
+            }
+        };
+        section(
+            &format!("The scenario {} failed:", code(&report.title)),
+            "text",
+            &(step.unwrap_or_default() + &report.error),
+        );
+        section(
+            "## To reproduce\n\nRun this in the attached folder. If the failure depends on timing, add `--repeat 10`.",
+            "sh",
+            &self.command,
+        );
+        section(
+            "Steps and applications in Rust need their own crate. There, run:",
+            "text",
+            if self.is_of_crate { &report.again } else { "" },
+        );
+        section(
+            "These files are not in the folder:",
+            "text",
+            &self.left_out.join("\n"),
+        );
+        section("## Versions", "text", &self.versions.join("\n"));
+        let lines: Vec<_> = self
+            .command_lines
+            .iter()
+            .map(|(node, line)| format!("{node}: {line}"))
+            .collect();
+        section("## Command lines", "text", &lines.join("\n"));
+        for (index, file) in self.shown.iter().enumerate() {
+            let content = fs::read_to_string(report.bundle.join(file)).unwrap_or_default();
+            let title = format!("## {}", code(&file.to_string_lossy()));
+            section(
+                &title,
+                if index == 0 { "gherkin" } else { "toml" },
+                &content.replace("\r\n", "\n"),
+            );
+        }
+        fs::write(report.bundle.join("report.md"), text)
+    }
+}
+
+/// Those that the clusters of a scenario have left in its `folder`.
+fn command_lines(folder: &Path) -> Vec<(String, String)> {
+    let mut lines = Vec::new();
+    let mut folders = vec![folder.to_owned()];
+    while let Some(folder) = folders.pop() {
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        match fs::read_to_string(folder.join("command.txt")) {
+            Ok(text) => lines.extend(
+                text.split_terminator("\n\n")
+                    .map(|it| (name.to_string(), it.trim_end().to_owned())),
+            ),
+            Err(_) => folders.extend(
+                fs::read_dir(&folder)
+                    .into_iter()
+                    .flatten()
+                    .flatten()
+                    .filter(|it| it.file_type().is_ok_and(|it| it.is_dir()))
+                    .map(|it| it.path()),
+            ),
+        }
+    }
+    lines.sort_by(|one, other| one.0.cmp(&other.0));
+    lines.dedup();
+    lines
+}
+
+/// More backticks than any run in `text` has, so that it stays text.
+fn fence(text: &str, least: usize) -> String {
+    "`".repeat(
+        text.split(|it| it != '`')
+            .map(|it| it.len() + 1)
+            .fold(least, usize::max),
+    )
+}
+
+fn code(text: &str) -> String {
+    let text = readable::line(&readable::masked(text));
+    let text = &text[..text.floor_char_boundary(200)];
+    let blank = if text.contains('`') { " " } else { "" };
+    format!("{0}{blank}{text}{blank}{0}", fence(text, 1))
+}
+
+fn block(language: &str, text: &str) -> String {
+    let text = readable::text(&readable::masked(text.trim_end())).into_owned();
+    let (shown, rest) = text.split_at(text.floor_char_boundary(BLOCK_BYTES_MAX));
+    let more = if rest.is_empty() {
+        ""
+    } else {
+        " ..\n(the folder has the rest)"
+    };
+    format!("{0}{language}\n{shown}{more}\n{0}\n", fence(shown, 3))
+}

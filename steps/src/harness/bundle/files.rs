@@ -1,0 +1,234 @@
+//! Copies a feature, its application files, and the files that these name, such as drivers and their modules.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    env, fs, io,
+    os::unix::fs::MetadataExt as _,
+    path::{Component, Path, PathBuf},
+    sync::LazyLock,
+};
+
+use regex::Regex;
+
+const FILES_MAX: usize = 200;
+const BYTES_MAX: u64 = 16 << 20;
+/// The endings of the files that can name others.
+const SOURCES: [&str; 13] = [
+    "feature", "toml", "yaml", "yml", "py", "sh", "js", "mjs", "cjs", "ts", "rb", "pl", "lua",
+];
+
+/// The copy, in which the files have the same places relative to each other.
+pub(super) struct Project {
+    /// The working folder in the bundle; empty, unless files lie outside of the original one.
+    pub(super) current: PathBuf,
+    /// The feature and the application files, relative to that.
+    pub(super) given: Vec<PathBuf>,
+    /// Each with the reason.
+    pub(super) left_out: Vec<String>,
+}
+
+impl Project {
+    /// If the scenario `has_secrets` that it records, any data file may have one. Blocks.
+    pub(super) fn copy(
+        feature: &Path,
+        sources: &[PathBuf],
+        has_secrets: bool,
+        target: &Path,
+    ) -> io::Result<Self> {
+        let current = env::current_dir()?;
+        let given = [feature]
+            .into_iter()
+            .chain(sources.iter().map(AsRef::as_ref));
+        let given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
+        let app = given[given.len() - 1].with_file_name("");
+        let usual_mode = given[0].metadata().map_or(0, |it| it.mode());
+        let mut open = VecDeque::from(given.clone());
+        let mut seen = BTreeSet::new();
+        let mut files = BTreeMap::new();
+        let mut left_out = Vec::new();
+        let mut room = BYTES_MAX;
+        while let Some(path) = open.pop_front() {
+            if !seen.insert(path.clone())
+                || path.ends_with("trellis.toml")
+                || path.ends_with("__pycache__")
+            {
+                continue;
+            }
+            if seen.len() > FILES_MAX {
+                left_out.push(format!("all after the first {FILES_MAX}"));
+                break;
+            }
+            if let Ok(entries) = fs::read_dir(&path) {
+                open.extend(entries.flatten().take(FILES_MAX).map(|it| it.path()));
+                continue;
+            }
+            match read(
+                &path,
+                room,
+                (!given.contains(&path)).then_some(usual_mode),
+                has_secrets,
+            ) {
+                Ok(bytes) => {
+                    room = room.saturating_sub(bytes.len() as u64);
+                    if let Some(text) = str::from_utf8(&bytes)
+                        .ok()
+                        .filter(|_| is_source(&path, &bytes))
+                    {
+                        open.extend(named(text, &path, &app, &current));
+                    }
+                    files.insert(path, bytes);
+                }
+                Err(reason) => {
+                    left_out.push(format!("{}: {reason}", relative(&path, &current).display()))
+                }
+            }
+        }
+        let root = current
+            .ancestors()
+            .find(|root| files.keys().all(|it| it.starts_with(root)))
+            .unwrap_or(&current);
+        let top = Path::new(if root == current { "" } else { "project" });
+        let place = |path| top.join(relative(path, root));
+        fs::create_dir_all(target.join(place(&current)))?;
+        for (path, bytes) in &files {
+            write(path, bytes, &target.join(place(path)))?;
+        }
+        Ok(Self {
+            current: place(&current),
+            given: given.iter().map(|it| relative(it, &current)).collect(),
+            left_out,
+        })
+    }
+}
+
+/// The content of a file, or why it stays out. One that fewer users can read than files of the `usual_mode` is private.
+fn read(path: &Path, room: u64, usual_mode: Option<u32>, has_secrets: bool) -> io::Result<Vec<u8>> {
+    static SECRET: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)^\.|secret|passw|token|credential|keystore|mnemonic|(?:key|\.env|\.p12|\.pfx|\.jks)$").expect("the pattern is valid")
+    });
+    let metadata = path.metadata()?;
+    if !metadata.is_file() || metadata.len() > room {
+        return Err(io::Error::other("too large"));
+    }
+    let bytes = fs::read(path)?;
+    let is_secret = |usual_mode: u32| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let text = String::from_utf8_lossy(&bytes);
+        let is_program =
+            metadata.mode() & 0o100 != 0 || is_source(path, &bytes) && !name.ends_with("ml");
+        // Only a text can be masked.
+        let shows_one = str::from_utf8(&bytes).map_or_else(
+            |_| readable::masked(&text) != text,
+            |it| it.contains("PRIVATE KEY-----"),
+        );
+        shows_one
+            || !is_program
+                && (usual_mode & !metadata.mode() & 0o044 != 0
+                    || SECRET.is_match(&name)
+                    || has_secrets && !is_source(path, &bytes))
+    };
+    if usual_mode.is_some_and(is_secret) {
+        return Err(io::Error::other("it may be secret"));
+    }
+    Ok(bytes)
+}
+
+fn write(original: &Path, bytes: &[u8], copy: &Path) -> io::Result<()> {
+    // The record of the run comes first.
+    if copy.exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(copy.with_file_name(""))?;
+    match str::from_utf8(bytes) {
+        Ok(text) => fs::write(copy, &*readable::masked(text))?,
+        Err(_) => fs::write(copy, bytes)?,
+    }
+    fs::set_permissions(copy, original.metadata()?.permissions())
+}
+
+fn is_source(path: &Path, bytes: &[u8]) -> bool {
+    bytes.starts_with(b"#!")
+        || path
+            .extension()
+            .is_some_and(|it| SOURCES.iter().any(|known| it == *known))
+}
+
+/// The files and folders that the `text` of `file` names by a relative path, or as a module.
+fn named(text: &str, file: &Path, app: &Path, current: &Path) -> BTreeSet<PathBuf> {
+    static PATH: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(app\.dir\s*\}\}/|\)"?/|\$\{?\w+\}?"?/)?([\w./@+-]+)((?: [\w./@+-]+)*["'])?"#)
+            .expect("the pattern is valid")
+    });
+    let own = file.with_file_name("");
+    let bases = BTreeSet::from([&own, app, current]);
+    let module = file
+        .extension()
+        .and_then(|it| it.to_str())
+        .filter(|it| SOURCES[4..].contains(it));
+    let mut names = BTreeSet::new();
+    for found in text
+        .lines()
+        .filter(|it| !it.trim_start().starts_with('#'))
+        .flat_map(|it| PATH.captures_iter(it))
+    {
+        let rest = found
+            .get(3)
+            .map_or("", |it| it.as_str().trim_end_matches(['"', '\'']));
+        // In quotes, a name may have blanks.
+        let whole = format!("{}{rest}", &found[2]);
+        for word in whole
+            .split(' ')
+            .chain([&*whole])
+            .filter(|it| !it.starts_with('/'))
+        {
+            names.insert((
+                word.to_owned(),
+                found.get(1).is_some() || word.starts_with("./"),
+            ));
+            names.extend(module.map(|it| (format!("{word}.{it}"), false)));
+            if module == Some("py") {
+                let path = word.trim_start_matches('.').replace('.', "/");
+                names.extend([(format!("{path}.py"), false), (path, false)]);
+            }
+        }
+    }
+    let paths = names.iter().flat_map(|(name, is_path)| {
+        bases
+            .iter()
+            .map(move |base| (normal(&base.join(name)), *is_path))
+    });
+    // Many words are also names of folders.
+    let is_part = |path: &Path, is_path| {
+        (is_path && path.is_dir() || path.join("__init__.py").is_file())
+            && !bases.iter().any(|it| it.starts_with(path))
+    };
+    paths
+        .filter(|(path, is_path)| path.is_file() || is_part(path, *is_path))
+        .map(|it| it.0)
+        .collect()
+}
+
+/// An absolute `path` without `..`.
+fn normal(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::ParentDir => _ = normal.pop(),
+            part => normal.push(part),
+        }
+    }
+    normal
+}
+
+fn relative(path: &Path, base: &Path) -> PathBuf {
+    let common = path
+        .components()
+        .zip(base.components())
+        .take_while(|(one, other)| one == other)
+        .count();
+    base.components()
+        .skip(common)
+        .map(|_| Component::ParentDir)
+        .chain(path.components().skip(common))
+        .collect()
+}
