@@ -103,10 +103,12 @@ impl Phrase {
         if !nearest.is_empty() {
             advice.push(format!("did you mean:\n  {}", nearest.join("\n  ")));
         }
-        let help = (!advice.is_empty()).then(|| advice.join("\n"));
+        if advice.is_empty() {
+            advice.push("`trellis steps WORD` lists the phrases about a word".to_owned());
+        }
         Problem::new(&self.text, self.step.position.line, message)
             .with_label("in this step")
-            .with_help(help)
+            .with_help(Some(advice.join("\n")))
             .with_locations(&self.locations)
     }
 

@@ -9,7 +9,7 @@ use std::{
 
 use regex::Regex;
 
-use self::synonyms::SYNONYMS;
+use self::synonyms::{SYNONYMS, TERMS};
 use super::phrase;
 
 /// The reference of the steps, which is generated from their comments.
@@ -26,8 +26,10 @@ const SYNONYM: f64 = 5.0;
 /// What a word counts if it is only in the meaning, and what each further word of a phrase costs.
 const IN_MEANING: f64 = 0.3;
 const UNASKED: f64 = 0.15;
+/// What a synonym counts, so that the own verb of a phrase outweighs it.
+const AS_SYNONYM: f64 = 0.9;
 /// Words that tell nothing.
-const FILLERS: &str = "a an and are as at be by can do does for from get gets has have i in into is it its make my of on should that the then there this to we when with within";
+const FILLERS: &str = "a across again an and any appear appears are as at be become becomes been by can come comes do does eventually for from get gets go goes happens has have hold holds i in into is it its make must my occur occurs of on perform process remain remains should simulate stay stays still suddenly suffers that the their then there this to trigger was we were when with within";
 
 /// Phrases by their words.
 pub(crate) struct Index<'a> {
@@ -89,9 +91,7 @@ impl<'a> Index<'a> {
     }
 
     fn fits(&self, text: &str) -> Vec<Fit<'a>> {
-        let text = phrase(text)
-            .replace("the leader", "{node}")
-            .replace("a follower", "{node}");
+        let text = with_terms(&phrase(text));
         // A path is an argument, whatever its words.
         let text: Vec<&str> = text
             .split(' ')
@@ -109,6 +109,7 @@ impl<'a> Index<'a> {
 
     /// `None` if only parameters fit.
     fn fit(&self, entry: &Entry<'a>, asked: &BTreeSet<String>) -> Option<Fit<'a>> {
+        let mut discount = 0.0;
         let (mut all, mut explained, mut related, mut has_word) = (0.0, 0.0, 0.0, false);
         let mut unasked = entry.words.clone();
         for word in asked {
@@ -121,6 +122,9 @@ impl<'a> Index<'a> {
             all += weight;
             if entry.words.contains(word) || parts.peek().is_some() {
                 explained += weight;
+                if !entry.words.contains(word) {
+                    discount += weight * (1.0 - AS_SYNONYM);
+                }
                 unasked.remove(word);
                 parts
                     .flat_map(|(_, part)| part)
@@ -135,7 +139,7 @@ impl<'a> Index<'a> {
         let unasked: f64 = unasked.iter().map(|it| self.weights[it]).sum();
         has_word.then(|| Fit {
             expression: entry.expression,
-            score: explained + IN_MEANING * related - UNASKED * unasked,
+            score: explained - discount + IN_MEANING * related - UNASKED * unasked,
             explained: explained / all,
             related: (explained + related) / all,
         })
@@ -183,15 +187,29 @@ impl<'a> Index<'a> {
 
 impl<'a> Entry<'a> {
     fn of(expression: &'a str) -> Self {
-        let fitting = SYNONYMS
+        static STEMS: LazyLock<Vec<[Vec<String>; 2]>> = LazyLock::new(|| {
+            SYNONYMS
+                .iter()
+                .map(|(part, others)| [words(part), words(others)])
+                .collect()
+        });
+        let own: BTreeSet<String> = words(expression).into_iter().collect();
+        let fitting = STEMS
             .iter()
-            .filter(|(part, _)| expression.contains(part));
-        let synonyms = fitting
-            .flat_map(|(part, others)| words(others).into_iter().map(|it| (it, words(part))));
+            .filter(|[part, _]| part.iter().all(|it| own.contains(it)));
+        let mut synonyms: Vec<_> = fitting
+            .flat_map(|[part, others]| others.iter().map(|it| (it.clone(), part.clone())))
+            .collect();
+        // An own phrase may say `primary` itself.
+        synonyms.extend(
+            words(&with_terms(expression))
+                .into_iter()
+                .map(|it| (it, Vec::new())),
+        );
         Self {
             expression,
-            words: words(expression).into_iter().collect(),
-            synonyms: synonyms.collect(),
+            words: own,
+            synonyms,
             meaning: words(meaning(expression).unwrap_or_default())
                 .into_iter()
                 .collect(),
@@ -212,6 +230,23 @@ pub(crate) fn meaning(expression: &str) -> Option<&'static str> {
             .collect()
     });
     MEANINGS.get(expression).map(String::as_str)
+}
+
+fn with_terms(text: &str) -> String {
+    static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
+        TERMS
+            .iter()
+            .map(|(it, _)| {
+                Regex::new(&format!(r"(?i-u)\b(?:{it})\b")).expect("the pattern is valid")
+            })
+            .collect()
+    });
+    PATTERNS
+        .iter()
+        .zip(TERMS)
+        .fold(text.to_owned(), |text, (pattern, (_, term))| {
+            pattern.replace_all(&text, *term).into_owned()
+        })
 }
 
 /// The stems of the words of `text`. A parameter is one word, and so are those of a kind.

@@ -79,7 +79,7 @@ fn unsupported(chain: &str, other: &str) -> Vec<String> {
             (false, _) if step.contains("defragmentation") || step.contains("delete key") => "etcd",
             (false, _) if step.contains("transactions") => "postgres",
             (false, _)
-                if ["polling", "logs are", "message is"]
+                if ["polling", "dequeuing", "logs are", "message is"]
                     .iter()
                     .any(|it| step.contains(it)) =>
             {

@@ -6,6 +6,16 @@ use crate::phrase::{Index, meaning};
 /// Each with the phrase that it means.
 const GUESSES: &str = r#"
     I crash the leader => I kill {node}
+    I kill the primary => I kill {node}
+    the partition heals => I heal the network
+    the history is serializable => the transactions are {isolation}
+    there is no write skew => the transactions are {isolation}
+    there are no stale reads => the history is linearizable
+    no message is skipped => the logs are consistent
+    I wait for the cluster to recover => every node answers within {duration}
+    all replicas have the same data => every node has every acknowledged write within {duration}
+    4 producers publish messages => {count} client(s) keep sending to and polling {count} log(s)
+    NODE_2 rejoins the cluster => I start {node}
     I wait 5 seconds => the cluster runs for {duration}
     a 3 node cluster => a cluster of {count} node(s)
     I freeze NODE_1 => I pause {node}
@@ -69,7 +79,7 @@ fn nine_of_ten_guesses_find_their_phrase_among_the_first_three() {
         .map(|(guess, _, found)| (guess, found.first().copied()))
         .collect();
     println!("missed: {missed:#?}");
-    assert_eq!(guesses().count(), 40);
+    assert_eq!(guesses().count(), 50);
     assert!(missed.len() <= 4);
 }
 
@@ -86,7 +96,7 @@ fn a_suggestion_has_the_meant_phrase_or_there_is_none() {
         .filter(|(_, meant, it)| !it.contains(meant))
         .collect();
     assert!(misleading.is_empty(), "{misleading:#?}");
-    assert!(some.len() >= 30, "{none:#?}");
+    assert!(some.len() >= 45, "{none:#?}");
 }
 
 #[test]
