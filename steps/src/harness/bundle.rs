@@ -29,6 +29,8 @@ pub(super) struct Bundler {
     command: String,
     is_of_crate: bool,
     is_local: bool,
+    /// The paths of features are relative to it.
+    base: PathBuf,
 }
 
 /// What `report.md` says beside the failure.
@@ -45,7 +47,7 @@ pub(super) struct Bundle {
 }
 
 impl Bundler {
-    pub(super) fn new(own_command: &str, options: &HarnessOptions) -> Self {
+    pub(super) fn new(own_command: &str, base: PathBuf, options: &HarnessOptions) -> Self {
         let mut command = COMMAND.to_owned();
         command.extend(
             options
@@ -57,6 +59,7 @@ impl Bundler {
         command.extend((options.run.build_images == Some(true)).then_some(" --build-images"));
         Self {
             command,
+            base,
             is_of_crate: own_command != COMMAND,
             is_local: options.run.on.as_ref().is_none_or(|it| it == "local"),
         }
@@ -85,11 +88,9 @@ impl Bundler {
             )]
         });
         let has_secrets = !world.attempt.plan.secrets.is_empty();
-        let (target, feature, sources) = (
-            folder.clone(),
-            scenario.feature.clone(),
-            app.sources().to_vec(),
-        );
+        let target = folder.clone();
+        let feature = self.base.join(&scenario.feature);
+        let sources = app.sources().to_vec();
         let project = tokio::task::spawn_blocking(move || {
             Project::copy(&feature, &sources, has_secrets, &target)
         });

@@ -259,7 +259,7 @@ impl Harness {
             is_colored: options.is_output_colored(),
             verbose: options.verbose,
         };
-        context.bundler = Bundler::new(self.command, options);
+        context.bundler = Bundler::new(self.command, self.features.with_file_name(""), options);
         context.repeat = options.repeat.map(usize::from);
         Ok(Arc::new(context))
     }

@@ -54,7 +54,7 @@ impl LogFiles {
                 match entry.file_type() {
                     Ok(kind) if kind.is_dir() => folders.push_back((name, entry.path())),
                     Ok(kind) if kind.is_file() && is_log => {
-                        files.extend(LogFile::at(entry.path()).map(|it| (name, it)))
+                        files.extend(LogFile::at(entry.path()).map(|it| (name, it)));
                     }
                     _ => {}
                 }

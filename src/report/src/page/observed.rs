@@ -59,7 +59,7 @@ impl Observed {
                 self.versions = spans
                     .flat_map(|it| Vec::<String>::deserialize(&it.value["versions"]))
                     .flatten()
-                    .collect()
+                    .collect();
             }
             "fault" => {
                 let latest: BTreeMap<_, _> = spans

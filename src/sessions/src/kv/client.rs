@@ -189,7 +189,7 @@ pub(super) async fn perform(
         }
         Action::Enqueue { value } => port.enqueue_message(node, key, value).await?,
         Action::Dequeue { value } => {
-            *value = port.dequeue_message(node, key).await?.map(Into::into)
+            *value = port.dequeue_message(node, key).await?.map(Into::into);
         }
         _ => unreachable!("no generator makes other actions"),
     }

@@ -151,7 +151,7 @@ impl KvSession {
                     patience.progress();
                 }
                 Err(refusal @ KvError::NotLeader { .. }) => {
-                    self.wait_after(refusal, &mut patience).await?
+                    self.wait_after(refusal, &mut patience).await?;
                 }
                 Err(error) => {
                     self.wait_after(error, &mut patience).await?;

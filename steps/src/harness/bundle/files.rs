@@ -79,7 +79,7 @@ impl Project {
                     files.insert(path, bytes);
                 }
                 Err(reason) => {
-                    left_out.push(format!("{}: {reason}", relative(&path, &current).display()))
+                    left_out.push(format!("{}: {reason}", relative(&path, &current).display()));
                 }
             }
         }
