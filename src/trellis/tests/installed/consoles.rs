@@ -76,3 +76,19 @@ fn a_poll_that_skips_offset_zero_fails_the_preflight() {
         "it must include offset 0",
     );
 }
+
+#[test]
+fn an_offset_is_a_number_where_a_statement_computes_with_it() {
+    for after in [
+        "after + 1 - 1",
+        "after * 2 // 2",
+        "after ~ ''",
+        "(after or 'none')",
+    ] {
+        check(
+            &CLIENT.replace("else after", &format!("else {after}")),
+            0,
+            "1 passed",
+        );
+    }
+}

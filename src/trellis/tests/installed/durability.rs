@@ -19,7 +19,7 @@ use super::{
 const LOST: &str = "the history shows a lost write";
 
 /// The command of an ordinary user, with an application of the fixture.
-fn with_app(app: &str) -> TrellisCommand {
+pub(super) fn with_app(app: &str) -> TrellisCommand {
     let trellis = trellis().without_root();
     copy(&trellis, &format!("apps/{app}.toml"));
     trellis
@@ -87,7 +87,7 @@ fn assert_power_losses_take_nothing(trellis: &TrellisCommand, nodes: &str) {
     printed.assert(0, &["1 passed, 0 failed, 0 skipped"]);
 }
 
-fn has_redis() -> bool {
+pub(super) fn has_redis() -> bool {
     has(
         &["redis-server", "--version"],
         "apt-get install redis-server",
@@ -267,4 +267,17 @@ fn containers_have_power_loss_slow_disks_and_wrong_clocks() {
     );
     run(&["features/a.feature"]).assert(0, &["1 passed"]);
     trellis.assert_clean();
+}
+
+#[test]
+fn queues_of_redis_and_jetstream_need_a_sync_of_each_message() {
+    let lost = ["acknowledged messages are lost"];
+    if has_redis() {
+        assert_found_and_control_clean(&with_app("redis"), "redis-queue", &lost);
+    }
+    if let Some(trellis) = with_nats() {
+        copy(&trellis, "apps/jetstream.toml");
+        copy(&trellis, "apps/jetstream.py");
+        assert_found_and_control_clean(&trellis, "jetstream-queue", &lost);
+    }
 }

@@ -189,15 +189,81 @@ fn a_thousand_repeated_scenarios_of_a_killed_run_can_be_searched() {
             }
         }
     }
+    check_events(events, "many");
+}
+
+/// Checks the page of a run with these events. Those without a time get one.
+fn check_events(events: Vec<Value>, name: &str) {
     let mut log = String::new();
     for (seq, mut event) in events.into_iter().enumerate() {
-        (event["seq"], event["at_us"]) = (json!(seq), json!(seq * 10));
+        event["seq"] = json!(seq);
+        event["at_us"] = event.get("at_us").cloned().unwrap_or(json!(seq * 10));
         writeln!(log, "{event}").unwrap();
     }
     let trellis = trellis();
     trellis.write("many/events.ndjson", &log);
     trellis.ok(&["history", "many", "--html"]);
-    check(&trellis, "many", "many");
+    check(&trellis, "many", name);
+}
+
+#[test]
+fn a_hundred_operations_are_plotted_with_their_fault_and_their_losses() {
+    if has_browser() {
+        let trellis = with_file(super::reports::FORGETFUL);
+        let steps = "Given a cluster of 1 node
+            And 2 clients keep reading and writing 2 keys
+            When 50 more operations succeed within 1 minute
+            And I kill NODE_1
+            And the clients work for 1 second
+            And I start NODE_1
+            And 50 more operations succeed within 1 minute
+            Then every node has every acknowledged write within 1 second
+            And the history is linearizable";
+        assert_steps(&trellis, steps, 1, &["are not on NODE_1"]);
+        check(&trellis, LATEST, "loss");
+    }
+}
+
+#[test]
+fn a_million_operations_are_plotted() {
+    use trellis_sessions::kv::consistency::{Action, History, Operation, Outcome};
+    if !has_browser() {
+        return;
+    }
+    let mut history = History::default();
+    // 500 a second. Of each 200 seconds, NODE_1 is down for the last 20.
+    for number in 0..1_000_000_u64 {
+        let read = Operation::new(
+            &format!("NODE_{}", number % 5 + 1),
+            "k",
+            Action::Read { value: None },
+            number * 2_000,
+        );
+        let is_down = number % 5 == 0 && number % 100_000 >= 90_000;
+        history.push(&read.ended(
+            if is_down {
+                Outcome::Failed
+            } else {
+                Outcome::Ok
+            },
+            number * 2_000 + 300 * (number % 5 + 1),
+        ));
+    }
+    let mut events = vec![
+        json!({"type": "run_started", "run": "many", "started_at": "2026-01-02T03:04:05.000Z", "backend": "local"}),
+        json!({"type": "feature_selected", "file": "a", "line": 1, "keyword": "Feature", "name": "F"}),
+        json!({"type": "scenario_selected", "file": "a", "line": 2, "keyword": "Scenario", "name": "S"}),
+        json!({"type": "attempt_started", "scenario": "a:2", "attempt": 1}),
+    ];
+    let fault = |it: u64| json!({"number": it, "name": "kill of NODE_1", "begin_us": it * 200_000_000 - 20_000_000, "end_us": it * 200_000_000});
+    let seconds = history
+        .seconds()
+        .map(|(node, it)| ("operations", node, json!(it)));
+    for (kind, node, mut value) in seconds.chain((1..=10).map(|it| ("fault", "", fault(it)))) {
+        value["attempt_us"] = json!(2_000_000_000);
+        events.push(json!({"type": "observed", "scenario": "a:2", "attempt": 1, "at_us": value["attempt_us"], "kind": kind, "node": node, "value": value}));
+    }
+    check_events(events, "million");
 }
 
 #[test]

@@ -72,3 +72,36 @@ fn a_failed_readiness_command_does_not_show_that_a_node_runs() {
     ];
     assert_steps(&with_file(file), &steps, 1, &parts);
 }
+
+#[test]
+fn load_varies_by_sequence_and_takes_a_body_and_a_status() {
+    let file = r#"
+        requests.note = "run sh -c 'echo {{ sequence }} $(cat) >>notes; exit 3'"
+        watch.notes = "run grep -c . notes"
+    "#;
+    let trellis = with_file(&format!("{file}\n{SLEEPER}"));
+    let load =
+        "When I keep sending note 5 times a second, expecting 3:\n```\n{{ sequence % 3 }}\n```";
+    let steps = format!("{ONE}\n{load}\n{load}\nThen NODE_1 has notes >= 12 within 1 minute");
+    assert_steps(&trellis, &steps, 0, &[]);
+    let mut seen = std::collections::BTreeSet::new();
+    for line in super::texts_below(&trellis.path("notes")).lines().take(12) {
+        let numbers: Vec<u64> = line.split(' ').flat_map(str::parse).collect();
+        assert!(
+            seen.insert(numbers[0]) && numbers[1] == numbers[0] % 3,
+            "{line}"
+        );
+    }
+    assert_steps(
+        &trellis,
+        &steps.replace("expecting 3", "expecting 0"),
+        1,
+        &["answered 3"],
+    );
+    assert_steps(
+        &trellis,
+        &steps.replace("sequence % 3", "uuid()"),
+        2,
+        &["unknown function `uuid`"],
+    );
+}

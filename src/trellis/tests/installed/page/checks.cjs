@@ -160,3 +160,25 @@ exports.many = async (page, { url }) => {
     await has(page, selector, part);
   }
 };
+
+exports.loss = async page => {
+  await follow(page, '#scenarios a');
+  await has(page, '#versions', 'application: mine');
+  await has(page, '#axis text', 'kill of NODE_1');
+  assert.deepEqual((await texts(page, '.anomaly > div')).map(it => it.match(/write|kill|read/)[0]), ['write', 'kill', 'read']);
+  assert.deepEqual(await texts(page, '[data-row="Operations a second"]'), ['ok', 'failed', 'unknown']);
+  const left = selector => page.$eval(selector, it => it.getBBox().x);
+  assert.ok(await left('.lost') < await left('.band') && await left('.cursor') < await left('.band'), 'the first loss is selected');
+  await clickBar(page, 'Faults', 0);
+  await has(page, '#values', 'faults: kill of NODE_1');
+  await fitsWidth(page);
+};
+
+exports.million = async (page, { url }) => {
+  await load(page, `${url}#a:2?t=190`);
+  await has(page, '#values', 'faults: kill of NODE_1');
+  await has(page, '#values', 'ok 400, failed 100');
+  await has(page, '#values', 'median latency: NODE_2 0.6 ms');
+  assert.equal((await page.$$('.band')).length, 10);
+  assert.ok((await page.content()).length < 500_000, 'the size of the page has a limit');
+};

@@ -1,5 +1,6 @@
 // Opens a page in Chromium and runs one check: node drive.cjs CHECK MARKUP FILE
 // Every check also fails on a script error, a dialog, or a request for anything but the page.
+// TRELLIS_TEST_PICTURES names a folder for a picture of its last view.
 const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');
 const { pathToFileURL } = require('node:url');
@@ -27,6 +28,8 @@ async function main(name, markup, file) {
     await page.goto(url);
     try {
       await checks[name](page, { url, markup });
+      const pictures = process.env.TRELLIS_TEST_PICTURES;
+      if (pictures) await page.screenshot({ path: `${pictures}/${name}.png`, fullPage: true });
     } finally {
       assert.deepEqual(problems, []);
     }

@@ -1,0 +1,78 @@
+//! The claims about queues, in features, scenario files and stored histories.
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, assert_steps, with_file};
+
+/// A queue in a file. It shows its habit with the message 5.
+const QUEUE: &str = r#"
+cd "$1"; touch "$3"; exec 9>lock; flock 9
+case $2.$4 in
+    drops.5) ;;
+    doubles.5) printf '5\n5\n' >>"$3" ;;
+    invents.5) printf '5\nx\n' >>"$3" ;;
+    peeks.) head -n 1 "$3" ;;
+    *.) value=$(head -n 1 "$3"); sed -i 1d "$3"; [ "$2.$value" != swallows.5 ] && echo "$value" ;;
+    *) echo "$4" >>"$3" ;;
+esac
+"#;
+
+const CLIENTS: &str = "Given a cluster of 1 node
+    And clients give up after 1 minute
+    And 2 clients keep enqueuing to and dequeuing from 1 queue
+    When 40 more operations succeed within 2 minutes";
+
+fn with_habit(habit: &str) -> TrellisCommand {
+    let command = format!("run sh queue.sh {{{{ node.data }}}} {habit} {{{{ queue }}}}");
+    let trellis = with_file(&format!(
+        "{SLEEPER}client.queue = {{ enqueue = '{command} {{{{ value }}}}', dequeue = '{command}' }}"
+    ));
+    trellis.write("queue.sh", QUEUE);
+    trellis
+}
+
+#[test]
+fn each_habit_gets_its_verdict() {
+    let kept = "no acknowledged write is lost";
+    for (habit, claim, code, expected) in [
+        (
+            "drops",
+            "every node has every acknowledged write within 1 second",
+            1,
+            "messages are lost; NODE_1",
+        ),
+        ("doubles", kept, 0, "1 passed"),
+        ("doubles", "no message is doubled", 1, "delivered twice"),
+        ("invents", kept, 1, "a phantom value of queue"),
+        ("swallows", kept, 0, "1 undelivered messages are not judged"),
+        ("peeks", kept, 1, "and then nothing or null"),
+    ] {
+        assert_steps(
+            &with_habit(habit),
+            &format!("{CLIENTS}\nThen {claim}\nAnd {kept}"),
+            code,
+            &[expected],
+        );
+    }
+}
+
+#[test]
+fn the_history_of_a_scenario_file_can_be_checked_again() {
+    let trellis = with_habit("none");
+    trellis.write(
+        "a.toml",
+        "app = 'apps/mine.toml'\nnodes = 1\nrun_for = '1s'
+        workload = [{ type = 'queues', clients = 2, queues = 2, give_up_after = '1m' }]
+        expect = [{ type = 'nothing_lost', within = '1m' }, { type = 'nothing_doubled' }]",
+    );
+    trellis.ok(&["run", "a.toml"]);
+    let text =
+        std::fs::read_to_string(trellis.path("target/trellis/latest/history.ndjson")).unwrap();
+    let lossy = text.replace(r#""dequeue","value":"5""#, r#""dequeue","value":null"#);
+    for (text, code, expected) in [(text, 0, "is consistent"), (lossy, 1, "messages are lost")] {
+        trellis.write("a.ndjson", &text);
+        trellis
+            .call(&["check-history", "a.ndjson"])
+            .assert(code, &[expected]);
+    }
+}
