@@ -9,5 +9,4 @@ pub(crate) mod keys;
 pub(crate) mod log_scan;
 pub(crate) mod ready;
 pub(crate) mod replica;
-pub(crate) mod tether;
 pub(crate) mod tls;

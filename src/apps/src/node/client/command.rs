@@ -6,12 +6,12 @@ use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
     process::Command,
 };
+use trellis_os::Tether;
 
 use super::RequestError;
 use crate::{
     data::{self, escape, text::BYTES_MAX},
     file::program_path,
-    node::tether::Tether,
     request::answer::Received,
 };
 

@@ -9,6 +9,7 @@ use tokio::{
     process::{Child, ChildStdin, ChildStdout, Command},
 };
 use trellis_clock::{Instant, timeout};
+use trellis_os::Tether;
 
 use super::errors::ErrorOutput;
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
         text::{BYTES_MAX, shortened},
     },
     file::program_path,
-    node::{keys::KeyError, tether::Tether},
+    node::keys::KeyError,
 };
 
 const SHOWN_CHARS_MAX: usize = 200;

@@ -20,14 +20,14 @@ const F_SETSIG: libc::c_int = 10;
 static DETACHED: Mutex<Vec<Tether>> = Mutex::new(Vec::new());
 
 /// Kills a process group when it is dropped, or when this process ends.
-pub(crate) struct Tether {
+pub struct Tether {
     group: Pid,
     _ends: [OwnedFd; 2],
 }
 
 impl Tether {
     /// `leader` has a group of its own, and was not waited for.
-    pub(crate) fn new(leader: &Child) -> io::Result<Self> {
+    pub fn new(leader: &Child) -> io::Result<Self> {
         let group = leader.id().and_then(|id| Pid::from_raw(id.cast_signed()));
         let group = group.ok_or(io::ErrorKind::NotFound)?;
         let (reader, writer) = io::pipe()?;
@@ -50,7 +50,7 @@ impl Tether {
     }
 
     /// Lets the rest of the group run until this process ends. Later steps may need it.
-    pub(crate) fn detach(self) {
+    pub fn detach(self) {
         if self.has_processes() {
             let mut detached = DETACHED.lock().unwrap_or_else(PoisonError::into_inner);
             detached.retain(Self::has_processes);
