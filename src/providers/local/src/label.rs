@@ -15,7 +15,7 @@ use std::{
 use rustix::process::Pid;
 use trellis_domain::{NodeName, RunId};
 
-use crate::procfs;
+use crate::processes::procfs;
 
 /// A mark is this bit, then a hash of the run, then the serial number of the node. No real limit is as high.
 const MARK_FLAG: u64 = 1 << 62;

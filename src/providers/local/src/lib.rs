@@ -24,7 +24,7 @@ mod members;
 mod node;
 mod ports;
 mod process;
-mod procfs;
+mod processes;
 mod programs;
 mod reap;
 mod sandbox;

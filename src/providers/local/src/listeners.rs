@@ -9,7 +9,7 @@ use std::{
 use rustix::process::Pid;
 use trellis_bootstrap::ForeignListener;
 
-use crate::{label::Label, procfs};
+use crate::{label::Label, processes::procfs};
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";

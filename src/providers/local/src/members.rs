@@ -17,7 +17,7 @@ use rustix::{
 use trellis_bootstrap::DynError;
 use trellis_supervisor::{Supervisor, SupervisorError};
 
-use crate::{label::Label, process::Process, procfs};
+use crate::{label::Label, process::Process, processes::procfs};
 
 /// A process with a label.
 #[derive(Debug)]

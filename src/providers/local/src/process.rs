@@ -21,7 +21,7 @@ use tokio::{
     sync::watch,
 };
 
-use crate::procfs;
+use crate::processes::procfs;
 
 /// The deadline for killed processes of a group to end.
 const OTHERS_END_WITHIN: Duration = Duration::from_secs(2);

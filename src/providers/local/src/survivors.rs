@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal};
 use crate::{
     label::Label,
     members::{Member, find, signal_all},
-    procfs::describe,
+    processes::procfs::describe,
 };
 
 /// The processes with a label, as text.

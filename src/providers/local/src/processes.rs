@@ -1,0 +1,3 @@
+//! The processes of this machine.
+
+pub(crate) mod procfs;
