@@ -6,6 +6,9 @@ use std::sync::OnceLock;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+/// What macOS accepts under its usual hard limit, which is infinite.
+const OPEN_MAX: u64 = 10_240;
+
 /// The original limit of this process.
 static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 
@@ -13,7 +16,7 @@ static ORIGINAL: OnceLock<Rlimit> = OnceLock::new();
 pub fn raise_open_files() {
     let limit = *ORIGINAL.get_or_init(|| getrlimit(Resource::Nofile));
     let raised = Rlimit {
-        current: limit.maximum,
+        current: limit.maximum.or(limit.current.map(|it| it.max(OPEN_MAX))),
         maximum: limit.maximum,
     };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {

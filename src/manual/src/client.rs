@@ -1,7 +1,6 @@
 //! The client of a supervisor in another process.
 
 use std::{
-    fs::File,
     io,
     path::{Path, PathBuf},
     process,
@@ -29,8 +28,8 @@ pub struct ClusterClient {
     name: ClusterName,
     http: reqwest::Client,
     run_link: PathBuf,
-    /// Kept open, because the socket path refers to its file descriptor.
-    _folder: Arc<File>,
+    /// Keeps the path of `http` valid.
+    _socket: Arc<trellis_os::SocketPath>,
 }
 
 impl ClusterClient {
@@ -66,17 +65,17 @@ impl ClusterClient {
         }
         check_cluster_version(state, run)?;
         check_supervisor(state, name, run)?;
-        let folder =
-            File::open(run_folder(state, run)).map_err(|error| ClientError::Unreachable {
+        let socket =
+            control_socket(&run_folder(state, run)).map_err(|error| ClientError::Unreachable {
                 name: name.clone(),
                 source: error.into(),
             })?;
         let client = format!("{client} (pid {})", process::id());
         Ok(Self {
             name: name.clone(),
-            http: node_http::unix_client(&control_socket(&folder), &client),
+            http: node_http::unix_client(socket.as_ref(), &client),
             run_link: run_folder(state, run).join(RUN_LINK),
-            _folder: Arc::new(folder),
+            _socket: Arc::new(socket),
         })
     }
 

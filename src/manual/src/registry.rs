@@ -7,9 +7,9 @@ mod version;
 
 use std::{
     ffi::OsStr,
-    fs::{self, DirBuilder, File},
+    fs::{self, DirBuilder},
     io,
-    os::{fd::AsRawFd as _, unix::fs::DirBuilderExt as _},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     process,
     time::SystemTime,
@@ -17,6 +17,7 @@ use std::{
 
 use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs, newer_runs};
 use trellis_domain::{ClusterName, NameError, RunId};
+use trellis_os::SocketPath;
 
 pub(crate) use legacy::check_supervisor;
 pub use version::check_cluster_version;
@@ -81,9 +82,8 @@ pub(crate) fn create_run_folder(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)
 }
 
-/// The control socket in `folder`, by a path that is short enough for a socket while `folder` is open.
-pub(crate) fn control_socket(folder: &File) -> PathBuf {
-    format!("/proc/self/fd/{}/control.sock", folder.as_raw_fd()).into()
+pub(crate) fn control_socket(folder: &Path) -> io::Result<SocketPath> {
+    SocketPath::new(folder, "control.sock")
 }
 
 /// Removes the folders of runs without a ledger: logs of failed starts, and files of killed supervisors after a cleanup.

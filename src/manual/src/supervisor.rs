@@ -1,8 +1,7 @@
 //! The supervisor: brings a cluster up, keeps it until its end is requested, and ends it.
 
 use std::{
-    fs::{self, File},
-    io,
+    fs, io,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     sync::Arc,
@@ -168,7 +167,8 @@ fn serve(
     stop: CancellationToken,
 ) -> io::Result<JoinHandle<io::Result<()>>> {
     create_run_folder(folder)?;
-    let listener = UnixListener::bind(control_socket(&File::open(folder)?))?;
+    let socket = control_socket(folder)?;
+    let listener = UnixListener::bind(&socket)?;
     let server = axum::serve(listener, router(Arc::clone(supervisor)));
     let server = server.with_graceful_shutdown(stop.cancelled_owned());
     Ok(tokio::spawn(server.into_future()))

@@ -2,35 +2,59 @@
 //!
 //! Suggested reading order: [`NetworkFault`] and [`NetworkState`] (the data), [`NetworkControl`] (the port to backends), `shaper` and `router` (the fate of a packet), [`LocalNetwork`] (processes in [`Namespaces`]), [`HelperNetwork`] (containers and pods).
 //!
-//! Linux only. All `unsafe` code is in `sys`.
+//! Other systems than Linux have only the data and the port. All `unsafe` code is in `sys`.
 
-mod activation;
-mod batches;
+#![cfg_attr(
+    not(target_os = "linux"),
+    allow(dead_code, reason = "the router uses the rest")
+)]
+
 mod control;
 mod counters;
-mod disk;
 mod fault;
-mod frame;
-mod helper;
-mod helpers;
-mod keeper;
-mod local;
-mod namespaces;
-mod netlink;
 mod relay;
-mod router;
 mod rule;
-mod shaper;
-mod sys;
 
 pub use control::{NetworkControl, NetworkError};
 pub use counters::{Counters, LinkCounters};
-pub use disk::Disk;
 pub use fault::{Impairment, InvalidFault, NetworkFault, NetworkState};
-pub use helpers::{HelperMode, HelperNetwork, HelperStream};
-pub use local::{Host, LocalNetwork};
-pub use namespaces::Namespaces;
 pub use relay::connect_past_relay;
 pub use rule::{Loss, Rate, Rule};
+
+#[cfg(target_os = "linux")]
+mod activation;
+#[cfg(target_os = "linux")]
+mod batches;
+#[cfg(target_os = "linux")]
+mod disk;
+#[cfg(target_os = "linux")]
+mod frame;
+#[cfg(target_os = "linux")]
+mod helper;
+#[cfg(target_os = "linux")]
+mod helpers;
+#[cfg(target_os = "linux")]
+mod keeper;
+#[cfg(target_os = "linux")]
+mod local;
+#[cfg(target_os = "linux")]
+mod namespaces;
+#[cfg(target_os = "linux")]
+mod netlink;
+#[cfg(target_os = "linux")]
+mod router;
+#[cfg(target_os = "linux")]
+mod shaper;
+#[cfg(target_os = "linux")]
+mod sys;
+
+#[cfg(target_os = "linux")]
 #[doc(hidden)]
 pub use sys::batch_datagrams;
+#[cfg(target_os = "linux")]
+pub use {
+    disk::Disk,
+    helpers::{HelperMode, HelperNetwork, HelperStream},
+    local::{Host, LocalNetwork},
+    namespaces::Namespaces,
+};

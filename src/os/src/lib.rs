@@ -1,5 +1,40 @@
 //! What Linux and macOS do differently, behind one interface.
+//!
+//! macOS takes the portable path. Linux has a path of its own where that guarantees more.
+//! `TRELLIS_PORTABLE=true` selects the portable path on Linux, so that tests run it there.
 
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+compile_error!("Trellis runs on Linux and macOS; use a Linux container or virtual machine");
+
+pub mod own_process;
+mod socket_path;
+pub mod sockets;
 mod tether;
+mod watchdog;
 
+use std::{env, sync::LazyLock};
+
+pub use socket_path::SocketPath;
 pub use tether::Tether;
+
+/// Whether this process uses only what macOS has too.
+pub fn is_portable() -> bool {
+    static IS_SELECTED: LazyLock<bool> =
+        LazyLock::new(|| env::var("TRELLIS_PORTABLE").is_ok_and(|it| it == "true" || it == "1"));
+    cfg!(not(target_os = "linux")) || *IS_SELECTED
+}
+
+/// Why [`is_portable`] holds, for the refusal of what only Linux can do.
+pub const WHY_PORTABLE: &str = if cfg!(target_os = "linux") {
+    "TRELLIS_PORTABLE is set"
+} else {
+    "this is macOS"
+};
+
+/// The name and release of the kernel.
+pub fn kernel() -> String {
+    let names = rustix::system::uname();
+    [names.sysname(), names.release()]
+        .map(std::ffi::CStr::to_string_lossy)
+        .join(" ")
+}

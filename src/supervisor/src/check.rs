@@ -1,7 +1,6 @@
 //! Finds out whether this machine can trace nodes.
 
 use std::{
-    env::consts::ARCH,
     fs::{self, File},
     io,
     process::{Command, Stdio},
@@ -10,11 +9,9 @@ use std::{
 
 use crate::{ContainerRole, Scope, Supervisor, SupervisorError, Syncs, error::During as _, sys};
 
-/// Checks that nodes can run under a supervisor here. The first call traces a short process; later ones repeat its result.
-pub fn check() -> Result<(), SupervisorError> {
+pub(crate) fn tracing() -> Result<(), SupervisorError> {
     static RESULT: OnceLock<Result<(), SupervisorError>> = OnceLock::new();
     let result = RESULT.get_or_init(|| {
-        architecture()?;
         yama(&fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default())?;
         trace_probe().map_err(|error| SupervisorError::Unavailable {
             reason: error.to_string(),
@@ -22,16 +19,6 @@ pub fn check() -> Result<(), SupervisorError> {
         })
     });
     result.clone()
-}
-
-pub(crate) fn architecture() -> Result<(), SupervisorError> {
-    if ARCH == "x86_64" {
-        return Ok(());
-    }
-    Err(SupervisorError::Unavailable {
-        reason: format!("the supervisor does not support {ARCH}"),
-        remedy: "run this scenario on x86-64".to_owned(),
-    })
 }
 
 /// The traced process: it succeeds if its sync fails as the supervisor was told.

@@ -8,36 +8,60 @@
 //! It needs x86-64 and Linux 5.6; [`check`] tells whether it works here.
 //! A traced node cannot be debugged, and gains no privileges from set-user-id programs.
 
+#![cfg_attr(
+    not(target_os = "linux"),
+    allow(dead_code, reason = "the tracer uses the rest")
+)]
+
 // In the harness.
+#[cfg(target_os = "linux")]
 mod check;
+#[cfg_attr(not(target_os = "linux"), path = "no_launch.rs")]
+mod launch;
+mod platform;
 mod supervisor;
 
 // On both sides.
+#[cfg(target_os = "linux")]
 mod attach;
+#[cfg(target_os = "linux")]
 mod container;
 mod error;
+#[cfg(target_os = "linux")]
 mod filter;
 mod model;
 mod protocol;
+#[cfg(target_os = "linux")]
 mod sys;
 
 // In the supervisor's process.
+#[cfg(target_os = "linux")]
 mod abi;
+#[cfg(target_os = "linux")]
 mod clock;
+#[cfg(target_os = "linux")]
 mod disk;
+#[cfg(target_os = "linux")]
 mod notification;
+#[cfg(target_os = "linux")]
 mod points;
+#[cfg(target_os = "linux")]
 mod restart;
+#[cfg(target_os = "linux")]
 mod serve;
+#[cfg(target_os = "linux")]
 mod syncs;
+#[cfg(target_os = "linux")]
 mod tracee;
+#[cfg(target_os = "linux")]
 mod tracer;
 
-pub use check::check;
+#[cfg(target_os = "linux")]
 pub use container::ContainerRole;
 pub use error::SupervisorError;
 pub use model::{
     CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs, Undone,
     UndoneFile,
 };
+pub use platform::check;
 pub use supervisor::Supervisor;

@@ -3,28 +3,20 @@
 use std::{
     io::{self, BufReader, ErrorKind},
     net::Shutdown,
-    os::{
-        fd::OwnedFd,
-        unix::{net::UnixStream, process::CommandExt as _},
-    },
+    os::unix::net::UnixStream,
     path::{self, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Child, Command, ExitStatus},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use rustix::{
-    net::{AddressFamily, SocketFlags, SocketType, socketpair},
-    process::Pid,
-};
 use serde::de::DeserializeOwned;
 
 use crate::{
-    CallCount, ClockReport, ContainerRole, CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
-    attach::Hook,
+    CallCount, ClockReport, CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
     error::During as _,
+    launch::{self, Hook, require_entry},
     protocol::{self, Request},
-    sys,
 };
 
 /// The longest request is an undo, which waits for killed processes and rewrites files.
@@ -47,10 +39,11 @@ struct Connection {
 impl Supervisor {
     /// Starts a supervisor, as a copy of this program. It ends when this process does.
     pub fn start(mut scope: Scope) -> Result<Self, SupervisorError> {
-        crate::check::architecture()?;
+        crate::platform::require()?;
         let data = scope.data.map(path::absolute).transpose();
         scope.data = data.during("find the data folder")?;
-        let supervisor = Self::spawn(&scope).during("start")?;
+        let (socket, process, hook) = launch::spawn(&scope).during("start")?;
+        let supervisor = Self::new(socket, Some(process), Some(Arc::new(hook))).during("start")?;
         supervisor.ask::<()>("start", &Request::Start(scope))?;
         Ok(supervisor)
     }
@@ -69,7 +62,7 @@ impl Supervisor {
     /// Spawning fails with `EPERM` if tracing is refused, with `EBUSY` between [`freeze`](Self::freeze) and [`undo`](Self::undo), and with `EPIPE` if the supervisor has ended.
     pub fn prepare(&self, command: &mut Command) {
         let hook = self.hook.as_ref().expect("the supervisor is a local one");
-        sys::attach_before_exec(command, Arc::clone(hook));
+        launch::attach_before_exec(command, Arc::clone(hook));
     }
 
     /// Cuts the power: no write or sync that the node begins from now on completes.
@@ -173,26 +166,6 @@ impl Supervisor {
         self.ask("confirm a resume", &Request::IsResumed(pid))
     }
 
-    fn spawn(scope: &Scope) -> io::Result<Self> {
-        require_entry()?;
-        let (socket, requests) = UnixStream::pair()?;
-        let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
-        let (announce, arrivals) = socketpair(family, kind, SocketFlags::CLOEXEC, None)?;
-        // This path stays valid when a build replaces the program.
-        let process = Command::new("/proc/self/exe")
-            .arg0("trellis-supervisor")
-            .arg(ContainerRole::ARGUMENT)
-            .env(sys::ROLE, sys::SUPERVISE)
-            .stdin(OwnedFd::from(requests))
-            .stdout(arrivals)
-            .stderr(Stdio::null())
-            // Ctrl-C is for the harness.
-            .process_group(0)
-            .spawn()?;
-        let hook = Hook::new(scope, Some(Pid::from_child(&process)), announce);
-        Self::new(socket, Some(process), Some(Arc::new(hook)))
-    }
-
     fn new(
         socket: UnixStream,
         process: Option<Child>,
@@ -246,10 +219,4 @@ impl Drop for Connection {
     fn drop(&mut self) {
         let _ = self.end();
     }
-}
-
-/// Checks that copies of this program take their roles.
-fn require_entry() -> io::Result<()> {
-    let missing = || io::Error::other("this program ran no code before `main`");
-    sys::has_entry().then_some(()).ok_or_else(missing)
 }

@@ -24,7 +24,7 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            hangup: if is_ignored(SignalKind::hangup()) {
+            hangup: if trellis_os::own_process::ignores_hangups() {
                 None
             } else {
                 Some(signal(SignalKind::hangup())?)
@@ -51,14 +51,4 @@ impl Signals {
             Some(()) = async { self.hangup.as_mut()?.recv().await } => {}
         }
     }
-}
-
-/// Whether this process was started with the signal ignored. Only Linux reports it.
-fn is_ignored(signal: SignalKind) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status
-        .lines()
-        .find_map(|line| line.strip_prefix("SigIgn:"))
-        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (signal.as_raw_value() - 1) & 1 == 1)
 }

@@ -109,8 +109,7 @@ impl Worker {
             return Err(io::Error::other("this program cannot serve as a worker"));
         }
         let (socket, theirs) = UnixStream::pair()?;
-        // This path stays valid when a build replaces the program.
-        let child = Command::new("/proc/self/exe")
+        let child = Command::new(trellis_os::own_process::program()?)
             .arg0("trellis-worker")
             // Makes any program that does not become a worker refuse to run.
             .arg("--trellis-worker")

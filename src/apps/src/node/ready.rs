@@ -1,12 +1,13 @@
 //! The readiness probes of an application file. They run outside the node.
 
-use std::{fs, io, net::SocketAddr, path::Path, time::Duration};
+use std::{io, net::SocketAddr, path::Path, time::Duration};
 
 use tokio::{io::AsyncReadExt as _, net::TcpStream};
 use trellis_bootstrap::{BootstrapError, DynError, PortAccess, Probe, log_file};
 use trellis_clock::timeout;
 use trellis_domain::Endpoint;
 use trellis_network::connect_past_relay;
+use trellis_os::sockets;
 
 use crate::{
     data::template::{self, Variables},
@@ -21,8 +22,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const OPEN_FOR: Duration = Duration::from_millis(50);
 /// The same for a port-forward, which closes only after a round trip to the cluster.
 const FORWARD_OPEN_FOR: Duration = Duration::from_secs(1);
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTENING: &str = "0A";
 
 impl Ready {
     /// Probes once. `logs` is the folder with the logs of the nodes.
@@ -143,26 +142,14 @@ async fn past_relay(endpoint: &Endpoint) -> Option<io::Result<TcpStream>> {
 async fn is_bound(endpoint: &Endpoint, access: PortAccess) -> bool {
     let is_udp = endpoint.url().expose().scheme() == "udp";
     if access == PortAccess::Local {
-        let kinds = if is_udp {
-            ["udp", "udp6"]
+        let port = endpoint.address().port();
+        return if is_udp {
+            sockets::has_udp_port(port)
         } else {
-            ["tcp", "tcp6"]
+            sockets::listening().any(|(address, _)| address.port() == port)
         };
-        let port = format!(":{:04X}", endpoint.address().port());
-        return kinds.iter().any(|kind| {
-            let sockets = fs::read_to_string(format!("/proc/net/{kind}"));
-            has_socket(&sockets.unwrap_or_default(), &port, is_udp)
-        });
     }
     is_udp || connects(endpoint, access).await
-}
-
-fn has_socket(sockets: &str, port: &str, is_udp: bool) -> bool {
-    sockets.lines().skip(1).any(|line| {
-        let mut columns = line.split_whitespace().skip(1);
-        let local = columns.next().is_some_and(|local| local.ends_with(port));
-        local && (is_udp || columns.nth(1) == Some(LISTENING))
-    })
 }
 
 #[cfg(test)]
@@ -170,13 +157,6 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-
-    #[test]
-    fn only_listening_tcp_sockets_count() {
-        let sockets = "  sl  local_address rem_address   st\n   0: 0100007F:1F90 00000000:0000 0A 0\n   1: 0100007F:1F91 0100007F:1F90 01 0\n";
-        assert!(has_socket(sockets, ":1F90", false));
-        assert!(!has_socket(sockets, ":1F91", false) && has_socket(sockets, ":1F91", true));
-    }
 
     #[tokio::test]
     async fn a_proxy_without_a_program_behind_it_does_not_count() {

@@ -383,7 +383,7 @@ impl NodeControl for LocalControl {
     }
 
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
-        Some(Arc::new(self.sandbox().as_ref()?.network.clone()?))
+        self.sandbox().as_ref()?.network()
     }
 
     async fn change_disk(&self, permit: &Permit, change: DiskChange) -> Result<(), ProviderError> {

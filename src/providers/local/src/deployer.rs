@@ -8,8 +8,8 @@ use std::{
 use async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
-    AbandonedRun, ClusterRequest, Deployer, FaultSupport, NetworkControl as _, NodeControl,
-    PortAccess, ProviderError, ReapError, ReapReport, backend::supervision::Supervision,
+    AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
+    ReapError, ReapReport, backend::supervision::Supervision,
 };
 use trellis_domain::{Capability, CapabilitySet};
 
@@ -23,7 +23,7 @@ pub(crate) const BACKEND: &str = "local";
 
 /// Runs owned nodes as processes on this machine.
 ///
-/// The kernel kills its processes when the harness ends. Remaining resources (child processes of nodes, folders) are in the run ledger, for [`Deployer::reap`].
+/// Its processes are killed when the harness ends. Remaining resources (child processes of nodes, folders) are in the run ledger, for [`Deployer::reap`].
 #[derive(Debug)]
 pub struct LocalDeployer {
     pool: Arc<PortPool>,
@@ -45,14 +45,18 @@ impl LocalDeployer {
         }
     }
 
+    fn needs_sandbox(&self) -> bool {
+        self.faults.network || self.faults.disks
+    }
+
     async fn sandbox(&self) -> Result<Option<Arc<Sandbox>>, ProviderError> {
-        if !Sandbox::is_needed_for(&self.faults) {
+        if !self.needs_sandbox() {
             return Ok(None);
         }
         let create = async || {
             let faults = self.faults.clone();
             let sandbox = blocking(move || Sandbox::create(faults)).await?;
-            if let Some(network) = &sandbox.network {
+            if let Some(network) = sandbox.network() {
                 for (host, port) in &self.faults.outside {
                     network.reach(host, *port).await?;
                 }
@@ -88,6 +92,13 @@ pub(crate) fn unusable(detail: String) -> ProviderError {
     }
 }
 
+pub(crate) fn no_namespaces() -> ProviderError {
+    unusable(format!(
+        "faults of the network and of disk space need the namespaces of Linux, and {}; run this scenario on Linux",
+        trellis_os::WHY_PORTABLE
+    ))
+}
+
 #[async_trait]
 impl Deployer for LocalDeployer {
     fn name(&self) -> &'static str {
@@ -115,7 +126,7 @@ impl Deployer for LocalDeployer {
             blocking(|| trellis_supervisor::check().map_err(|error| unusable(error.to_string())))
                 .await?;
         }
-        if !Sandbox::is_needed_for(&self.faults) {
+        if !self.needs_sandbox() {
             return Ok(());
         }
         let faults = self.faults.clone();

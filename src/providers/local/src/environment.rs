@@ -13,7 +13,14 @@ use trellis_bootstrap::NodeCommand;
 use crate::{folder::NodeFolder, label::Label};
 
 /// Variables that are needed to find programs and libraries.
-const INHERITED: [&str; 2] = ["PATH", "LD_LIBRARY_PATH"];
+const INHERITED: [&str; 3] = ["PATH", "LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH"];
+
+/// Not all releases of macOS have `C.UTF-8`.
+const LOCALE: &str = if cfg!(target_os = "macos") {
+    "en_US.UTF-8"
+} else {
+    "C.UTF-8"
+};
 
 /// The program to run: a plain name is searched on `PATH`; a relative path begins at the harness's working directory.
 pub(crate) fn program(command: &NodeCommand) -> PathBuf {
@@ -29,7 +36,7 @@ pub(crate) fn program(command: &NodeCommand) -> PathBuf {
 
 /// Builds the command of a node's process: its own folder as working directory and home, its own process group, no input, and both outputs to `log`.
 ///
-/// The process inherits only `PATH` and `LD_LIBRARY_PATH`. `HOME` and `TMPDIR` belong to the node, so that the teardown removes them; `LANG` is `C.UTF-8` and `RUST_BACKTRACE` is `1`. The application may change all of these, but not the label.
+/// The process inherits only [`INHERITED`]. `HOME` and `TMPDIR` belong to the node, so that the teardown removes them; `LANG` is [`LOCALE`] and `RUST_BACKTRACE` is `1`. The application may change all of these, but not the label.
 pub(crate) fn assemble(
     command: &NodeCommand,
     folder: &NodeFolder,
@@ -46,7 +53,7 @@ pub(crate) fn assemble(
         .envs(inherited)
         .env("HOME", folder.root())
         .env("TMPDIR", folder.tmp())
-        .env("LANG", "C.UTF-8")
+        .env("LANG", LOCALE)
         .env("RUST_BACKTRACE", "1")
         .envs(&command.env)
         .envs(label.variables())

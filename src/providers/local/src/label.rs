@@ -1,21 +1,14 @@
 //! The label that identifies our processes: environment variables, and a mark.
 //!
 //! Child processes inherit both. Servers overwrite their environment to set their title, and daemons leave their group and their parent, so the variables are not enough.
-//! The mark is the soft limit of file locks (`RLIMIT_LOCKS`). Linux has not enforced that limit since 2.4.25, keeps it across `fork`, `exec` and `setsid`, and shows it to every user.
-//!
-//! If the machine has a hard limit of file locks, only the variables are set.
-//! A process is not found if it has left its group, changed its environment and reset that limit.
+//! Each table of `processes` keeps the mark in its own way.
 
 use std::{
     collections::BTreeSet,
-    io,
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use rustix::process::Pid;
 use trellis_domain::{NodeName, RunId};
-
-use crate::processes::procfs;
 
 /// A mark is this bit, then a hash of the run, then the serial number of the node. No real limit is as high.
 const MARK_FLAG: u64 = 1 << 62;
@@ -84,16 +77,7 @@ impl Label {
         flag | ((hash ^ (hash >> 32)) % flag)
     }
 
-    /// Whether the process has the mark or the variables.
-    ///
-    /// # Errors
-    /// No free file descriptors.
-    pub(crate) fn is_on(&self, pid: Pid) -> io::Result<bool> {
-        let is_marked = procfs::lock_limit(pid)?.is_some_and(|mark| self.has_mark(mark));
-        Ok(is_marked || self.matches(&procfs::environ(pid)?))
-    }
-
-    fn has_mark(&self, mark: u64) -> bool {
+    pub(crate) fn has_mark(&self, mark: u64) -> bool {
         match self.cluster {
             Some(_) => self.marks.contains(&mark),
             None => mark >> SERIAL_BITS == self.run_prefix(),
@@ -112,7 +96,7 @@ impl Label {
     }
 
     /// Whether a process with this environment (as in `/proc/<pid>/environ`) has the label.
-    fn matches(&self, environ: &[u8]) -> bool {
+    pub(crate) fn matches(&self, environ: &[u8]) -> bool {
         self.variables().all(|(name, value)| {
             environ.split(|byte| *byte == 0).any(|entry| {
                 entry

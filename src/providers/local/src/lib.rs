@@ -4,7 +4,7 @@
 //!
 //! Suggested reading order: [`LocalDeployer`], `control` (the cluster), `node` (one node), `process` and `spawner` (the process of a node), `label`, `members` and `survivors` (all processes of a node), `ports` and `listeners`, `sandbox` (namespaces for faults), `reap` (killed runs).
 //!
-//! Linux only: it uses the parent-death signal, process descriptors and `/proc`.
+//! `processes` has one table for Linux, and a portable one.
 
 mod artifacts;
 mod config;
@@ -27,6 +27,7 @@ mod process;
 mod processes;
 mod programs;
 mod reap;
+#[cfg_attr(not(target_os = "linux"), path = "no_sandbox.rs")]
 mod sandbox;
 mod segments;
 mod spawner;

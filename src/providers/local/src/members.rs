@@ -1,69 +1,29 @@
 //! Finds the processes with a label, whatever their group and parent are, and signals, pauses and resumes them.
-//!
-//! To avoid a process with a reused pid, it reads the label, opens a process descriptor, reads the label again, and sends signals to the descriptor.
 
 use std::{
     collections::HashSet,
     io,
-    os::fd::OwnedFd,
     time::{Duration, Instant},
 };
 
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
-    process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal},
-};
+use rustix::process::{Pid, Signal};
 use trellis_bootstrap::DynError;
 use trellis_supervisor::{Supervisor, SupervisorError};
 
-use crate::{label::Label, process::Process, processes::procfs};
-
-/// A process with a label.
-#[derive(Debug)]
-pub(crate) struct Member {
-    pub(crate) pid: Pid,
-    fd: OwnedFd,
-}
-
-impl Member {
-    /// Sends `signal`. An ended process is not an error.
-    pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
-        match pidfd_send_signal(&self.fd, signal) {
-            Err(Errno::SRCH) => Ok(()),
-            sent => Ok(sent?),
-        }
-    }
-
-    /// Waits up to `within` for its end. An interrupted wait returns `false` early.
-    pub(crate) fn ends_within(&self, within: Duration) -> bool {
-        let timeout = Timespec::try_from(within).ok();
-        let mut fds = [PollFd::new(&self.fd, PollFlags::IN)];
-        poll(&mut fds, timeout.as_ref()).is_ok_and(|ready| ready > 0)
-    }
-}
+use crate::{
+    label::Label,
+    process::Process,
+    processes::{self, Member, table},
+};
 
 /// The running processes with `label`, except this process and its ancestors. Blocks.
 ///
 /// # Errors
 /// No free file descriptors.
 pub(crate) fn find(label: &Label) -> io::Result<Vec<Member>> {
-    let spared = procfs::self_and_ancestors();
-    let mut found = Vec::new();
-    for pid in procfs::processes()? {
-        if spared.contains(&pid) || !label.is_on(pid)? {
-            continue;
-        }
-        let fd = match pidfd_open(pid, PidfdFlags::empty()) {
-            // Older kernels return `EINVAL` for a process that is being reaped.
-            Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => continue,
-            fd => fd?,
-        };
-        // The pid may have been reused before the descriptor was opened.
-        if label.is_on(pid)? && procfs::is_alive(pid)? {
-            found.push(Member { pid, fd });
-        }
-    }
+    let spared = processes::self_and_ancestors();
+    let mut found = table().labelled(label)?;
+    found.retain(|it| !spared.contains(&it.pid));
     Ok(found)
 }
 
@@ -88,13 +48,13 @@ pub(crate) struct Transition {
 impl Transition {
     pub(crate) const PAUSE: Self = Self {
         signal: Signal::STOP,
-        is_done: procfs::is_frozen,
+        is_done: |pid| table().is_frozen(pid),
         is_done_if_traced: Supervisor::is_paused,
         before: "running",
     };
     pub(crate) const RESUME: Self = Self {
         signal: Signal::CONT,
-        is_done: procfs::is_thawed,
+        is_done: |pid| table().is_thawed(pid),
         is_done_if_traced: Supervisor::is_resumed,
         before: "paused",
     };
@@ -124,7 +84,7 @@ impl Transition {
             let members = find(label).map_err(|error| format!("cannot list processes: {error}"))?;
             for member in members {
                 member.signal(self.signal).map_err(|error| {
-                    format!("cannot signal {}: {error}", procfs::describe(member.pid))
+                    format!("cannot signal {}: {error}", processes::describe(member.pid))
                 })?;
                 pids.push(member.pid);
             }
@@ -136,7 +96,7 @@ impl Transition {
                 return Ok(());
             };
             if Instant::now() >= deadline {
-                let (process, before) = (procfs::describe(pending), self.before);
+                let (process, before) = (processes::describe(pending), self.before);
                 return Err(format!("{process} is still {before} after {within:?}").into());
             }
             std::thread::sleep(INTERVAL);

@@ -295,7 +295,7 @@ impl Node {
         }
         self.state().hand_over_ports();
         let (node, command) = (self.clone(), start.command.clone());
-        let child = spawner
+        let watched = spawner
             .spawn(self.label.mark(), move || node.assemble(&start))
             .await?
             .map_err(|error| {
@@ -307,8 +307,7 @@ impl Node {
                     in_one_line(&error)
                 )
             })?;
-        Watched::new(child)
-            .map_err(|error| format!("cannot watch its process: {}", in_one_line(&error)).into())
+        Ok(watched)
     }
 
     /// Opens the log and builds the command. Blocks.

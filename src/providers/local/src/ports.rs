@@ -4,19 +4,27 @@
 //! The option is set *after* `bind`, so that a port is never shared with another socket, including other reservations.
 //!
 //! A UDP port cannot be reserved while the node uses it, because both sockets would receive datagrams. It is released right before the start and reserved again after the end of the node; if another process takes it in between, that is a port conflict.
+//!
+//! On the portable path, no socket may share a TCP port, so it is released before the first start. A `claim` then keeps other nodes from it.
+
+mod claim;
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, SocketAddr, TcpStream},
     ops::RangeInclusive,
     sync::{Mutex, PoisonError},
+    time::Duration,
 };
 
 use socket2::{Domain, Protocol, Socket, Type};
 use trellis_bootstrap::{PortSpec, Transport};
+use trellis_os::is_portable;
 
-/// How many numbers are tried for a port that is both TCP and UDP.
-const TWIN_TRIES_MAX: usize = 100;
+use claim::Claim;
+
+/// How many numbers are tried for a port that is both TCP and UDP, or that has no claim.
+const TRIES_MAX: usize = 100;
 
 /// Reserves ports on one address.
 #[derive(Debug)]
@@ -37,6 +45,7 @@ impl PortPool {
     }
 
     /// A pool with the same range at another address.
+    #[cfg(target_os = "linux")]
     pub(crate) fn at(&self, host: IpAddr) -> Self {
         Self::new(host, self.range.clone())
     }
@@ -74,14 +83,14 @@ impl PortPool {
     }
 
     fn reserve_twins(&self, one: Transport, other: Transport) -> Result<[HeldPort; 2], String> {
-        for _ in 0..TWIN_TRIES_MAX {
+        for _ in 0..TRIES_MAX {
             let port = self.reserve(one)?;
             if let Ok(twin) = HeldPort::bind(self.host, port.number(), other) {
                 return Ok([port, twin]);
             }
         }
         Err(format!(
-            "none of {TWIN_TRIES_MAX} ports at {} is free for both TCP and UDP",
+            "none of {TRIES_MAX} ports at {} is free for both TCP and UDP",
             self.host
         ))
     }
@@ -92,7 +101,7 @@ impl PortPool {
     /// A message with the tried ports and what to change.
     pub(crate) fn reserve(&self, transport: Transport) -> Result<HeldPort, String> {
         match &self.range {
-            None => HeldPort::bind(self.host, 0, transport).map_err(|error| {
+            None => self.reserve_any(transport).map_err(|error| {
                 format!(
                     "no port is available at {} ({error}); check the address, and net.ipv4.ip_local_port_range",
                     self.host
@@ -100,6 +109,13 @@ impl PortPool {
             }),
             Some(range) => self.reserve_in(range, transport),
         }
+    }
+
+    fn reserve_any(&self, transport: Transport) -> io::Result<HeldPort> {
+        let bind = || HeldPort::bind(self.host, 0, transport);
+        (1..TRIES_MAX)
+            .find_map(|_| bind().ok())
+            .map_or_else(bind, Ok)
     }
 
     fn reserve_in(
@@ -138,8 +154,9 @@ impl PortPool {
 pub(crate) struct HeldPort {
     address: SocketAddr,
     transport: Transport,
-    /// `None` while the node uses a UDP port.
+    /// `None` while it is released for the node.
     holder: Option<Socket>,
+    claim: Option<Claim>,
 }
 
 impl HeldPort {
@@ -153,10 +170,12 @@ impl HeldPort {
             .local_addr()?
             .as_socket()
             .expect("the socket was made for an IP address");
+        let needs_claim = transport == Transport::Tcp && is_portable();
         Ok(Self {
             address,
             transport,
             holder: Some(socket),
+            claim: needs_claim.then(|| Claim::take(address)).transpose()?,
         })
     }
 
@@ -165,6 +184,7 @@ impl HeldPort {
     }
 
     /// The socket of a port that was just reserved.
+    #[cfg(target_os = "linux")]
     pub(crate) fn into_socket(self) -> Socket {
         self.holder.expect("the port was not released")
     }
@@ -174,9 +194,9 @@ impl HeldPort {
         (self.transport == Transport::Tcp).then_some(self.address)
     }
 
-    /// Releases a UDP port for the node.
+    /// Releases a port that the node cannot share.
     pub(crate) fn release_for_node(&mut self) {
-        if self.transport == Transport::Udp {
+        if self.transport == Transport::Udp || self.claim.is_some() {
             self.holder = None;
         }
     }
@@ -216,6 +236,13 @@ fn try_to_bind(address: SocketAddr) -> io::Result<()> {
 
 /// Whether any process listens on the TCP port.
 pub(crate) fn has_listener(address: SocketAddr) -> bool {
+    if is_portable() {
+        // macOS binds an address beside a listener on all addresses. A socket may connect to itself.
+        let connected = TcpStream::connect_timeout(&address, Duration::from_secs(1));
+        return connected
+            .and_then(|it| it.local_addr())
+            .is_ok_and(|own| own != address);
+    }
     is_in_use(try_to_bind(address))
 }
 

@@ -8,20 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    process::{
-        Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group,
-        pidfd_open, waitid,
-    },
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
 };
 use tokio::{
     process::Child,
     signal::unix::{self, SignalKind},
     sync::watch,
 };
+use trellis_os::Tether;
 
-use crate::processes::procfs;
+use crate::processes::{self, table};
 
 /// The deadline for killed processes of a group to end.
 const OTHERS_END_WITHIN: Duration = Duration::from_secs(2);
@@ -48,6 +45,7 @@ struct Leader {
 #[derive(Debug)]
 pub(crate) struct Watched {
     process: Arc<Process>,
+    tether: Option<Tether>,
     child: Child,
     /// Wakes after a change of any child of the harness.
     changes: unix::Signal,
@@ -55,7 +53,7 @@ pub(crate) struct Watched {
 
 impl Watched {
     /// Observes a child that leads its own process group.
-    pub(crate) fn new(child: Child) -> std::io::Result<Self> {
+    pub(crate) fn new(child: Child, tether: Option<Tether>) -> std::io::Result<Self> {
         let pid = child
             .id()
             .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?))
@@ -67,6 +65,7 @@ impl Watched {
                 leader: Mutex::default(),
                 end: watch::Sender::new(None),
             }),
+            tether,
             child,
             changes,
         })
@@ -96,6 +95,7 @@ impl Watched {
         let pid = self.process.pid;
         let others = tokio::task::spawn_blocking(move || wait_for_others(pid, OTHERS_END_WITHIN));
         others.await.map_err(std::io::Error::other)?;
+        self.tether = None;
         let mut leader = self.process.lock();
         let collected = self.child.try_wait();
         leader.is_reaped = true;
@@ -108,21 +108,21 @@ impl Watched {
 /// Waits up to `within` until the ended leader is the only process of its group. Blocks.
 fn wait_for_others(leader: Pid, within: Duration) {
     let deadline = Instant::now() + within;
-    let others = procfs::group(leader)
+    let others = processes::group(leader)
         .into_iter()
         .filter(|pid| *pid != leader);
-    for fd in others.filter_map(|pid| pidfd_open(pid, PidfdFlags::empty()).ok()) {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let left = Timespec::try_from(left).ok();
+    for other in others.filter_map(|pid| table().open(pid).ok()?) {
         // Remaining processes are found by their label, or reported.
-        let _ = poll(&mut [PollFd::new(&fd, PollFlags::IN)], left.as_ref());
+        other.ends_within(deadline.saturating_duration_since(Instant::now()));
     }
 }
 
 /// Whether a child has ended, without reaping it.
 fn has_ended(pid: Pid) -> std::io::Result<bool> {
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-    Ok(waitid(WaitId::Pid(pid), options)?.is_some())
+    let change = waitid(WaitId::Pid(pid), options)?;
+    // macOS may also report a stopped child.
+    Ok(change.is_some_and(|it| it.exited() || it.killed() || it.dumped()))
 }
 
 impl Drop for Watched {
@@ -219,7 +219,7 @@ impl Process {
         }
         self.signal(&leader, signal);
         drop(leader);
-        procfs::group(self.pid)
+        processes::group(self.pid)
     }
 
     /// Whether the leader has ended, even if that was not published yet.
@@ -230,7 +230,7 @@ impl Process {
 
     /// The same, or whether a signal is ending it. A killed process can take long to be scheduled and to free its memory.
     pub(crate) fn is_ending(&self) -> bool {
-        procfs::is_killed(self.pid) || self.has_ended()
+        table().is_killed(self.pid) || self.has_ended()
     }
 
     pub(crate) fn pid(&self) -> Pid {

@@ -1,6 +1,6 @@
 //! Writes executable files so that they can run at once.
 //!
-//! The kernel refuses to run a file that is open for writing: "Text file busy". A child that another thread starts has a copy of each descriptor until it runs its own program, so closing the file is not enough. These functions write on a thread whose descriptors no child gets.
+//! Linux refuses to run a file that is open for writing: "Text file busy". A child that another thread starts has a copy of each descriptor until it runs its own program, so closing the file is not enough. These functions write on a thread whose descriptors no child gets.
 
 use std::{
     fs::{self, File},
@@ -28,12 +28,13 @@ pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
 
 /// `write` must use only the descriptors that it opens, and close them.
 fn with_own_descriptors(write: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
-    const AFTER_STDERR: u32 = 3;
     thread::scope(|scope| {
         let writer = thread::Builder::new().spawn_scoped(scope, || {
+            #[cfg(target_os = "linux")]
             #[expect(unsafe_code, reason = "rustix has no close_range")]
             // SAFETY: the call gives this thread a table of its own with only the standard streams; other threads keep theirs. This thread runs only `write`, which uses no earlier descriptor. If the call fails, as before Linux 5.9, the table stays shared and unchanged.
             unsafe {
+                const AFTER_STDERR: u32 = 3;
                 let flags = libc::CLOSE_RANGE_UNSHARE;
                 libc::syscall(libc::SYS_close_range, AFTER_STDERR, u32::MAX, flags);
             }

@@ -10,10 +10,10 @@ use std::{
 
 use trellis_bootstrap::{DiskChange, DynError, FaultSupport, NodePort, PortSpec, ProviderError};
 use trellis_domain::{EndpointName, NodeName};
-use trellis_network::{Disk, Host, LocalNetwork, Namespaces, NetworkError};
+use trellis_network::{Disk, Host, LocalNetwork, Namespaces, NetworkControl, NetworkError};
 
 use crate::{
-    deployer::unusable,
+    deployer::{no_namespaces, unusable},
     ports::{HeldPort, PortPool},
 };
 
@@ -22,7 +22,7 @@ use crate::{
 pub(crate) struct Sandbox {
     support: FaultSupport,
     namespaces: Arc<Namespaces>,
-    pub(crate) network: Option<LocalNetwork>,
+    network: Option<LocalNetwork>,
 }
 
 /// The namespaces of one node. They outlive its processes.
@@ -34,11 +34,10 @@ pub(crate) struct NodeSandbox {
 }
 
 impl Sandbox {
-    pub(crate) fn is_needed_for(support: &FaultSupport) -> bool {
-        support.network || support.disks
-    }
-
     pub(crate) fn create(support: FaultSupport) -> Result<Self, ProviderError> {
+        if trellis_os::is_portable() {
+            return Err(no_namespaces());
+        }
         let namespaces = Namespaces::create().map_err(denied)?;
         let network = support.network.then(|| LocalNetwork::create(&namespaces));
         Ok(Self {
@@ -54,6 +53,10 @@ impl Sandbox {
         // The mount hides the folder only in a namespace that no node uses.
         let node = Self::create(support)?.add(&name, &std::env::temp_dir());
         node.map(drop).map_err(denied)
+    }
+
+    pub(crate) fn network(&self) -> Option<Arc<dyn NetworkControl>> {
+        Some(Arc::new(self.network.clone()?))
     }
 
     /// Creates the network namespace and the disk of a node, as far as the scenario needs them.

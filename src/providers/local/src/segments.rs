@@ -1,10 +1,8 @@
 //! System V shared memory, which outlives a killed process until the machine restarts.
 
-use std::{fs, time::SystemTime};
+use std::{fs, process::Command, time::SystemTime};
 
 use rustix::process::Pid;
-
-const TABLE: &str = "/proc/sysvipc/shm";
 
 /// A segment, identified by more than its id, which the kernel reuses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,17 +41,31 @@ pub(crate) fn remove(segments: &[Segment]) {
 
 /// Each with whether a process has attached it.
 fn all() -> Vec<(Segment, bool)> {
-    let table = fs::read_to_string(TABLE).unwrap_or_default();
-    table.lines().skip(1).filter_map(parse).collect()
+    let table = if trellis_os::is_portable() {
+        Command::new("ipcs").arg("-m").output().map(|it| it.stdout)
+    } else {
+        fs::read("/proc/sysvipc/shm")
+    };
+    let table = table.unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    // All forms of the table have the id in their second column.
+    let ids = table
+        .lines()
+        .filter_map(|line| line.split_whitespace().nth(1)?.parse().ok());
+    ids.filter_map(inspect).collect()
 }
 
-/// The columns are key, id, mode, size, creator, last user, attachments, four owners, and three times.
-fn parse(line: &str) -> Option<(Segment, bool)> {
-    let columns: Vec<&str> = line.split_whitespace().collect();
-    let segment = Segment {
-        id: columns.get(1)?.parse().ok()?,
-        creator: columns.get(4)?.parse().ok()?,
-        changed: columns.get(13)?.parse().ok()?,
+fn inspect(id: i32) -> Option<(Segment, bool)> {
+    #[expect(unsafe_code, reason = "rustix has no System V calls")]
+    // SAFETY: zeros are a valid status, and the call writes only to it.
+    let status = unsafe {
+        let mut status: libc::shmid_ds = std::mem::zeroed();
+        (libc::shmctl(id, libc::IPC_STAT, &raw mut status) == 0).then_some(status)?
     };
-    Some((segment, columns[6] != "0"))
+    let segment = Segment {
+        id,
+        creator: status.shm_cpid,
+        changed: status.shm_ctime.try_into().ok()?,
+    };
+    Some((segment, status.shm_nattch != 0))
 }

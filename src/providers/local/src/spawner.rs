@@ -1,23 +1,19 @@
 //! A thread that starts all processes.
 //!
-//! The kernel sends the parent-death signal when the *thread* that started a process ends, not when the whole process does. Worker threads of an async runtime may end at any time; this thread ends with the deployer and its clusters, or with the harness.
+//! Linux sends the parent-death signal when the *thread* that started a process ends, not when the whole process does. Worker threads of an async runtime may end at any time; this thread ends with the deployer and its clusters, or with the harness.
 
 use std::{io, os::unix::process::CommandExt as _, process::Command, sync::mpsc, thread};
 
-use rustix::{
-    io::Errno,
-    process::{
-        Resource, Rlimit, Signal, getpid, getppid, getrlimit, set_parent_process_death_signal,
-        setrlimit,
-    },
-};
-use tokio::{process::Child, runtime::Handle, sync::oneshot};
+use rustix::process::{Resource, setrlimit};
+use tokio::{runtime::Handle, sync::oneshot};
 use trellis_bootstrap::{DynError, inherited_open_files};
+
+use crate::{process::Watched, processes};
 
 type Assemble = Box<dyn FnOnce() -> Result<Command, DynError> + Send>;
 
 /// The started process, or an error of building or running the command.
-type Started = Result<io::Result<Child>, DynError>;
+type Started = Result<io::Result<Watched>, DynError>;
 
 struct Request {
     assemble: Assemble,
@@ -26,7 +22,7 @@ struct Request {
     reply: oneshot::Sender<Started>,
 }
 
-/// A handle to the thread. Dropping the last clone ends the thread and kills its processes.
+/// A handle to the thread. Dropping the last clone ends the thread, and on Linux its processes.
 #[derive(Debug, Clone)]
 pub(crate) struct Spawner {
     requests: mpsc::Sender<Request>,
@@ -85,39 +81,17 @@ fn serve(requests: &mpsc::Receiver<Request>) {
     }
 }
 
-fn start(mut command: Command, mark: Option<u64>) -> io::Result<Child> {
-    let harness = getpid();
-    let open_files = inherited_open_files();
-    let maximum = getrlimit(Resource::Locks).maximum;
-    // Under a hard limit, only the variables of the label identify the process.
-    let mark = mark.filter(|_| maximum.is_none()).map(|mark| Rlimit {
-        current: Some(mark),
-        maximum,
-    });
-    let die_with_harness = move || {
-        set_parent_process_death_signal(Some(Signal::KILL))?;
-        if let Some(limit) = open_files {
-            setrlimit(Resource::Nofile, limit)?;
+fn start(mut command: Command, mark: Option<u64>) -> io::Result<Watched> {
+    if let Some(limit) = inherited_open_files() {
+        #[expect(
+            unsafe_code,
+            reason = "the only way to run something between fork and exec"
+        )]
+        // SAFETY: the closure makes one system call.
+        unsafe {
+            command.pre_exec(move || Ok(setrlimit(Resource::Nofile, limit)?));
         }
-        if let Some(limit) = mark {
-            setrlimit(Resource::Locks, limit)?;
-        }
-        if getppid() == Some(harness) {
-            Ok(())
-        } else {
-            // The harness ended before the signal was requested, so the signal would never come.
-            Err(Errno::SRCH.into())
-        }
-    };
-    #[expect(
-        unsafe_code,
-        reason = "the only way to run something between fork and exec"
-    )]
-    // SAFETY: between fork and exec only async-signal-safe calls are allowed. The closure makes only system calls (prctl, prlimit64, getppid) and compares numbers: it takes no lock, allocates nothing and touches no memory but its own.
-    unsafe {
-        command.pre_exec(die_with_harness);
     }
-    tokio::process::Command::from(command)
-        .kill_on_drop(true)
-        .spawn()
+    let (child, tether) = processes::table().start(command, mark)?;
+    Watched::new(child, tether)
 }

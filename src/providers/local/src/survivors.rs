@@ -10,8 +10,8 @@ use rustix::process::{Pid, Signal};
 
 use crate::{
     label::Label,
-    members::{Member, find, signal_all},
-    processes::procfs::describe,
+    members::{find, signal_all},
+    processes::{Member, describe},
 };
 
 /// The processes with a label, as text.

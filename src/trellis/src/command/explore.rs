@@ -11,7 +11,6 @@ mod verdict;
 use std::{ffi::OsString, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
 
 use clap::Args;
-use rustix::process::{Signal, set_parent_process_death_signal};
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_sessions::__private::TRIAL;
@@ -115,8 +114,7 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
 /// Makes the process of a trial release its nodes and end if its search is killed.
 pub(crate) fn end_with_search() {
     if std::env::var_os(TRIAL).is_some() {
-        // Without it, the trial ends with its scenario.
-        let _ = set_parent_process_death_signal(Some(Signal::TERM));
+        trellis_os::own_process::end_with_parent();
     }
 }
 

@@ -14,11 +14,11 @@ fn shell(folder: &Path, script: &str) -> Printed {
 }
 
 #[test]
-fn a_build_for_another_system_stops_with_one_sentence() {
+fn a_build_with_containers_for_another_system_stops_with_one_sentence() {
     let folder = tempfile::tempdir().unwrap();
     let run = |script| shell(folder.path(), script);
-    run(r#"rustc --edition 2024 "$0/src/network/build.rs""#).assert(0, &[]);
-    let error = "cargo::error=Trellis runs only on Linux, not on macos";
+    run(r#"rustc --edition 2024 "$0/src/providers/docker/build.rs""#).assert(0, &[]);
+    let error = "cargo::error=the cargo features docker and kubernetes need Linux, not macos";
     run("CARGO_CFG_TARGET_OS=macos ./build").assert(0, &[error]);
     assert!(
         !run("CARGO_CFG_TARGET_OS=linux ./build")

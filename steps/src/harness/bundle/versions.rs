@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     env,
-    fs::{self, File},
+    fs::File,
     io::{self, Read as _},
     path::{Path, PathBuf},
     process::Stdio,
@@ -18,12 +18,10 @@ const PRINTED_WITHIN: Duration = Duration::from_secs(3);
 
 /// One line for each. The name of an image has its version.
 pub(super) async fn of(command_lines: &[(String, String)], is_local: bool) -> Vec<String> {
-    let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let mut lines = vec![format!(
-        "Trellis {} on {} {} {}",
+        "Trellis {} on {} {}",
         env!("CARGO_PKG_VERSION"),
-        env::consts::OS,
-        kernel.trim(),
+        trellis_os::kernel(),
         env::consts::ARCH
     )];
     let programs: BTreeSet<_> = command_lines

@@ -15,10 +15,6 @@ use std::{
     thread,
 };
 
-use rustix::process::{
-    DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit,
-};
-
 use super::{Job, MEMORY_BYTES_MAX, read_message, write_message};
 use crate::data::{filter::Interpreter, template::limits};
 
@@ -33,8 +29,12 @@ static WAS_CALLED: AtomicBool = AtomicBool::new(false);
     unsafe_code,
     reason = "the only way to run before the `main` of another crate"
 )]
-// SAFETY: `.init_array` holds pointers to C functions, which may ignore their arguments. The C library is initialised by then.
-#[unsafe(link_section = ".init_array")]
+// SAFETY: these sections hold pointers to C functions, which may ignore their arguments. The C library is initialised by then.
+#[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
+#[cfg_attr(
+    target_os = "macos",
+    unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
+)]
 #[used]
 static BEFORE_MAIN: extern "C" fn() = before_main;
 
@@ -53,17 +53,7 @@ extern "C" fn before_main() {
 }
 
 fn serve() -> io::Result<()> {
-    let inherited = getrlimit(Resource::Data).current;
-    let limit = Some(inherited.unwrap_or(u64::MAX).min(MEMORY_BYTES_MAX));
-    setrlimit(
-        Resource::Data,
-        Rlimit {
-            current: limit,
-            maximum: limit,
-        },
-    )?;
-    // A job that exceeds a limit would leave a core dump at each poll.
-    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    trellis_os::own_process::limit_memory(MEMORY_BYTES_MAX)?;
     let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let mut replies = socket.try_clone()?;
     let (sender, jobs) = mpsc::channel::<(Job, String)>();

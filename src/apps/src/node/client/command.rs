@@ -28,16 +28,14 @@ pub(super) async fn run(
     let beside = program_path(folder, program);
     let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
     let path = if is_current { program.into() } else { beside };
-    let mut child = Command::new(&path)
+    let mut command = Command::new(&path);
+    command
         .args(arguments)
         .stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .process_group(0)
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(failed(&path.to_string_lossy()))?;
-    let tether = Tether::new(&child).map_err(failed(program))?;
+        .stderr(Stdio::piped());
+    let (mut child, tether) =
+        Tether::spawn(&mut command).map_err(failed(&path.to_string_lossy()))?;
     let output = read(child.stdout.take().expect("it is piped"), program);
     let errors = read(child.stderr.take().expect("it is piped"), program);
     let pipe = child.stdin.take();

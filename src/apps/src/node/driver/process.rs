@@ -233,14 +233,11 @@ fn spawn(launch: &Launch<'_>) -> io::Result<(Child, Tether)> {
         .words
         .split_first()
         .ok_or(io::ErrorKind::InvalidInput)?;
-    let process = Command::new(program_path(launch.folder, program))
-        .args(arguments)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .process_group(0)
-        .kill_on_drop(true)
-        .spawn()?;
-    let tether = Tether::new(&process)?;
-    Ok((process, tether))
+    Tether::spawn(
+        Command::new(program_path(launch.folder, program))
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped()),
+    )
 }

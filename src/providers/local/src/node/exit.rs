@@ -109,7 +109,7 @@ impl Node {
     /// Whether it has reserved TCP ports, and its last start logged that an address is in use.
     fn could_not_bind(&self, log: &LogTail) -> bool {
         let has_tcp_ports = !self.state().tcp_ports.is_empty();
-        has_tcp_ports && has_logged(log, &ADDRESS_IN_USE)
+        has_tcp_ports && !trellis_os::is_portable() && has_logged(log, &ADDRESS_IN_USE)
     }
 
     /// Whether its disk refuses direct I/O, and its last start logged such an error.

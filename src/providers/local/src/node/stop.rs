@@ -13,7 +13,7 @@ use trellis_bootstrap::{
 };
 
 use super::{KILLED_WITHIN, Node};
-use crate::{members, process::Process};
+use crate::{members, process::Process, processes::Member};
 
 impl Node {
     /// How the application wants it to be stopped.
@@ -75,7 +75,7 @@ impl Node {
     }
 
     /// Its running processes. An error is left to the search that confirms the end.
-    async fn members(self: &Arc<Self>) -> Vec<members::Member> {
+    async fn members(self: &Arc<Self>) -> Vec<Member> {
         let members = self.blocking(|node| Ok(members::find(&node.label)?));
         members.await.unwrap_or_default()
     }

@@ -1,40 +1,166 @@
-//! Reads the process table from `/proc`. Processes may start and end meanwhile, so results may be outdated.
+//! The process table of Linux: `/proc` and process descriptors.
+//!
+//! The mark of a process is its soft limit of file locks (`RLIMIT_LOCKS`). Linux has not enforced that limit since 2.4.25, keeps it across `fork`, `exec` and `setsid`, and shows it to every user.
+//! A process is not found if it has left its group, changed its environment and reset that limit.
 
-use std::{fs, io};
+use std::{
+    fs, io,
+    os::{fd::OwnedFd, unix::process::CommandExt as _},
+    process::Command,
+    time::Duration,
+};
 
-use rustix::{io::Errno, process::Pid};
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    io::Errno,
+    process::{
+        Pid, PidfdFlags, Resource, Rlimit, Signal, getpid, getppid, getrlimit, pidfd_open,
+        pidfd_send_signal, set_parent_process_death_signal, setrlimit,
+    },
+};
+use tokio::process::Child;
+use trellis_os::Tether;
+
+use super::{Handle, Member, Table};
+use crate::label::Label;
+
+pub(super) struct Procfs;
 
 /// Fields of `/proc/<pid>/stat`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Stat {
     state: char,
     parent: i32,
-    group: i32,
     flags: u32,
     threads: u32,
 }
 
-/// All visible processes.
-///
-/// # Errors
-/// No free file descriptors.
-pub(crate) fn processes() -> io::Result<impl Iterator<Item = Pid>> {
-    Ok(numbers(fs::read_dir("/proc")?).filter_map(Pid::from_raw))
+impl Table for Procfs {
+    fn start(
+        &self,
+        mut command: Command,
+        mark: Option<u64>,
+    ) -> io::Result<(Child, Option<Tether>)> {
+        let harness = getpid();
+        let maximum = getrlimit(Resource::Locks).maximum;
+        // Under a hard limit, only the variables of the label identify the process.
+        let mark = mark.filter(|_| maximum.is_none()).map(|mark| Rlimit {
+            current: Some(mark),
+            maximum,
+        });
+        let die_with_harness = move || {
+            set_parent_process_death_signal(Some(Signal::KILL))?;
+            if let Some(limit) = mark {
+                setrlimit(Resource::Locks, limit)?;
+            }
+            if getppid() == Some(harness) {
+                Ok(())
+            } else {
+                // The harness ended before the signal was requested, so the signal would never come.
+                Err(Errno::SRCH.into())
+            }
+        };
+        #[expect(
+            unsafe_code,
+            reason = "the only way to run something between fork and exec"
+        )]
+        // SAFETY: between fork and exec only async-signal-safe calls are allowed. The closure makes only system calls (prctl, prlimit64, getppid) and compares numbers: it takes no lock, allocates nothing and touches no memory but its own.
+        unsafe {
+            command.pre_exec(die_with_harness);
+        }
+        let mut command = tokio::process::Command::from(command);
+        Ok((command.kill_on_drop(true).spawn()?, None))
+    }
+
+    fn all(&self) -> io::Result<Vec<Pid>> {
+        Ok(numbers(fs::read_dir("/proc")?)
+            .filter_map(Pid::from_raw)
+            .collect())
+    }
+
+    fn labelled(&self, label: &Label) -> io::Result<Vec<Member>> {
+        let mut found = Vec::new();
+        for pid in self.all()? {
+            // The id may have been reused before the descriptor was opened.
+            if has_label(pid, label)?
+                && let Some(member) = self.open(pid)?
+                && has_label(pid, label)?
+                && self.is_alive(pid)?
+            {
+                found.push(member);
+            }
+        }
+        Ok(found)
+    }
+
+    fn open(&self, pid: Pid) -> io::Result<Option<Member>> {
+        let handle = match pidfd_open(pid, PidfdFlags::empty()) {
+            // Older kernels return `EINVAL` for a process that is being reaped.
+            Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => return Ok(None),
+            descriptor => Box::new(descriptor?),
+        };
+        Ok(Some(Member { pid, handle }))
+    }
+
+    fn parent(&self, pid: Pid) -> Option<Pid> {
+        Pid::from_raw(stat(&format!("/proc/{pid}/stat"))?.parent)
+    }
+
+    fn command_line(&self, pid: Pid) -> String {
+        String::from_utf8_lossy(&read(pid, "cmdline").unwrap_or_default()).replace('\0', " ")
+    }
+
+    fn is_alive(&self, pid: Pid) -> io::Result<bool> {
+        let stat = parse(&String::from_utf8_lossy(&read(pid, "stat")?));
+        // Its first thread may end before the others.
+        Ok(stat.is_some_and(|stat| !is_dead(stat.state) || stat.threads > 1))
+    }
+
+    fn is_killed(&self, pid: Pid) -> bool {
+        /// `PF_SIGNALED`, which the kernel sets when it takes such a signal from the pending ones.
+        const SIGNALED: u32 = 0x400;
+        let status = read(pid, "status").unwrap_or_default();
+        let status = String::from_utf8_lossy(&status);
+        // Any fatal signal becomes a pending SIGKILL.
+        let has_kill = |field: &str| {
+            let mask = status.lines().find_map(|line| line.strip_prefix(field));
+            let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+            mask.is_some_and(|mask| mask & (1 << (libc::SIGKILL - 1)) != 0)
+        };
+        has_kill("SigPnd:")
+            || has_kill("ShdPnd:")
+            || stat(&format!("/proc/{pid}/stat")).is_some_and(|it| it.flags & SIGNALED != 0)
+    }
+
+    fn is_frozen(&self, pid: Pid) -> bool {
+        threads(pid).all(|state| matches!(state, 'T' | 't' | 'D') || is_dead(state))
+    }
+
+    fn is_thawed(&self, pid: Pid) -> bool {
+        threads(pid).all(|state| state != 'T')
+    }
 }
 
-/// The environment of a process; empty for a zombie, an ended process, or one of another user.
-///
-/// # Errors
-/// No free file descriptors.
-pub(crate) fn environ(pid: Pid) -> io::Result<Vec<u8>> {
-    read(pid, "environ")
+impl Handle for OwnedFd {
+    fn signal(&self, signal: Signal) -> rustix::io::Result<()> {
+        pidfd_send_signal(self, signal)
+    }
+
+    fn ends_within(&self, within: Duration) -> bool {
+        let timeout = Timespec::try_from(within).ok();
+        let mut fds = [PollFd::new(self, PollFlags::IN)];
+        poll(&mut fds, timeout.as_ref()).is_ok_and(|ready| ready > 0)
+    }
+}
+
+/// The environment is empty for a zombie, and for a process of another user.
+fn has_label(pid: Pid, label: &Label) -> io::Result<bool> {
+    let is_marked = lock_limit(pid)?.is_some_and(|mark| label.has_mark(mark));
+    Ok(is_marked || label.matches(&read(pid, "environ")?))
 }
 
 /// The soft limit of file locks of a process; `None` without a limit, or for an ended process.
-///
-/// # Errors
-/// No free file descriptors.
-pub(crate) fn lock_limit(pid: Pid) -> io::Result<Option<u64>> {
+fn lock_limit(pid: Pid) -> io::Result<Option<u64>> {
     let limits = read(pid, "limits")?;
     let limits = String::from_utf8_lossy(&limits);
     let mut lines = limits.lines().rev();
@@ -49,103 +175,10 @@ fn read(pid: Pid, file: &str) -> io::Result<Vec<u8>> {
     }
 }
 
-/// Whether the process has a thread that has not ended. Its first thread may end before the others.
-///
-/// # Errors
-/// No free file descriptors.
-pub(crate) fn is_alive(pid: Pid) -> io::Result<bool> {
-    let stat = parse(&String::from_utf8_lossy(&read(pid, "stat")?));
-    Ok(stat.is_some_and(|stat| !is_dead(stat.state) || stat.threads > 1))
-}
-
-/// Whether a process has got a fatal signal.
-pub(crate) fn is_killed(pid: Pid) -> bool {
-    /// `PF_SIGNALED`, which the kernel sets when it takes such a signal from the pending ones.
-    const SIGNALED: u32 = 0x400;
-    let status = read(pid, "status").unwrap_or_default();
-    let status = String::from_utf8_lossy(&status);
-    // Any fatal signal becomes a pending SIGKILL.
-    let has_kill = |field: &str| {
-        let mask = status.lines().find_map(|line| line.strip_prefix(field));
-        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-        mask.is_some_and(|mask| mask & (1 << (libc::SIGKILL - 1)) != 0)
-    };
-    has_kill("SigPnd:")
-        || has_kill("ShdPnd:")
-        || stat(&format!("/proc/{pid}/stat")).is_some_and(|it| it.flags & SIGNALED != 0)
-}
-
-/// The inode numbers of the sockets of a process; none for a process of another user.
-pub(crate) fn sockets(pid: Pid) -> impl Iterator<Item = u64> {
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd"));
-    let descriptors = descriptors.into_iter().flatten().flatten();
-    descriptors.filter_map(|descriptor| {
-        let target = fs::read_link(descriptor.path()).ok()?;
-        let inode = target.to_str()?.strip_prefix("socket:[")?;
-        inode.strip_suffix(']')?.parse().ok()
-    })
-}
-
 /// Whether the error concerns this process or machine, not the observed process.
 fn is_exhausted(error: &io::Error) -> bool {
     let number = Errno::from_io_error(error);
     matches!(number, Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
-}
-
-/// The id and the shortened command line, for display.
-pub(crate) fn describe(pid: Pid) -> String {
-    const SHOWN_CHARS_MAX: usize = 80;
-    let line = read(pid, "cmdline").unwrap_or_default();
-    let text = String::from_utf8_lossy(&line).replace(['\0', '\n'], " ");
-    let text: String = text.trim_end().chars().take(SHOWN_CHARS_MAX).collect();
-    format!("process {pid} ({text})")
-}
-
-/// This process and its ancestors.
-pub(crate) fn self_and_ancestors() -> Vec<Pid> {
-    let mut line = vec![rustix::process::getpid()];
-    let mut last = line[0];
-    while let Some(parent) =
-        stat(&format!("/proc/{last}/stat")).and_then(|s| Pid::from_raw(s.parent))
-    {
-        line.push(parent);
-        last = parent;
-    }
-    line
-}
-
-/// The running processes of a group.
-pub(crate) fn group(leader: Pid) -> Vec<Pid> {
-    let processes = processes().into_iter().flatten();
-    processes
-        // Much cheaper than reading the file of each process of the machine.
-        .filter(|pid| is_in_group(*pid, leader))
-        .filter(|pid| {
-            stat(&format!("/proc/{pid}/stat"))
-                .is_some_and(|s| s.group == leader.as_raw_pid() && !is_dead(s.state))
-        })
-        .collect()
-}
-
-#[expect(
-    unsafe_code,
-    reason = "rustix cannot return the group 0 of a kernel thread"
-)]
-fn is_in_group(pid: Pid, leader: Pid) -> bool {
-    // SAFETY: the call takes and returns a number.
-    unsafe { libc::getpgid(pid.as_raw_pid()) == leader.as_raw_pid() }
-}
-
-/// Whether no thread of a stopped process is running. An ended process counts as frozen.
-///
-/// A thread in uninterruptible sleep counts as stopped: it stops before it runs again. It may stay in that state, for example while it waits for a stopped child between `vfork` and `exec`.
-pub(crate) fn is_frozen(pid: Pid) -> bool {
-    threads(pid).all(|state| matches!(state, 'T' | 't' | 'D') || is_dead(state))
-}
-
-/// Whether no thread of the process is stopped.
-pub(crate) fn is_thawed(pid: Pid) -> bool {
-    threads(pid).all(|state| state != 'T')
 }
 
 fn is_dead(state: char) -> bool {
@@ -177,8 +210,7 @@ fn parse(stat: &str) -> Option<Stat> {
     Some(Stat {
         state: fields.next()?.chars().next()?,
         parent: fields.next()?.parse().ok()?,
-        group: fields.next()?.parse().ok()?,
-        flags: fields.nth(3)?.parse().ok()?,
+        flags: fields.nth(4)?.parse().ok()?,
         threads: fields.nth(10)?.parse().ok()?,
     })
 }
@@ -193,18 +225,11 @@ mod tests {
         let expected = Stat {
             state: 'S',
             parent: 42,
-            group: 43,
+
             flags: 64,
             threads: 3,
         };
         assert_eq!(parsed, Some(expected));
         assert_eq!(parse("7 (a"), None);
-    }
-
-    #[test]
-    fn the_ancestors_include_the_parent() {
-        let line = self_and_ancestors();
-        assert_eq!(line[0], rustix::process::getpid());
-        assert!(line.contains(&rustix::process::getppid().unwrap()));
     }
 }

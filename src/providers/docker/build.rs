@@ -1,6 +1,6 @@
 //! Stops a build for another operating system with one sentence, instead of an error for each system call.
 //!
-//! All crates that need Linux depend on this one.
+//! The images of this backend contain the running program. The Kubernetes backend depends on this one.
 
 use std::{
     env,
@@ -14,7 +14,7 @@ fn main() -> io::Result<()> {
     if system != "linux" {
         writeln!(
             cargo,
-            "cargo::error=Trellis runs only on Linux, not on {system}; build and run it in a Linux container or virtual machine"
+            "cargo::error=the cargo features docker and kubernetes need Linux, not {system}; build with `--features publish` instead of `--all-features`"
         )?;
     }
     Ok(())
