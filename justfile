@@ -42,7 +42,7 @@ bench:
     cargo bench --workspace --exclude projection
     cargo bench -p projection --profile dist
 
-# An archive with the static `trellis` command and its licences; needs jq.
+# The archives of a release, with their checksums and installer; needs jq and `pip install -r .ci/zig.txt`.
 dist:
     .ci/dist
 
