@@ -38,7 +38,7 @@ pub(crate) fn is_page(text: &str) -> bool {
 }
 
 /// Whether the title, the heading or the bare text of `page` tells of an outage that `request` has not asked about.
-fn announces_outage(page: &str, request: &str) -> bool {
+pub(crate) fn announces_outage(page: &str, request: &str) -> bool {
     static OUTAGE: LazyLock<Regex> = LazyLock::new(|| {
         let words =
             "maintenance|unavailable|bad gateway|gateway time|server error|back soon|try again";

@@ -96,6 +96,8 @@ enum Failed {
     },
     /// The harness has stalled until the time for the answer ran out, or has lacked a resource.
     Harness { error: String },
+    /// The workload cannot be judged.
+    Workload(StepError),
 }
 
 impl Sender {
@@ -149,7 +151,7 @@ impl Sender {
             self.job.stop.run_until_cancelled(sleep_until(next)).await;
         }
         while let Some(ended) = self.in_flight.try_join_next() {
-            self.count(ended?);
+            self.count(ended?)?;
         }
         Ok(())
     }
@@ -202,7 +204,7 @@ impl Sender {
         self.last_error = Some(reason);
     }
 
-    fn count(&mut self, result: Result<Answered, Failed>) {
+    fn count(&mut self, result: Result<Answered, Failed>) -> StepResult {
         match result {
             Ok((request, due)) => {
                 if self.answered == 0 {
@@ -229,7 +231,9 @@ impl Sender {
                 self.skipped += 1;
                 self.last_own_error = Some(error);
             }
+            Err(Failed::Workload(error)) => return Err(error),
         }
+        Ok(())
     }
 
     /// Whether the requests in flight need not be awaited. Only overdue ones are dropped, since a node may log a client that hangs up.
@@ -350,9 +354,20 @@ async fn send(
             entry.complete(Ok(()));
             return Ok((request, due));
         }
+        Ok(answer) if request.is_ambiguous(&answer) => {
+            let doubt = format!(
+                "{node} answered {answer}\n  among other answers, that page may be an error; add a filter, or ask for pages in a load of their own"
+            );
+            entry.skip(doubt.clone());
+            return Err(Failed::Workload(StepError::inconclusive(doubt)));
+        }
         Ok(answer) => format!("{node} answered {answer}"),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
             return Err(skip(entry, "it stalled until a request timed out"));
+        }
+        Err(error @ RequestError::Template { .. }) if request.is_varying() => {
+            entry.skip(error.to_string());
+            return Err(Failed::Workload(error.into()));
         }
         Err(error) if error.is_local() => return Err(skip(entry, &readable::in_one_line(&error))),
         Err(error) => format!("{node}: {}", readable::in_one_line(&error)),

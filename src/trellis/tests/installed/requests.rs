@@ -105,3 +105,32 @@ fn load_varies_by_sequence_and_takes_a_body_and_a_status() {
         &["unknown function `uuid`"],
     );
 }
+
+#[test]
+fn each_node_gets_even_and_odd_numbers() {
+    let file = r#"
+        requests.note = "run touch {{ node.data }}/{{ sequence % 2 }}"
+        watch.seen = "run sh -c 'ls $0 | wc -l' {{ node.data }}"
+    "#;
+    let steps = "Given a cluster of 2 nodes
+        When I keep sending note 5 times a second
+        Then NODE_1 has seen = 2 within 30 seconds
+        And NODE_2 has seen = 2 within 30 seconds";
+    assert_steps(&with_file(&format!("{file}\n{SLEEPER}")), steps, 0, &[]);
+}
+
+#[test]
+fn varying_load_that_cannot_be_judged_blames_no_node() {
+    for (text, expected) in [
+        ("10 // (sequence % 3)", "kind: mistake"),
+        ("1 if sequence % 3 else '<html>'", "kind: inconclusive"),
+    ] {
+        let trellis = with_file(&format!(
+            "{SLEEPER}requests.ask = \"run echo {{{{ {text} }}}}\""
+        ));
+        let steps = format!(
+            "{ONE}\nWhen I keep sending ask 5 times a second\nAnd the cluster runs for 5 seconds\nThen the slowest of 95 % of answers took less than 5 seconds"
+        );
+        assert_steps(&trellis, &steps, 1, &[expected]);
+    }
+}

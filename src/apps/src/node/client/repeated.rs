@@ -17,6 +17,7 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
+        pages::announces_outage,
         spelling::Spelling,
     },
 };
@@ -57,6 +58,22 @@ impl RepeatedRequest {
     /// The client of its node.
     pub fn client(&self) -> &NodeClient {
         &self.client
+    }
+
+    /// Whether it uses `sequence`.
+    pub fn is_varying(&self) -> bool {
+        self.client.own(&self.request).is_ok_and(is_varying)
+    }
+
+    /// Whether `answer` is a page among other answers, and may be right for its value of `sequence`.
+    pub fn is_ambiguous(&self, answer: &Answer) -> bool {
+        answer.is_served_page()
+            && self.client.own(&self.request).is_ok_and(|it| {
+                is_varying(it)
+                    && it.filter.is_none()
+                    && it.expected.is_none_or(|status| status == answer.status)
+                    && !announces_outage(&answer.text, it.text())
+            })
     }
 
     /// Sends it once more.

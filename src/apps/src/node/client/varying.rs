@@ -2,7 +2,8 @@
 
 use std::{
     cell::{Cell, RefCell},
-    sync::atomic::Ordering,
+    ops::Range,
+    sync::{Mutex, PoisonError, atomic::Ordering},
 };
 
 use minijinja::{Environment, Value};
@@ -16,8 +17,15 @@ use crate::{
     request::Request,
 };
 
-/// The templates of a request, in the order in which they are rendered.
-pub(super) struct Varying(Vec<Part>);
+/// Load takes numbers in runs of a random length up to this. Taken in turn, each node or workload would get only some values of `sequence % 100`.
+const RUN_MAX: u64 = 8;
+
+/// A request of one workload to one node.
+pub(super) struct Varying {
+    /// Its templates, in the order in which they are rendered.
+    parts: Vec<Part>,
+    numbers: Mutex<Range<u64>>,
+}
 
 enum Part {
     Constant(String),
@@ -37,7 +45,12 @@ fn varies(text: &str) -> bool {
 
 impl NodeClient {
     pub(super) fn next_in_sequence(&self) -> Value {
-        (self.cluster.sequence.fetch_add(1, Ordering::Relaxed) + 1).into()
+        self.take_numbers(1).start.into()
+    }
+
+    fn take_numbers(&self, count: u64) -> Range<u64> {
+        let first = self.cluster.sequence.fetch_add(count, Ordering::Relaxed) + 1;
+        first..first + count
     }
 }
 
@@ -56,7 +69,18 @@ impl Varying {
             });
             Ok(sample)
         })?;
-        Ok(Self(parts.into_inner()))
+        Ok(Self {
+            parts: parts.into_inner(),
+            numbers: Mutex::default(),
+        })
+    }
+
+    fn next_number(&self, client: &NodeClient) -> u64 {
+        let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        if numbers.is_empty() {
+            *numbers = client.take_numbers(fastrand::Rng::with_seed(numbers.end).u64(1..=RUN_MAX));
+        }
+        numbers.next().expect("a run has a number")
     }
 
     pub(super) fn next(
@@ -64,12 +88,12 @@ impl Varying {
         client: &NodeClient,
         request: &Request,
     ) -> Result<Rendered, RequestError> {
-        let sequence = client.next_in_sequence();
+        let sequence = Value::from(self.next_number(client));
         let own = || Variables::from([(SEQUENCE.to_owned(), sequence.clone())]);
         let turn = Cell::new(0);
         client.render_by(
             request,
-            &|text, escape| match &self.0[turn.replace(turn.get() + 1)] {
+            &|text, escape| match &self.parts[turn.replace(turn.get() + 1)] {
                 Part::Constant(text) => Ok(text.clone()),
                 Part::Compiled(engine) => engine.get_template("")?.render(Value::from(own())),
                 Part::Guarded(variables) => {
