@@ -43,6 +43,6 @@ pub use logs::Offset;
 pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
 pub use queues::Undelivered;
-pub use series::Second;
+pub use series::Interval;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};

@@ -7,12 +7,13 @@ use crate::{
     history::{Call, Entry, NEVER},
 };
 
-const SECOND_US: u64 = 1_000_000;
+/// Intervals last up to a second. A short history has shorter ones, so that a short outage shows.
+const TENTH_US: u64 = 100_000;
 
-/// The operations that ended on one node in one second. The last second is shorter.
+/// The operations that ended on one node in one interval. The last interval is shorter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Second {
+pub struct Interval {
     /// Its begin.
     pub begin_us: u64,
     /// Its end.
@@ -30,8 +31,8 @@ pub struct Second {
 }
 
 impl History {
-    /// Each second from its first operation to its last, for each node.
-    pub fn seconds(&self) -> impl Iterator<Item = (&str, Second)> {
+    /// Each interval from its first operation to its last, for each node.
+    pub fn intervals(&self) -> impl Iterator<Item = (&str, Interval)> {
         let calls = || {
             self.keys
                 .values()
@@ -48,21 +49,22 @@ impl History {
         };
         let first_us = calls().map(|it| it.begin_us).min().unwrap_or(0);
         let last_us = calls().map(time_us).max().unwrap_or(0);
-        let mut seconds = foldhash::HashMap::<_, (Second, Vec<u64>)>::default();
+        let length_us = ((last_us - first_us) / 100 / TENTH_US).clamp(1, 10) * TENTH_US;
+        let mut intervals = foldhash::HashMap::<_, (Interval, Vec<u64>)>::default();
         for call in calls() {
-            let (second, latencies) = seconds
-                .entry((call.node as usize, (time_us(call) - first_us) / SECOND_US))
+            let (interval, latencies) = intervals
+                .entry((call.node as usize, (time_us(call) - first_us) / length_us))
                 .or_default();
             match call.outcome {
                 Outcome::Ok => latencies.push(call.end_us - call.begin_us),
-                Outcome::Failed => second.failed += 1,
-                Outcome::Unknown => second.unknown += 1,
+                Outcome::Failed => interval.failed += 1,
+                Outcome::Unknown => interval.unknown += 1,
             }
         }
-        let all = (0..=(last_us - first_us) / SECOND_US)
+        let all = (0..=(last_us - first_us) / length_us)
             .flat_map(|number| (0..self.nodes.len()).map(move |node| (node, number)));
         all.map(move |(node, number)| {
-            let (second, mut latencies) = seconds.remove(&(node, number)).unwrap_or_default();
+            let (interval, mut latencies) = intervals.remove(&(node, number)).unwrap_or_default();
             latencies.sort_unstable();
             let percentile = |percent: usize| {
                 latencies
@@ -70,16 +72,16 @@ impl History {
                     .copied()
                     .unwrap_or(0)
             };
-            let begin_us = first_us + number * SECOND_US;
-            let second = Second {
+            let begin_us = first_us + number * length_us;
+            let interval = Interval {
                 begin_us,
-                end_us: last_us.min(begin_us + SECOND_US),
+                end_us: last_us.min(begin_us + length_us),
                 ok: latencies.len(),
                 p50_us: percentile(50),
                 p99_us: percentile(99),
-                ..second
+                ..interval
             };
-            (self.nodes[node].as_str(), second)
+            (self.nodes[node].as_str(), interval)
         })
     }
 }
@@ -89,14 +91,14 @@ mod tests {
     use crate::linearizable::tests::history;
 
     #[test]
-    fn an_outage_has_seconds_of_its_own() {
-        let history = history("w a 5 15, r a 20 40, r a 20 90, w! b 30 31, w? c 50 2000009");
-        let seconds: Vec<_> = history
-            .seconds()
+    fn an_outage_has_intervals_of_its_own() {
+        let history = history("w a 5 15, r a 20 40, r a 20 90, w! b 30 31, w? c 50 200009");
+        let intervals: Vec<_> = history
+            .intervals()
             .map(|(_, it)| (it.ok, it.failed, it.unknown, it.p50_us, it.p99_us))
             .collect();
         assert_eq!(
-            seconds,
+            intervals,
             [(3, 1, 0, 20, 70), (0, 0, 0, 0, 0), (0, 0, 1, 0, 0)]
         );
     }

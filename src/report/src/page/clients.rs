@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::Span;
 
-/// Longer runs have several seconds in each period.
+/// Longer runs have several intervals in each period.
 const PERIODS_MAX: usize = 1_000;
-/// The rate of a last, short second is taken over at least this time.
+/// The rate of a last, short interval is taken over at least this time.
 const PERIOD_MIN: Duration = Duration::from_millis(100);
 
 #[derive(Deserialize)]
-struct Second {
+struct Interval {
     begin_us: u64,
     end_us: u64,
     ok: f64,
@@ -34,35 +34,38 @@ pub(super) struct Period {
 }
 
 pub(super) fn periods(nodes: &BTreeMap<String, Vec<Span>>) -> Vec<Period> {
-    let mut seconds = BTreeMap::<_, Vec<_>>::new();
+    let mut intervals = BTreeMap::<_, Vec<_>>::new();
     for (node, spans) in nodes {
-        for second in spans.iter().flat_map(|it| Second::deserialize(&it.value)) {
-            seconds
-                .entry(second.begin_us)
+        for interval in spans.iter().flat_map(|it| Interval::deserialize(&it.value)) {
+            intervals
+                .entry(interval.begin_us)
                 .or_default()
-                .push((node, second));
+                .push((node, interval));
         }
     }
-    let seconds = Vec::from_iter(seconds);
-    let chunks = seconds.chunks(seconds.len() / PERIODS_MAX + 1);
+    let intervals = Vec::from_iter(intervals);
+    let chunks = intervals.chunks(intervals.len() / PERIODS_MAX + 1);
     chunks
         .map(|chunk| {
             let mut period = Period {
                 begin_us: chunk[0].0,
                 ..Period::default()
             };
-            for (node, second) in chunk.iter().flat_map(|it| &it.1) {
-                period.end_us = second.end_us;
+            for (node, interval) in chunk.iter().flat_map(|it| &it.1) {
+                period.end_us = interval.end_us;
                 for (sum, count) in
                     period
                         .rates
                         .iter_mut()
-                        .zip([second.ok, second.failed, second.unknown])
+                        .zip([interval.ok, interval.failed, interval.unknown])
                 {
                     *sum += count;
                 }
                 let highest = period.latencies.entry((*node).clone()).or_default();
-                *highest = [highest[0].max(second.p50_us), highest[1].max(second.p99_us)];
+                *highest = [
+                    highest[0].max(interval.p50_us),
+                    highest[1].max(interval.p99_us),
+                ];
             }
             let length = Duration::from_micros(period.end_us.saturating_sub(period.begin_us))
                 .max(PERIOD_MIN);

@@ -137,10 +137,10 @@ impl Recorder {
 
     /// Writes the history to `path`, and its rate and latency to the event log. Blocks.
     pub(super) fn save(&self, path: &Path) -> io::Result<()> {
-        for (node, second) in self.history().seconds() {
+        for (node, interval) in self.history().intervals() {
             self.0
                 .journal
-                .observe_timed(|| vec![Fact::new("operations", Some(node), second)]);
+                .observe_timed(|| vec![Fact::new("operations", Some(node), interval)]);
         }
         let mut file = BufWriter::new(File::create(path)?);
         for line in self.history().masked_lines(readable::masked) {

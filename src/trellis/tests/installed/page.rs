@@ -257,7 +257,7 @@ fn a_million_operations_are_plotted() {
     ];
     let fault = |it: u64| json!({"number": it, "name": "kill of NODE_1", "begin_us": it * 200_000_000 - 20_000_000, "end_us": it * 200_000_000});
     let seconds = history
-        .seconds()
+        .intervals()
         .map(|(node, it)| ("operations", node, json!(it)));
     for (kind, node, mut value) in seconds.chain((1..=10).map(|it| ("fault", "", fault(it)))) {
         value["attempt_us"] = json!(2_000_000_000);
