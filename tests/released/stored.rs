@@ -67,6 +67,8 @@ fn check_history_gives_the_released_verdicts() {
         let released = read(&trellis.path(&format!("{name}.txt")));
         let lines = released
             .lines()
+            // Such keys are checked now.
+            .filter(|line| !line.ends_with("or whose values repeat"))
             .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         let lines: Vec<String> = lines.collect();
         assert!(!lines.is_empty());

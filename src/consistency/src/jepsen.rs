@@ -134,6 +134,13 @@ impl<'a> Import<'a> {
                 return Err("the result has another key than its invocation; a read of key 1 is invoked as [1 nil]".to_owned());
             }
             operation.action = action;
+        } else if outcome == Outcome::Ok
+            && let Some(value) = field(":value").filter(|it| **it != NIL)
+            && let Ok((key, action)) = action(function, value)
+            && key == operation.key
+        {
+            // As in Knossos, the completion says what was written.
+            operation.action = action;
         }
         Ok(())
     }
@@ -148,7 +155,7 @@ impl<'a> Import<'a> {
         let (key, action) = action(function, value)?;
         let shape = [key == REGISTER, key.is_empty()];
         if *self.shape.get_or_insert(shape) != shape {
-            return Err("a history has one register, registers with keys, or transactions; this one mixes them".to_owned());
+            return Err("a history has one register, registers with keys, or transactions; this one mixes them. A read of key 1 is invoked as [1 nil]".to_owned());
         }
         let index = self.history.len() + self.recent.len();
         if index >= OPERATIONS_MAX {

@@ -57,6 +57,18 @@ fn each_outcome_and_layout_is_read() {
 }
 
 #[test]
+fn the_completion_of_a_write_has_its_value() {
+    for (invoked, completed, violations) in [("nil", "3", 0), ("3", "nil", 0), ("3", "1", 1)] {
+        let text = done("write", invoked, completed) + &done("read", "nil", "3");
+        assert_eq!(
+            History::from_edn(&text).unwrap().violations().len(),
+            violations,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn independent_keys_are_separate_registers() {
     let writes = done("write", "[1 5]", "[1 5]") + &done("cas", "[2 [nil 6]]", "[2 [nil 6]]");
     for (result, violations) in [("[1 5]", 0), ("[1 6]", 1)] {

@@ -19,7 +19,7 @@ fn a_legal_history_passes_unless_nothing_succeeded() {
         (
             [&other, WRITE, &other, &read].concat(),
             1,
-            "lines 7 to 8  process 0: read \"1\", ok",
+            "lines 7 to 8 process 0: read \"1\", ok",
         ),
         (WRITE.replace(":ok", ":info"), 1, "too little evidence"),
         (String::new(), 1, "too little evidence"),
