@@ -91,7 +91,7 @@ impl<'a> Index<'a> {
     }
 
     fn fits(&self, text: &str) -> Vec<Fit<'a>> {
-        let text = with_terms(&phrase(text));
+        let text = with_terms(&phrase(&with_arguments(text)));
         // A path is an argument, whatever its words.
         let text: Vec<&str> = text
             .split(' ')
@@ -230,6 +230,32 @@ pub(crate) fn meaning(expression: &str) -> Option<&'static str> {
             .collect()
     });
     MEANINGS.get(expression).map(String::as_str)
+}
+
+/// `text` with nodes, counts and durations as steps write them.
+fn with_arguments(text: &str) -> String {
+    static FORMS: LazyLock<[(Regex, &str); 3]> = LazyLock::new(|| {
+        [
+            (
+                r#"(?:(?:node|server|replica|peer) ?-?\d+\b|node "[^"]*"|n\d\b)(?:'s)?"#,
+                "NODE_1",
+            ),
+            (r"(?:\d+|three|four|five)[ -]node\b", "3 nodes"),
+            (
+                r"\d+ ?(?:ms|s|secs?|min|milliseconds?|hours?)\b",
+                "1 second",
+            ),
+        ]
+        .map(|(form, own)| {
+            (
+                Regex::new(&format!(r"(?i)\b{form}")).expect("the pattern is valid"),
+                own,
+            )
+        })
+    });
+    FORMS.iter().fold(text.to_owned(), |text, (form, own)| {
+        form.replace_all(&text, *own).into_owned()
+    })
 }
 
 fn with_terms(text: &str) -> String {

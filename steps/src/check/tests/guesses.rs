@@ -107,3 +107,16 @@ fn every_shipped_phrase_has_a_meaning() {
         [""; 0]
     );
 }
+
+#[test]
+fn arguments_may_be_written_in_other_ways() {
+    for (guess, meant) in [
+        ("I freeze node 2 for 5s", "I pause {node}"),
+        (
+            "a healthy 3-node cluster is running",
+            "a cluster of {count} node(s)",
+        ),
+    ] {
+        assert!(index().suggest(guess).contains(&meant), "{guess}");
+    }
+}

@@ -3,6 +3,7 @@
 /// A pattern, and the term of the phrases for it. These are replaced first, in this order.
 pub(super) const TERMS: &[(&str, &str)] = &[
     ("primary|master|coordinator", "leader"),
+    ("(?:is|becomes) the leader", "leader"),
     (
         "(?:a|the|one) (?:replica|standby|secondary|follower)",
         "a follower",
@@ -15,10 +16,15 @@ pub(super) const TERMS: &[(&str, &str)] = &[
         "the (?:old |former |current )?leader|a follower|a random node",
         "{node}",
     ),
+    ("at any time|at all times", "always"),
     ("(?:the )?(?:whole|entire) cluster", "all nodes"),
     (
         "from the (?:others?|rest)(?: nodes| of the cluster)?",
         "isolate",
+    ),
+    (
+        "(?:same|identical) (?:data|state)",
+        "every acknowledged write",
     ),
     ("back (?:online|up)", "back"),
     ("one (?:by one|at a time)", "rolling"),
@@ -50,7 +56,10 @@ pub(super) const TERMS: &[(&str, &str)] = &[
 
 /// Words of phrases, and those that people use for them. They apply to each phrase that has all of the former.
 pub(super) const SYNONYMS: &[(&str, &str)] = &[
-    ("cluster {count} nodes", "launch boot create deploy spin"),
+    (
+        "cluster {count} nodes",
+        "launch boot create deploy spin running healthy fresh up started",
+    ),
     ("start", "launch boot bring spawn rejoin back revive return"),
     (
         "stop",
@@ -93,7 +102,7 @@ pub(super) const SYNONYMS: &[(&str, &str)] = &[
         "heal network",
         "partition connectivity recover end lift remove undo",
     ),
-    ("links", "network"),
+    ("links", "network between traffic"),
     ("delay", "latency lag slow add inject introduce"),
     ("lose packets", "drop loss lossy flaky"),
     ("carry most", "bandwidth throttle limit throughput"),
@@ -123,6 +132,8 @@ pub(super) const SYNONYMS: &[(&str, &str)] = &[
         "new elect election failover promoted over takes different",
     ),
     ("caught up", "catch sync synced replicated lag"),
+    ("least blocks", "height reach"),
+    ("converged", "catch sync tip chain head same"),
     ("agree {value}", "same equal identical converge all"),
     ("every", "all each"),
     ("all", "every each"),
