@@ -470,7 +470,7 @@ impl fmt::Display for LogTail {
         if let Some(count) = last.iter().position(|it| it == LAST_LINES) {
             last[..count]
                 .iter()
-                .try_for_each(|it| writeln!(f, "  {}", readable::text(it)))?;
+                .try_for_each(|it| writeln!(f, "  | {}", readable::text(it)))?;
             last = &last[count + 1..];
         }
         match last.len() {

@@ -1,6 +1,7 @@
 //! Makes the folder of a failure reproduce it alone, and writes its `report.md`.
 
 mod files;
+mod logs;
 mod versions;
 
 use std::{
@@ -92,6 +93,7 @@ impl Bundler {
         let feature = self.base.join(&scenario.feature);
         let sources = app.sources().to_vec();
         let project = tokio::task::spawn_blocking(move || {
+            logs::mask_below(&target)?;
             Project::copy(&feature, &sources, has_secrets, &target)
         });
         Some(
@@ -164,7 +166,7 @@ impl Bundle {
             &(step.unwrap_or_default() + &report.error),
         );
         section(
-            "## To reproduce\n\nRun this in the attached folder. If the failure depends on timing, add `--repeat 10`.",
+            "## To reproduce\n\nRun this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.",
             "sh",
             &self.command,
         );

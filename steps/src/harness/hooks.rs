@@ -267,6 +267,7 @@ impl Context {
             .unwrap_or_else(PoisonError::into_inner)
             .insert(key, evidence);
         let others = others.iter().map(ToString::to_string);
+        incidents.retain(|it| !is_explained(it, finished));
         // An end has the cause of a stack trace, of which an alarm has only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
         let errors = incidents.iter().map(ToString::to_string).chain(others);
@@ -311,6 +312,16 @@ impl Context {
         {
             tracing::warn!(%error, "cannot record the missing nodes");
         }
+    }
+}
+
+/// Whether `incident` is a stack trace that the failed step shows too, as a failed start does, with its cause first.
+fn is_explained(incident: &ClusterEvent, finished: &ScenarioFinished) -> bool {
+    match (incident, finished) {
+        (ClusterEvent::Alarm { lines, .. }, ScenarioFinished::StepFailed(.., error)) => {
+            lines.len() > 2 && error.to_string().contains(&lines[0])
+        }
+        _ => false,
     }
 }
 

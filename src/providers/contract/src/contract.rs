@@ -91,7 +91,7 @@ pub async fn a_node_that_ignores_a_stop_is_killed_after_the_grace(backend: Backe
     cluster.control.teardown().await.unwrap();
 }
 
-/// A report contains the exit status and the last log lines.
+/// A report contains the exit status and log lines of the last start.
 pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
     let cluster = TestCluster::new(backend).await;
     let name = node("NODE_1");
@@ -105,7 +105,7 @@ pub async fn only_ends_that_were_not_requested_are_reported(backend: Backend) {
     running.ask("end 3").await;
     let report = cluster.control.exited(&name).await;
     assert_eq!(report.status, "exit code 3");
-    assert_eq!(report.log.lines, ["up", "--- start 2 ---", "up"]);
+    assert_eq!(report.log.lines, ["up"]);
     assert_eq!(
         cluster.control.exited(&name).await,
         report,

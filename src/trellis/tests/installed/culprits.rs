@@ -140,7 +140,7 @@ fn a_dead_dependency() {
     trellis.write("apps/sleeper.toml", SLEEPER);
     let steps =
         "Given a cluster of 1 node\nWhen I kill DB\nThen NODE_1 logs \"saved\" within 100 ms";
-    head(&trellis, steps, &["| active: stop of DB"]);
+    head(&trellis, steps, &["| active: kill of DB"]);
 }
 
 #[test]

@@ -116,11 +116,12 @@ fn a_value_that_was_not_quoted_does_not_blame_the_node() {
 fn each_failed_start_begins_with_its_cause_and_keeps_all_lines() {
     let fail = "{ seq 40; echo ERROR cause; seq 900; }";
     let own_log = "mkdir -p data/a; exec >>data/a/own.log";
-    let trace = r#"echo 'Exception in thread "main"'; seq -f '  at %g' 900; echo Caused by: cause"#;
+    let trace = r#"echo 'Exception in thread "main"'; seq -f '  at %g' 900; echo Caused by: outer; echo "  at 1"; echo Caused by: cause"#;
     let restart = "When I restart NODE_1";
     let first =
         "[ -e once ] || { touch once; echo FATAL earlier >data/a.log; echo up; exec sleep 1000; }";
     for (more, script, step) in [
+        ("", trace.to_owned(), ""),
         ("", format!("{own_log}; {fail}"), ""),
         (
             "init = ['run sh {{ app.dir }}/node.sh']",
@@ -131,8 +132,8 @@ fn each_failed_start_begins_with_its_cause_and_keeps_all_lines() {
         ("", format!("{first}; {trace}"), restart),
         (
             "",
-            format!("mkfifo data/go; echo up; cat data/go; {trace}"),
-            "When I run \"tee {{ node.data }}/go\" on NODE_1\nThen NODE_1 logs \"never\" within 1 minute",
+            format!("mkfifo data/go; echo up; exec 3>data/go; {trace}"),
+            "When I run \"cat {{ node.data }}/go\" on NODE_1\nThen NODE_1 logs \"never\" within 2 seconds",
         ),
     ] {
         let trellis = with_file(&format!(
@@ -148,8 +149,9 @@ fn each_failed_start_begins_with_its_cause_and_keeps_all_lines() {
 
 #[test]
 fn the_folder_reproduces_its_failure_without_secrets() {
+    let node = SLEEPER.replace("echo up", "echo up $A");
     let trellis = with_file(&format!(
-        "{SLEEPER}secrets.token = 'TOKEN'\nenv.A = '{{{{ secrets.token }}}}'\nrequests.ask = 'run sh {{{{ app.dir }}}}/ask.sh'"
+        "{node}secrets.token = 'env(TOKEN)'\nenv.A = '{{{{ secrets.token }}}}'\nrequests.ask = 'run sh {{{{ app.dir }}}}/ask.sh'"
     ));
     for (file, text) in [
         ("apps/a-variant.toml", "extends = 'mine.toml'"),
