@@ -28,6 +28,7 @@ pub struct TrellisCommand {
     folder: TempDir,
     /// The user and group of its calls, if they are not those of the test.
     user: Option<u32>,
+    is_portable: bool,
 }
 
 /// The output and the exit code of a call.
@@ -78,7 +79,15 @@ impl TrellisCommand {
             program: program.into(),
             folder: tempfile::tempdir().expect("a temporary folder can be created"),
             user: None,
+            is_portable: false,
         }
+    }
+
+    /// The same on the path that macOS takes.
+    #[must_use]
+    pub fn portable(mut self) -> Self {
+        self.is_portable = true;
+        self
     }
 
     /// The same for an ordinary user. Root gets a copy of the command that the user `nobody` can run.
@@ -133,6 +142,7 @@ impl TrellisCommand {
             .args(arguments)
             .current_dir(self.folder.path())
             .env("TRELLIS_STATE", self.state())
+            .envs(self.is_portable.then_some(("TRELLIS_PORTABLE", "true")))
             .env_remove("TRELLIS_CONFIG")
             .env_remove("GITHUB_ACTIONS")
             .stdin(Stdio::null());

@@ -34,6 +34,7 @@ mod own_phrases;
 mod page;
 mod phrases;
 mod platforms;
+mod portable;
 mod processes;
 mod provisioning;
 mod queues;

@@ -21,6 +21,8 @@ use trellis_os::Tether;
 use super::{Handle, Member, Table, group_of};
 use crate::label::Label;
 
+const POLL_EVERY: Duration = Duration::from_millis(2);
+
 pub(super) struct Portable;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -82,7 +84,16 @@ impl Table for Portable {
     }
 
     fn is_killed(&self, pid: Pid) -> bool {
-        matches!(status(pid), Ok(None))
+        // A killed process wants to run until it has ended. One that sleeps was not killed.
+        let deadline = Instant::now() + Duration::from_millis(100);
+        loop {
+            match status(pid) {
+                Ok(Some(ProcessStatus::Run)) if Instant::now() < deadline => {
+                    thread::sleep(POLL_EVERY);
+                }
+                status => return matches!(status, Ok(None)),
+            }
+        }
     }
 
     fn is_frozen(&self, pid: Pid) -> bool {
@@ -132,7 +143,7 @@ impl Handle for Identity {
             if Instant::now() >= deadline {
                 return false;
             }
-            thread::sleep(Duration::from_millis(2));
+            thread::sleep(POLL_EVERY);
         }
         true
     }
