@@ -108,8 +108,12 @@ fn every_file_begins_with_a_description() {
 #[test]
 fn steps_do_not_sleep_or_poll() {
     let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
-    // The harness prints progress, and a client of a history has time limits and pauses after errors.
-    let has_timers = ["steps/src/harness", "src/sessions/src/kv/client.rs"];
+    // The harness prints progress, and a client of a history has time limits and pauses after errors. A queue cannot be observed without taking from it.
+    let has_timers = [
+        "steps/src/harness",
+        "src/sessions/src/kv/client.rs",
+        "src/sessions/src/kv/queues.rs",
+    ];
     for file in
         rust_files(&folders).filter(|file| !has_timers.iter().any(|it| file.starts_with(it)))
     {

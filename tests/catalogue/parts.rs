@@ -56,7 +56,7 @@ pub(super) const PARTS: &[Part] = &[
             "Keys",
             "Histories",
             "Isolation",
-            "Message logs",
+            "Messages",
         ],
     },
     Part {

@@ -97,6 +97,7 @@ pub struct AppFile {
     pub(crate) answer_within: Option<Duration>,
     pub(crate) watch_every: Option<Duration>,
     failover_within: Option<Duration>,
+    redelivery_within: Option<Duration>,
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
@@ -227,6 +228,11 @@ impl AppFile {
     /// The time of a failover, if the file declares it.
     pub fn failover_within(&self) -> Option<Duration> {
         self.failover_within
+    }
+
+    /// The longest time after which a queue delivers a message again, if that is known.
+    pub fn redelivery_within(&self) -> Option<Duration> {
+        self.redelivery_within
     }
 
     /// The variables of all templates: `values`, `secrets` and `app`.

@@ -424,7 +424,7 @@ mod tests {
         let (cut, _) = TEXT.rsplit_once('\n').unwrap();
         for (text, expected) in [
             (String::new(), "line 1: expected a header"),
-            (TEXT.replace(r#"n":1,"l"#, r#"n":3,"x"#), "upgrade Trellis"),
+            (TEXT.replace(r#"n":1,"l"#, r#"n":4,"x"#), "upgrade Trellis"),
             (cut.to_owned(), "announces 5 more lines, and there are 4"),
             (TEXT.replace("cas", "swap"), "line 5: unknown variant"),
             (TEXT.replace(":4}", ":2}"), "line 4: it ends before"),

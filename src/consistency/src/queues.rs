@@ -11,6 +11,8 @@ use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation, lost::
 
 /// A pass leaves at most one in so many messages in doubt.
 const DOUBTFUL_PARTS: usize = 4;
+/// The same beyond those that dequeues during faults may have taken.
+const UNEXCUSED_PARTS: usize = 100;
 
 /// What the drained queues have not delivered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -27,8 +29,9 @@ struct Drained<'a> {
     last: &'a Operation,
     acknowledged: usize,
     missing: Vec<&'a Operation>,
-    /// The unknown dequeues before it was first empty, and in all.
+    /// The unknown dequeues before it was first empty, during faults, and in all.
     unknown_before: usize,
+    unknown_in_faults: usize,
     unknown: usize,
 }
 
@@ -84,14 +87,36 @@ impl History {
         }
     }
 
+    /// The nodes that have acknowledged an undelivered message, and none that another node has delivered.
+    pub fn sole_holders_of_undelivered(&self) -> BTreeSet<String> {
+        let missing = self.drained().into_iter().flat_map(|it| it.missing);
+        let mut holders: BTreeSet<_> = missing.map(|it| it.node.to_string()).collect();
+        let givers: HashMap<_, _> = self
+            .deliveries()
+            .map(|it| (message(it), &it.node))
+            .collect();
+        for enqueue in self.enqueues() {
+            if givers
+                .get(&message(enqueue))
+                .is_some_and(|it| **it != enqueue.node)
+            {
+                holders.remove(enqueue.node.as_str());
+            }
+        }
+        holders
+    }
+
     /// The gap of drained queues that lack more messages than a pass may leave in doubt.
     pub fn gap_of_drains(&self) -> Option<Gap> {
         let queues = self.drained();
         let undelivered = self.undelivered();
         // Otherwise a long wait at a node with errors would explain any loss.
         let is_unexplained = queues.iter().any(|it| it.missing.len() > it.unknown_before);
-        let is_much =
-            undelivered.messages * DOUBTFUL_PARTS > queues.iter().map(|it| it.acknowledged).sum();
+        let acknowledged: usize = queues.iter().map(|it| it.acknowledged).sum();
+        let in_faults: usize = queues.iter().map(|it| it.unknown_in_faults).sum();
+        let doubtful_max =
+            (in_faults + acknowledged.div_ceil(UNEXCUSED_PARTS)).min(acknowledged / DOUBTFUL_PARTS);
+        let is_much = undelivered.messages > doubtful_max;
         (is_unexplained || is_much).then_some(Gap::Undelivered(undelivered))
     }
 
@@ -131,6 +156,7 @@ impl History {
                         acknowledged: 0,
                         missing: Vec::new(),
                         unknown_before: 0,
+                        unknown_in_faults: 0,
                         unknown: 0,
                     },
                 )
@@ -150,6 +176,10 @@ impl History {
                 }
                 (Action::Dequeue { .. }, Outcome::Unknown) => {
                     queue.unknown += 1;
+                    queue.unknown_in_faults += usize::from(self.faults.iter().any(|fault| {
+                        it.end_us.is_none_or(|end_us| fault.begin_us <= end_us)
+                            && fault.end_us.is_none_or(|end_us| it.begin_us <= end_us)
+                    }));
                     queue.unknown_before += usize::from(it.begin_us <= queue.last.begin_us);
                 }
                 _ => {}

@@ -15,7 +15,7 @@ impl Definition {
     /// Why the key-value store or the chain of `app` cannot run it.
     pub(crate) fn lacking_in(&self, app: &SuiteApp) -> Option<String> {
         let declaration = self.declaration?;
-        app.lacking_kv(declaration.kv_features).or_else(|| {
+        app.lacking_kv_for(declaration).or_else(|| {
             let (chain, name) = (app.chain()?, app.name());
             let mut features = declaration.chain_features.iter();
             let why = features.find_map(|feature| chain.lacks(*feature))?;

@@ -42,6 +42,8 @@ pub(crate) struct Declaration {
     /// A subject that the application must support besides that of the topic.
     pub(crate) subject: Option<&'static str>,
     pub(crate) kv_features: &'static [KvFeature],
+    /// It does as well as all of `kv_features`.
+    pub(crate) other_kv_feature: Option<KvFeature>,
     pub(crate) chain_features: &'static [ChainFeature],
     pub(crate) effects: Option<EffectsFn>,
     pub(crate) own_effect: Option<OwnEffectFn>,
@@ -77,6 +79,7 @@ impl Topic {
             topic: self,
             subject: None,
             kv_features: &[],
+            other_kv_feature: None,
             chain_features: &[],
             effects: None,
             own_effect: None,
@@ -100,6 +103,12 @@ impl Declaration {
     /// It needs these features of a key-value store.
     pub(crate) const fn needs_kv(mut self, features: &'static [KvFeature]) -> Self {
         self.kv_features = features;
+        self
+    }
+
+    /// This feature of a key-value store does too.
+    pub(crate) const fn or_kv(mut self, feature: KvFeature) -> Self {
+        self.other_kv_feature = Some(feature);
         self
     }
 

@@ -17,7 +17,7 @@ use trellis_sessions::{
 };
 
 use super::Port;
-use crate::phrase::{CHAIN, FAUCET, KEY_VALUE};
+use crate::phrase::{CHAIN, Declaration, FAUCET, KEY_VALUE};
 
 /// An application that scenarios may use. It converts to and from a [`ScenarioApp`] without loss.
 #[derive(Clone)]
@@ -143,6 +143,14 @@ impl SuiteApp {
         Some(format!(
             "for this step, the application {name} needs {needed}"
         ))
+    }
+
+    /// The same for the features of a phrase.
+    pub(crate) fn lacking_kv_for(&self, phrase: &Declaration) -> Option<String> {
+        if let Some(other) = phrase.other_kv_feature {
+            self.lacking_kv(&[other])?;
+        }
+        self.lacking_kv(phrase.kv_features)
     }
 
     /// The subjects whose steps it supports.

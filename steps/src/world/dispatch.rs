@@ -95,8 +95,11 @@ impl TrellisWorld {
         for step in parsed_steps(steps)? {
             let (definition, _) = definition_of(&step)?;
             // The check before the run has not seen this step.
-            let needs = definition.declaration.map_or(&[][..], |it| it.kv_features);
-            if let Some(message) = self.app().ok().and_then(|app| app.lacking_kv(needs)) {
+            if let Some(message) = self
+                .app()
+                .ok()
+                .and_then(|app| app.lacking_kv_for(definition.declaration?))
+            {
                 return Err(StepError::mistake(message).within(&step.value));
             }
             let ran = self.run_defined(&step).await;

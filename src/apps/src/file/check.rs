@@ -168,6 +168,7 @@ impl<'a> Checker<'a> {
             answer_within: within,
             watch_every: self.watch_every(raw)?,
             failover_within: raw.failover_within,
+            redelivery_within: raw.redelivery_within,
             watch: self.requests(&raw.watch, within)?,
             requests: self
                 .with_operands(&[template::SEQUENCE])

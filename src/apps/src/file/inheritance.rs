@@ -114,7 +114,7 @@ impl RawFile {
         replace!(init, setup, stop, ready, answer_within, requests, watch);
         replace!(roles, replica, client, identity, after, watch_every, alarms);
         replace!(faults, membership, binding, chain, needs, tls, kinds);
-        replace!(failover_within, phrases, values, env);
+        replace!(failover_within, redelivery_within, phrases, values, env);
         file.inherit_keys(self, own, merged);
         file
     }

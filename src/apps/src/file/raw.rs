@@ -74,6 +74,10 @@ pub(super) struct RawFile {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) failover_within: Option<Duration>,
+    /// The longest time after which a queue delivers a message again, such as "2s".
+    #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
+    pub(super) redelivery_within: Option<Duration>,
     /// The files of applications of which one node starts first.
     pub(super) needs: BTreeMap<String, Text>,
     /// Names for requests.

@@ -1,3 +1,5 @@
+//! Short histories of one queue.
+
 use crate::{Action, Anomaly, History, Operation, Outcome};
 
 /// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. It has been stored and read again.
@@ -61,4 +63,12 @@ fn each_anomaly_is_named() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn many_missing_messages_pass_only_if_the_dequeues_failed_during_a_fault() {
+    let mut history = history("+4 +5 +6 -4 -5 -6 +a +b -? -? .");
+    assert!(history.gap_of_drains().is_some());
+    history.set_faults(&["a kill".to_owned()], 0);
+    assert!(history.gap_of_drains().is_none());
 }

@@ -109,6 +109,10 @@ impl FileKv {
 
 #[async_trait]
 impl ReplicatedKv for FileKv {
+    fn redelivery_within(&self) -> Option<std::time::Duration> {
+        self.app.file().redelivery_within()
+    }
+
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         let file = self.app.file();
         let (has, needed) = match feature {

@@ -102,6 +102,11 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         }
     }
 
+    /// The longest time after which a queue delivers a message again, if that is known.
+    fn redelivery_within(&self) -> Option<std::time::Duration> {
+        None
+    }
+
     /// The port for one cluster, if it keeps state between polls.
     fn for_cluster(&self) -> Option<Arc<dyn ReplicatedKv>> {
         None

@@ -5,7 +5,7 @@ use std::time::Duration;
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, sleep};
 use trellis_consistency::{Action, Operation, Outcome};
-use trellis_domain::{Evidence, NodeHandle};
+use trellis_domain::{Evidence, NodeHandle, NodeName};
 
 use super::{
     KvError, KvSession,
@@ -36,7 +36,7 @@ impl KvSession {
         )))
     }
 
-    /// Empties all queues through each node. For [`Purpose::Losses`], it then waits `within` this time for missing messages.
+    /// Empties all queues through each node. It then waits for missing messages, or with [`Purpose::Order`] for doubled ones.
     pub(super) async fn drain(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
         if purpose == Purpose::Copies && self.running().len() > 1 {
             return Err(StepError::mistake(
@@ -52,33 +52,34 @@ impl KvSession {
             .queues()
             .map(str::to_owned)
             .collect();
-        let mut readers = self.drain_nodes(&queues, began + within).await?;
+        let mut readers = self.drain_nodes(&queues, within).await?;
         let empty_us = self.recorder.now_us();
-        let deadline = Instant::now() + within;
+        let wait = match self.port().redelivery_within() {
+            Some(declared) if purpose == Purpose::Order => declared,
+            declared => within.max(declared.unwrap_or_default()),
+        };
+        let deadline = Instant::now() + wait;
+        let mut is_last = wait.is_zero();
         loop {
-            let last = |queue: &String| {
-                Operation::new(
-                    readers.served[0].as_str(),
-                    queue,
-                    Action::Dequeue { value: None },
-                    empty_us,
-                )
-                .ended(Outcome::Ok, self.recorder.now_us())
-            };
-            self.recorder
-                .history()
-                .add_final_reads(queues.iter().map(last));
-            let gap = self.recorder.history().gap_of_drains();
-            let Some(gap) = gap.filter(|_| purpose != Purpose::Order) else {
-                break;
-            };
-            if Instant::now() >= deadline {
-                return Err(StepError::inconclusive(gap.to_string()));
+            self.add_drains(&queues, &readers.served[0], empty_us);
+            if purpose == Purpose::Order {
+                if is_last || !self.violations().is_empty() {
+                    break;
+                }
+            } else {
+                let Some(gap) = self.recorder.history().gap_of_drains() else {
+                    break;
+                };
+                if is_last {
+                    self.name_holder(&queues, &readers, empty_us)?;
+                    return Err(StepError::inconclusive(gap.to_string()));
+                }
             }
             // A node that cannot be drained again may have the missing messages by now.
             self.recorder.history().clear_final_reads_of_lists(None);
-            sleep(DRAIN_EVERY.min(within)).await;
-            readers = self.drain_nodes(&queues, deadline).await?;
+            sleep(DRAIN_EVERY.min(wait)).await;
+            is_last = Instant::now() >= deadline;
+            readers = self.drain_nodes(&queues, within).await?;
         }
         let history = self.recorder.history();
         let evidence = readers.evidence(history.len(), began)?;
@@ -97,15 +98,49 @@ impl KvSession {
         Ok(evidence.leaving_out(messages, reason))
     }
 
+    fn add_drains(&self, queues: &[String], node: &NodeName, empty_us: u64) {
+        let last = |queue: &String| {
+            Operation::new(
+                node.as_str(),
+                queue,
+                Action::Dequeue { value: None },
+                empty_us,
+            )
+            .ended(Outcome::Ok, self.recorder.now_us())
+        };
+        self.recorder
+            .history()
+            .add_final_reads(queues.iter().map(last));
+    }
+
+    /// Messages that only one node could deliver are lost there, and only if it was drained.
+    fn name_holder(&self, queues: &[String], readers: &Readers, empty_us: u64) -> StepResult {
+        let holders = self.recorder.history().sole_holders_of_undelivered();
+        for holder in holders
+            .iter()
+            .filter(|it| !readers.refused.iter().any(|node| node.as_str() == *it))
+        {
+            self.recorder.history().clear_final_reads_of_lists(None);
+            let Some(node) = readers.served.iter().find(|it| it.as_str() == holder) else {
+                return Err(StepError::inconclusive(format!(
+                    "{holder} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start it before the claim"
+                )));
+            };
+            self.add_drains(queues, node, empty_us);
+        }
+        Ok(())
+    }
+
     /// Nodes may each hold a part of a queue. At least one of the result has served.
-    async fn drain_nodes(&self, queues: &[String], deadline: Instant) -> StepResult<Readers> {
+    async fn drain_nodes(&self, queues: &[String], within: Duration) -> StepResult<Readers> {
+        let deadline = Instant::now() + within;
         loop {
             let mut readers = Readers::default();
             let mut undrained: Vec<&String> = queues.iter().collect();
             for node in self.nodes_for(Purpose::Losses) {
                 for queue in queues {
                     let (drained, answerers) =
-                        with_answerers(node.name(), self.drain_queue(&node, queue, deadline)).await;
+                        with_answerers(node.name(), self.drain_queue(&node, queue, within)).await;
                     match drained {
                         Ok(()) => {
                             undrained.retain(|it| *it != queue);
@@ -136,9 +171,11 @@ impl KvSession {
         &self,
         node: &NodeHandle,
         queue: &str,
-        deadline: Instant,
+        within: Duration,
     ) -> Result<(), KvError> {
-        let mut patience = Patience::new(Purpose::Losses, deadline);
+        // A long queue takes long, so the time counts from the last result.
+        let renewed = || Patience::new(Purpose::Losses, Instant::now() + within);
+        let mut patience = renewed();
         let mut empty = 0;
         let mut probes = Vec::new();
         // A queue may deliver one message for ever.
@@ -148,7 +185,7 @@ impl KvSession {
                 Ok(Some(value)) if probes.contains(&value) => {}
                 Ok(value) => {
                     empty = if value.is_some() { 0 } else { empty + 1 };
-                    patience.progress();
+                    patience = renewed();
                 }
                 Err(refusal @ KvError::NotLeader { .. }) => {
                     self.wait_after(refusal, &mut patience).await?;

@@ -11,7 +11,9 @@ case $2.$4 in
     drops.5) ;;
     doubles.5) printf '5\n5\n' >>"$3" ;;
     invents.5) printf '5\nx\n' >>"$3" ;;
-    peeks.) head -n 1 "$3" ;;
+    lingers.) if [ -s "$3" ]; then head -n 1 "$3"; sed -i 1d "$3"; : >empty
+    else echo >>empty; [ "$(wc -l <empty)" != 12 ] || echo 5; fi ;;
+peeks.) head -n 1 "$3" ;;
     *.) value=$(head -n 1 "$3"); sed -i 1d "$3"; [ "$2.$value" != swallows.5 ] && echo "$value" ;;
     *) echo "$4" >>"$3" ;;
 esac
@@ -25,7 +27,7 @@ const CLIENTS: &str = "Given a cluster of 1 node
 fn with_habit(habit: &str) -> TrellisCommand {
     let command = format!("run sh queue.sh {{{{ node.data }}}} {habit} {{{{ queue }}}}");
     let trellis = with_file(&format!(
-        "{SLEEPER}client.queue = {{ enqueue = '{command} {{{{ value }}}}', dequeue = '{command}' }}"
+        "{SLEEPER}redelivery_within = '2s'\nclient.queue = {{ enqueue = '{command} {{{{ value }}}}', dequeue = '{command}' }}"
     ));
     trellis.write("queue.sh", QUEUE);
     trellis
@@ -75,4 +77,33 @@ fn the_history_of_a_scenario_file_can_be_checked_again() {
             .call(&["check-history", "a.ndjson"])
             .assert(code, &[expected]);
     }
+}
+
+#[test]
+fn a_message_that_comes_again_after_the_drain_is_doubled() {
+    let trellis = with_habit("lingers");
+    trellis.write(
+        "apps/late.toml",
+        "extends = 'mine.toml'\nredelivery_within = '2m'",
+    );
+    assert_steps(
+        &trellis,
+        &format!("{CLIENTS}\nThen no message is doubled"),
+        1,
+        &["delivered twice"],
+    );
+}
+
+#[test]
+fn the_messages_of_a_stopped_node_are_not_called_lost() {
+    let clients = CLIENTS.replace("1 node", "2 nodes");
+    let steps = format!(
+        "{clients}\nAnd I stop NODE_2\nThen every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost"
+    );
+    assert_steps(
+        &with_habit("none"),
+        &steps,
+        1,
+        &["NODE_2 was not drained", "kind: inconclusive"],
+    );
 }

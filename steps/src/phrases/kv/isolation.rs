@@ -49,7 +49,7 @@ async fn start_transactions(world: &mut TrellisWorld, clients: Count, keys: Coun
     start(world, ClientKind::Transactions, clients, keys).await
 }
 
-/// Lets the clients work until their history has [enough evidence](../how-to/transactions.md#what-a-pass-needs), for at most 30 seconds, stops them, and reads all lists. A failure shows transactions of which each must come before the next, and the strongest level that holds. A lost last append breaks no level; add `no acknowledged write is lost`.
+/// Lets the clients work until their history has [enough evidence](../how-to/transactions.md#what-a-pass-needs), for at most 30 seconds, stops them, and reads all lists. A failure shows transactions of which each must come before the next, and the strongest level that holds. Only a level with real time forbids a lost last append; with another, add `no acknowledged write is lost`.
 #[then(expr = "the transactions are {isolation}")]
 async fn are_isolated(world: &mut TrellisWorld, isolation: IsolationName) -> Verdict {
     let confirmed = world.kv()?.confirm_isolation(isolation.0, EVIDENCE_WITHIN);

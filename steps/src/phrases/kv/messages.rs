@@ -31,7 +31,7 @@ declare! {
             .companions(&[(Position::Later, JUDGEMENT)])
             .effects(checked_clients),
     "no message is doubled" =>
-        needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, MESSAGES)]),
+        or_kv(KvFeature::Queues).counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, MESSAGES)]),
 }
 
 /// Tries two sends and two polls, for at most 15 seconds, and then starts clients in the background. Each stays with one node, sends unique values to the logs `log-1`, `log-2` and so on, and polls each log after the last offset that it has seen. For example `6 clients keep sending to and polling 2 logs`.
@@ -52,7 +52,7 @@ async fn start_queues(world: &mut TrellisWorld, clients: Count, queues: Count) -
     start(world, ClientKind::Queues, clients, queues).await
 }
 
-/// Stops the clients, and polls their logs or drains their queues. Fails at a message with two offsets, or one that a queue has delivered twice or has invented. Leave it out for a system that promises each message at least once.
+/// Stops the clients, and polls their logs or drains their queues for the `redelivery_within` of the application, or else 30 seconds. Fails at a message with two offsets, or one that a queue has delivered twice or has invented. Leave it out for a system that promises each message at least once.
 #[then(expr = "no message is doubled")]
 async fn none_doubled(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?)

@@ -21,11 +21,12 @@ use crate::{
 };
 
 /// The keys that concern the whole cluster.
-const NOT_IN_KINDS: [&str; 9] = [
+const NOT_IN_KINDS: [&str; 10] = [
     "binding",
     "chain",
     "extends",
     "failover_within",
+    "redelivery_within",
     "kinds",
     "needs",
     "phrases",
