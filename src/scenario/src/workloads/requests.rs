@@ -154,7 +154,7 @@ impl Requests {
         let attended = delivery.attend(context, recovery, attempt);
         let (judged, stopped_us, _attending) = tokio::select! {
             never = assist(context, targets, &find_targets) => match never {},
-            ended = async { tokio::try_join!(sent, stopped.map(Ok), attended.map(Ok)) } => ended?,
+            ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended?,
         };
         if let Some(doubt) = any_client.and_then(|it| misspelling(&it, &request, "")) {
             return Err(StepError::inconclusive(doubt));

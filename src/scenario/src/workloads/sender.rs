@@ -101,8 +101,8 @@ enum Failed {
 }
 
 impl Sender {
-    /// Sends until the job is stopped, and judges the requests. Returns a note if some were skipped.
-    pub(super) async fn run(job: Job) -> StepResult<Option<String>> {
+    /// Sends until the job is stopped, and judges the requests. Returns a note if some were skipped. The outer error is that of a sender that cannot go on.
+    pub(super) async fn run(job: Job) -> StepResult<StepResult<Option<String>>> {
         let mut sender = Self {
             schedule: Schedule::new(job.per_second),
             pace: job.latencies.pace(job.per_second),
@@ -129,7 +129,7 @@ impl Sender {
         while !sender.in_flight.is_empty() && !sender.can_end(end) {
             sender.wait(None).await?;
         }
-        sender.judge()
+        Ok(sender.judge())
     }
 
     /// Waits for the next turn, at most until the next request is `due`, and counts the requests that have ended.
