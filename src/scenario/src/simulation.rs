@@ -41,11 +41,11 @@ fn is_right(world: &World, truth: Truth, verdict: &StepResult) -> bool {
         return truth != Truth::False;
     };
     match error.kind() {
-        Some(VerdictKind::Violation) => truth != Truth::True,
+        Some(VerdictKind::Violation) => matches!(truth, Truth::False | Truth::Either),
         Some(VerdictKind::Environment) => world.has_long_stall(),
         // A dequeue without an answer may have taken a missing message.
         Some(VerdictKind::Inconclusive) if world.subject == Subject::Queues => {
-            truth == Truth::Either
+            matches!(truth, Truth::Either | Truth::Hidden)
         }
         // Only these bugs keep the evidence from Trellis.
         Some(VerdictKind::Inconclusive) => {

@@ -1,3 +1,5 @@
+//! Small histories in EDN, and random input.
+
 use fastrand::Rng;
 
 use crate::{Anomaly, History, Isolation};

@@ -31,6 +31,8 @@ pub(super) enum Truth {
     False,
     /// The bug has shown, but too little to refute the claim for certain.
     Either,
+    /// It holds, but a queue that drops messages would have given the same answers.
+    Hidden,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +88,8 @@ struct Facts {
     dropped: usize,
     /// The dequeues whose clients got neither a result nor a refusal.
     unanswered: usize,
+    /// The messages that those have taken.
+    swallowed: usize,
 }
 
 impl Nodes {
@@ -208,6 +212,7 @@ impl Nodes {
                 has_bug_shown: true,
                 ..
             } => Truth::Either,
+            Facts { swallowed: 2.., .. } => Truth::Hidden,
             _ => Truth::True,
         }
     }
@@ -239,7 +244,9 @@ impl Nodes {
             .ok_or_else(|| RequestError::Driver("connection refused".to_owned()))?;
         sleep(back).await;
         if status != 500 {
-            self.state().facts.unanswered -= dequeues;
+            let facts = &mut self.state().facts;
+            facts.unanswered -= dequeues;
+            facts.swallowed -= dequeues * usize::from(value.is_string());
         }
         let location = (status == 307).then(|| {
             (
@@ -439,6 +446,7 @@ impl State {
             }
             ["dequeue", queue] if !self.is_rough() => {
                 let taken = self.data.get_mut(queue).and_then(Vec::pop);
+                self.facts.swallowed += usize::from(taken.is_some());
                 json!(
                     taken
                         .map(|it| it.0)

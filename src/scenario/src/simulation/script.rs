@@ -30,6 +30,7 @@ ready = ["GET /ready"]
 watch_every = "500ms"
 watch.status = "POST /status"
 roles.leader = "status/result/role = leader"
+redelivery_within = "1s"
 client.write = "POST /put/{{ key }}/{{ value }}"
 client.read = "GET /get/{{ key }}"
 client.local_read = "GET /copy/{{ key }}"

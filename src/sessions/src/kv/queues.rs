@@ -54,9 +54,10 @@ impl KvSession {
             .collect();
         let mut readers = self.drain_nodes(&queues, within).await?;
         let empty_us = self.recorder.now_us();
-        let wait = match self.port().redelivery_within() {
-            Some(declared) if purpose == Purpose::Order => declared,
-            declared => within.max(declared.unwrap_or_default()),
+        let wait = match (self.port().redelivery_within(), purpose) {
+            (Some(declared), Purpose::Order) => declared,
+            (Some(declared), Purpose::Losses) => declared.max(within),
+            _ => within,
         };
         let deadline = Instant::now() + wait;
         let mut is_last = wait.is_zero();

@@ -45,7 +45,7 @@ fn faults_reach_a_child_without_the_group_and_the_variables_of_its_node() {
 #[test]
 fn no_process_of_a_paused_node_outlives_a_killed_harness() {
     let trellis = with_child("trap '' HUP;");
-    let up = trellis.up(&["--nodes", "1"]);
+    let up = trellis.up(&["apps/mine.toml", "--nodes", "1"]);
     for pid in pids(&trellis) {
         signal(&pid, "STOP");
     }
@@ -89,7 +89,11 @@ fn what_needs_linux_is_refused_before_the_run() {
             .into();
         printed.assert(
             2,
-            &[reason, "TRELLIS_PORTABLE is set", "nothing was started"],
+            &[
+                reason,
+                "TRELLIS_PORTABLE is set",
+                "cannot inject the faults",
+            ],
         );
     }
 }

@@ -1,3 +1,5 @@
+//! Logs in common formats, each with one cause.
+
 use super::report;
 
 #[test]
