@@ -51,6 +51,18 @@ impl Tether {
         ))
     }
 
+    /// Makes a running group end with this process, through the watchdog.
+    pub fn adopt(group: Pid) -> io::Result<()> {
+        let watched = Some(watchdog::watch_group(group)?);
+        Self {
+            group,
+            _pipe: None,
+            watched,
+        }
+        .detach();
+        Ok(())
+    }
+
     /// Lets the rest of the group run until this process ends. Later steps may need it.
     pub fn detach(self) {
         static PRUNING: Once = Once::new();

@@ -7,9 +7,21 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-/// A line `KEY GROUP` adds a group, and a line `KEY` removes it.
-const SCRIPT: &str = r#"NF == 2 { groups[$1] = $2 } NF == 1 { delete groups[$1] }
-END { for (key in groups) system("kill -s KILL -- -" groups[key]) }"#;
+use rustix::process::Pid;
+
+/// A line `KEY GROUP` adds a group, and a line `KEY` removes it. In the end it adds the groups that descendants have made.
+const SCRIPT: &str = r#"
+NF == 2 { watched[$1] = $2 }
+NF == 1 { delete watched[$1] }
+END {
+    for (key in watched) doomed[watched[key]] = grown = 1
+    while (grown && ("/bin/ps -A -o pid= -o ppid= -o pgid=" | getline) > 0) { parent[$1] = $2; group[$1] = $3 }
+    while (grown) {
+        grown = 0
+        for (id in parent) if (group[id] + 0 == id + 0 && !(id in doomed) && (group[parent[id]] in doomed)) doomed[id] = grown = 1
+    }
+    for (id in doomed) system("kill -s KILL -- -" id)
+}"#;
 
 static WATCHDOG: Mutex<Option<Watchdog>> = Mutex::new(None);
 
@@ -47,8 +59,7 @@ impl Watchdog {
     }
 }
 
-/// Makes the process of `command` report its group before it runs the program, so that no moment is unwatched.
-pub(crate) fn watch(command: &mut Command) -> io::Result<Entry> {
+fn new_entry() -> io::Result<Entry> {
     let mut watchdog = WATCHDOG.lock().unwrap_or_else(PoisonError::into_inner);
     let watchdog = match &mut *watchdog {
         Some(watchdog) => watchdog,
@@ -60,7 +71,22 @@ pub(crate) fn watch(command: &mut Command) -> io::Result<Entry> {
         )));
     }
     watchdog.keys += 1;
-    let (key, input) = (watchdog.keys, Arc::clone(&watchdog.input));
+    Ok(Entry {
+        input: Arc::clone(&watchdog.input),
+        key: watchdog.keys,
+    })
+}
+
+pub(crate) fn watch_group(group: Pid) -> io::Result<Entry> {
+    let entry = new_entry()?;
+    (&*entry.input).write_all(format!("{} {group}\n", entry.key).as_bytes())?;
+    Ok(entry)
+}
+
+/// Makes the process of `command` report its group before it runs the program, so that no moment is unwatched.
+pub(crate) fn watch(command: &mut Command) -> io::Result<Entry> {
+    let entry = new_entry()?;
+    let (key, input) = (entry.key, Arc::clone(&entry.input));
     let report = move || {
         // One write, so that lines do not mix. The rest of it is spaces.
         let mut line = Cursor::new([b' '; 40]);
@@ -75,8 +101,7 @@ pub(crate) fn watch(command: &mut Command) -> io::Result<Entry> {
     unsafe {
         command.pre_exec(report);
     }
-    let input = Arc::clone(&watchdog.input);
-    Ok(Entry { input, key })
+    Ok(entry)
 }
 
 impl Drop for Entry {

@@ -232,7 +232,7 @@ impl Harness {
         let is_vacuous = outcome.totals.skipped == outcome.totals.all() && !allows_empty;
         if is_vacuous {
             screen.error_line(
-                "error: no scenario ran, because all were skipped; install the missing programs, or use --allow-empty",
+                "error: no scenario ran, because all were skipped; provide what they need, or use --allow-empty",
             );
         }
         super::annotations::failures(&outcome.failed, screen);

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use test_support::trellis_command::{Printed, TrellisCommand, is_alive, signal};
+use test_support::machine::has;
+use test_support::trellis_command::{Printed, TrellisCommand, is_alive};
 
 use super::{SLEEPER, eventually, trellis, with_file};
 
@@ -43,17 +44,21 @@ fn faults_reach_a_child_without_the_group_and_the_variables_of_its_node() {
 }
 
 #[test]
-fn no_process_of_a_paused_node_outlives_a_killed_harness() {
-    let trellis = with_child("trap '' HUP;");
-    let up = trellis.up(&["apps/mine.toml", "--nodes", "1"]);
-    for pid in pids(&trellis) {
-        signal(&pid, "STOP");
+fn no_process_of_a_node_outlives_a_killed_harness() {
+    if !has(&["/bin/ps", "-A"], "apt-get install procps") {
+        return;
     }
-    let alive = || pids(&trellis).iter().filter(|pid| is_alive(pid)).count();
-    assert_eq!(alive(), 2);
-    up.signal("KILL");
-    up.wait();
-    eventually("the end of the node", || alive() == 0);
+    for step in ["I pause NODE_1", "the cluster runs for 1 ms"] {
+        let trellis = with_child("setsid");
+        trellis.write_scenario(&format!("Given a cluster of 1 node\nWhen {step}\nAnd I run \"touch done\" on NODE_1\nAnd the cluster runs for 5 minutes"));
+        let run = trellis.start(&["test"]);
+        eventually(step, || trellis.path("done").exists());
+        let alive = || pids(&trellis).iter().filter(|pid| is_alive(pid)).count();
+        assert_eq!(alive(), 2);
+        run.signal("KILL");
+        run.wait();
+        eventually("the end of the node", || alive() == 0);
+    }
 }
 
 #[test]

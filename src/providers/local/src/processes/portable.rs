@@ -51,7 +51,14 @@ impl Table for Portable {
         let mut marks = marks();
         let details = ProcessRefreshKind::nothing().with_environ(UpdateKind::Always);
         let system = read(ProcessesToUpdate::All, details)?;
-        *marks = inherit(&system, |it, _| marks.get(&it).copied());
+        let inherited = inherit(&system, |it, _| marks.get(&it).copied());
+        for it in inherited.keys() {
+            if !marks.contains_key(it) && group_of(it.pid) == Some(it.pid) {
+                // Its parent may end before the watchdog looks for it. The next start reports a watchdog that has ended.
+                let _ = Tether::adopt(it.pid);
+            }
+        }
+        *marks = inherited;
         let found = inherit(&system, |it, process| {
             let environment = process.environ().join(OsStr::new("\0"));
             let is_marked = marks.get(&it).is_some_and(|mark| label.has_mark(*mark));
