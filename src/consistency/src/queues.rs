@@ -29,10 +29,23 @@ struct Drained<'a> {
     last: &'a Operation,
     acknowledged: usize,
     missing: Vec<&'a Operation>,
-    /// The unknown dequeues before it was first empty, during faults, and in all.
-    unknown_before: usize,
+    /// For each unknown dequeue before it was first empty, until when that may well have taken a message.
+    taking_until_us: Vec<u64>,
+    /// The unknown dequeues during faults, and in all.
     unknown_in_faults: usize,
     unknown: usize,
+}
+
+impl Drained<'_> {
+    /// Whether each missing message has an unknown dequeue of its own. They are in the order of their begin.
+    fn is_explained(&self) -> bool {
+        let mut takers = self.taking_until_us.clone();
+        takers.sort_unstable();
+        self.missing
+            .iter()
+            .rev()
+            .all(|it| takers.pop() >= Some(it.begin_us))
+    }
 }
 
 impl History {
@@ -111,7 +124,7 @@ impl History {
         let queues = self.drained();
         let undelivered = self.undelivered();
         // Otherwise a long wait at a node with errors would explain any loss.
-        let is_unexplained = queues.iter().any(|it| it.missing.len() > it.unknown_before);
+        let is_unexplained = queues.iter().any(|it| !it.is_explained());
         let acknowledged: usize = queues.iter().map(|it| it.acknowledged).sum();
         let in_faults: usize = queues.iter().map(|it| it.unknown_in_faults).sum();
         let doubtful_max =
@@ -155,7 +168,7 @@ impl History {
                         last,
                         acknowledged: 0,
                         missing: Vec::new(),
-                        unknown_before: 0,
+                        taking_until_us: Vec::new(),
                         unknown_in_faults: 0,
                         unknown: 0,
                     },
@@ -176,11 +189,18 @@ impl History {
                 }
                 (Action::Dequeue { .. }, Outcome::Unknown) => {
                     queue.unknown += 1;
-                    queue.unknown_in_faults += usize::from(self.faults.iter().any(|fault| {
-                        it.end_us.is_none_or(|end_us| fault.begin_us <= end_us)
+                    let end_us = it.end_us.unwrap_or(u64::MAX);
+                    let is_in_fault = self.faults.iter().any(|fault| {
+                        fault.begin_us <= end_us
                             && fault.end_us.is_none_or(|end_us| it.begin_us <= end_us)
-                    }));
-                    queue.unknown_before += usize::from(it.begin_us <= queue.last.begin_us);
+                    });
+                    queue.unknown_in_faults += usize::from(is_in_fault);
+                    if it.begin_us <= queue.last.begin_us {
+                        // A fault can hold a request back.
+                        queue
+                            .taking_until_us
+                            .push(if is_in_fault { u64::MAX } else { end_us });
+                    }
                 }
                 _ => {}
             }

@@ -38,6 +38,7 @@ fn a_loss_is_certain_only_beyond_the_unknown_dequeues() {
         ("+a -! .", 1, false),
         ("+a +b +c -? .", 2, false),
         ("+a . -?", 0, false),
+        ("-? +a .", 0, false),
         ("+a +b -? -? .", 0, false),
     ] {
         let history = history(text);
