@@ -48,10 +48,9 @@ const LATER_SUPPORT: [(&str, &str); 2] = [
 ];
 
 /// Phrases that say nearly the same as another one, which is listed in their place.
-const UNLISTED: [&str; 5] = [
+const UNLISTED: [&str; 4] = [
     "the clients work for {duration}",
     "a leader is agreed on within {duration}",
-    "every node has every acknowledged write within {duration}",
     "a linearizable read of every acknowledged key gives its value",
     "wallet {string} has exactly {int} outputs and {int} LGO in {duration}",
 ];

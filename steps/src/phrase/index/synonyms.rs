@@ -22,10 +22,6 @@ pub(super) const TERMS: &[(&str, &str)] = &[
         "from the (?:others?|rest)(?: nodes| of the cluster)?",
         "isolate",
     ),
-    (
-        "(?:same|identical) (?:data|state)",
-        "every acknowledged write",
-    ),
     ("back (?:online|up)", "back"),
     ("one (?:by one|at a time)", "rolling"),
     ("(?:exactly|at most|only|more than) once", "twice"),
