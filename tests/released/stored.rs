@@ -69,6 +69,12 @@ fn check_history_gives_the_released_verdicts() {
             .lines()
             // Such keys are checked now.
             .filter(|line| !line.ends_with("or whose values repeat"))
+            .map(|line| {
+                line.replace(
+                    "195 operations is linearizable; 2 more were not checked",
+                    "197 operations is linearizable",
+                )
+            })
             .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         let lines: Vec<String> = lines.collect();
         assert!(!lines.is_empty());
