@@ -1,12 +1,17 @@
 //! The check of queues: each acknowledged message is dequeued in the end, and none that was not enqueued. No order is required.
 //!
-//! A final read is a dequeue that found a queue drained. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
+//! A final read is a dequeue that found a queue drained, or that a node refused. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
 
+mod sharing;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    fmt,
+};
 
+use self::sharing::Sharing;
 use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation, lost::Account};
 
 /// A pass leaves at most one in so many messages in doubt.
@@ -24,11 +29,29 @@ pub struct Undelivered {
     pub unknown_dequeues: usize,
 }
 
-/// One drained queue.
+impl fmt::Display for Undelivered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "undelivered messages: {}, dequeues with an unknown outcome: {}",
+            self.messages, self.unknown_dequeues
+        )
+    }
+}
+
+/// An acknowledged message that no dequeue gave.
+struct Missing<'a> {
+    enqueue: &'a Operation,
+    last: &'a Operation,
+    /// Whether it may wait on a node that was not drained.
+    is_held: bool,
+}
+
+/// One drained queue, or the part of it on an independent node.
 struct Drained<'a> {
     last: &'a Operation,
     acknowledged: usize,
-    missing: Vec<&'a Operation>,
+    missing: Vec<Missing<'a>>,
     /// For each unknown dequeue before it was first empty, until when that may well have taken a message.
     taking_until_us: Vec<u64>,
     /// The unknown dequeues during faults, and in all.
@@ -36,7 +59,18 @@ struct Drained<'a> {
     unknown: usize,
 }
 
-impl Drained<'_> {
+impl<'a> Drained<'a> {
+    fn by(last: &'a Operation) -> Self {
+        Self {
+            last,
+            acknowledged: 0,
+            missing: Vec::new(),
+            taking_until_us: Vec::new(),
+            unknown_in_faults: 0,
+            unknown: 0,
+        }
+    }
+
     /// Whether each missing message has an unknown dequeue of its own. They are in the order of their begin.
     fn is_explained(&self) -> bool {
         let mut takers = self.taking_until_us.clone();
@@ -44,7 +78,7 @@ impl Drained<'_> {
         self.missing
             .iter()
             .rev()
-            .all(|it| takers.pop() >= Some(it.begin_us))
+            .all(|it| takers.pop() >= Some(it.enqueue.begin_us))
     }
 }
 
@@ -100,25 +134,6 @@ impl History {
         }
     }
 
-    /// The nodes that have acknowledged an undelivered message, and none that another node has delivered.
-    pub fn sole_holders_of_undelivered(&self) -> BTreeSet<String> {
-        let missing = self.drained().into_iter().flat_map(|it| it.missing);
-        let mut holders: BTreeSet<_> = missing.map(|it| it.node.to_string()).collect();
-        let givers: HashMap<_, _> = self
-            .deliveries()
-            .map(|it| (message(it), &it.node))
-            .collect();
-        for enqueue in self.enqueues() {
-            if givers
-                .get(&message(enqueue))
-                .is_some_and(|it| **it != enqueue.node)
-            {
-                holders.remove(enqueue.node.as_str());
-            }
-        }
-        holders
-    }
-
     /// The gap of drained queues that lack more messages than a pass may leave in doubt.
     pub fn gap_of_drains(&self) -> Option<Gap> {
         let queues = self.drained();
@@ -130,7 +145,14 @@ impl History {
         let doubtful_max =
             (in_faults + acknowledged.div_ceil(UNEXCUSED_PARTS)).min(acknowledged / DOUBTFUL_PARTS);
         let is_much = undelivered.messages > doubtful_max;
-        (is_unexplained || is_much).then_some(Gap::Undelivered(undelivered))
+        let held = queues
+            .iter()
+            .flat_map(|it| &it.missing)
+            .find(|it| it.is_held);
+        (is_unexplained || is_much).then(|| match held {
+            Some(it) => Gap::UndrainedNode(it.enqueue.node.to_string()),
+            None => Gap::Undelivered(undelivered),
+        })
     }
 
     pub(crate) fn gap_of_queues(&self) -> Option<Gap> {
@@ -144,12 +166,20 @@ impl History {
     pub(crate) fn accounts_of_queues(&self) -> impl Iterator<Item = Account<'_>> {
         self.drained().into_iter().map(|queue| {
             let mut account = Account::of(queue.last);
-            let lost = queue.missing.len().saturating_sub(queue.unknown);
+            let missing: Vec<_> = queue.missing.iter().filter(|it| !it.is_held).collect();
+            let lacks = Undelivered {
+                messages: missing.len(),
+                unknown_dequeues: queue.unknown,
+            };
+            let lost = missing.len().saturating_sub(queue.unknown);
             account.acknowledged = queue.acknowledged - lost;
-            for enqueue in &queue.missing[..lost] {
-                account.add(false, enqueue.begin_us, || Violation {
-                    detail: Some(format!("this queue lacks {} messages, and {} of its dequeues have an unknown outcome", queue.missing.len(), queue.unknown)),
-                    ..self.violation(Anomaly::LostWrite, vec![(*enqueue).clone(), queue.last.clone()])
+            for it in &missing[..lost] {
+                account.add(false, it.enqueue.begin_us, || Violation {
+                    detail: Some(lacks.to_string()),
+                    ..self.violation(
+                        Anomaly::LostWrite,
+                        vec![it.enqueue.clone(), it.last.clone()],
+                    )
                 });
             }
             account
@@ -157,35 +187,36 @@ impl History {
     }
 
     fn drained(&self) -> Vec<Drained<'_>> {
-        let lasts = self
-            .answered_final_reads()
-            .filter(|it| it.action.is_of_queue());
-        let mut queues: BTreeMap<_, _> = lasts
-            .map(|last| {
-                (
-                    &last.key,
-                    Drained {
-                        last,
-                        acknowledged: 0,
-                        missing: Vec::new(),
-                        taking_until_us: Vec::new(),
-                        unknown_in_faults: 0,
-                        unknown: 0,
-                    },
-                )
-            })
-            .collect();
+        let mut lasts = HashMap::new();
+        let mut asked = HashSet::new();
+        for it in self.final_reads.iter().filter(|it| it.action.is_of_queue()) {
+            asked.extend((it.outcome != Outcome::Unknown).then_some((&it.key, &it.node)));
+            if it.outcome == Outcome::Ok {
+                lasts.extend([Some(&it.node), None].map(|node| ((&it.key, node), it)));
+            }
+        }
+        let sharing = Sharing::of(self);
         let delivered: HashSet<_> = self.deliveries().map(message).collect();
+        let mut queues = BTreeMap::new();
         for it in &self.of_logs {
-            let Some(queue) = queues.get_mut(&it.key) else {
+            let own = lasts.get(&(&it.key, Some(&it.node)));
+            let Some(&last) = own.or_else(|| lasts.get(&(&it.key, None))) else {
                 continue;
             };
+            let part = (&it.key, sharing.are_independent().then_some(&it.node));
+            let queue = queues.entry(part).or_insert_with(|| Drained::by(last));
             match (&it.action, it.outcome) {
-                (Action::Enqueue { .. }, Outcome::Ok) if it.end_us <= Some(queue.last.begin_us) => {
+                (Action::Enqueue { .. }, Outcome::Ok) if it.end_us <= Some(last.begin_us) => {
                     queue.acknowledged += 1;
-                    queue
-                        .missing
-                        .extend((!delivered.contains(&message(it))).then_some(it));
+                    if !delivered.contains(&message(it)) {
+                        let is_held =
+                            !sharing.shares(&it.node) && !asked.contains(&(&it.key, &it.node));
+                        queue.missing.push(Missing {
+                            enqueue: it,
+                            last,
+                            is_held,
+                        });
+                    }
                 }
                 (Action::Dequeue { .. }, Outcome::Unknown) => {
                     queue.unknown += 1;
@@ -195,7 +226,7 @@ impl History {
                             && fault.end_us.is_none_or(|end_us| it.begin_us <= end_us)
                     });
                     queue.unknown_in_faults += usize::from(is_in_fault);
-                    if it.begin_us <= queue.last.begin_us {
+                    if it.begin_us <= last.begin_us {
                         // A fault can hold a request back.
                         queue
                             .taking_until_us

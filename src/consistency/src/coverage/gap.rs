@@ -47,6 +47,8 @@ pub enum Gap {
     NoDelivery,
     /// Too many messages may be lost, or taken by dequeues with an unknown outcome.
     Undelivered(Undelivered),
+    /// This node may have the missing messages of a queue.
+    UndrainedNode(String),
 }
 
 impl Gap {
@@ -118,8 +120,11 @@ impl fmt::Display for Gap {
             }
             Self::Undelivered(it) => write!(
                 f,
-                "{} acknowledged messages were not delivered, and {} dequeues with an unknown outcome may have taken them; if their errors mean that nothing was taken, list those in `refused`",
-                it.messages, it.unknown_dequeues
+                "messages are lost, or dequeues without an answer have taken them ({it}); if the errors of those mean that nothing was taken, list them in `refused`"
+            ),
+            Self::UndrainedNode(node) => write!(
+                f,
+                "{node} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start it before the claim"
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

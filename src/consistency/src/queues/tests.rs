@@ -1,11 +1,14 @@
 //! Short histories of one queue.
 
-use crate::{Action, Anomaly, History, Operation, Outcome};
+use crate::{Action, Anomaly, Gap, History, Operation, Outcome};
 
-/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. It has been stored and read again.
+/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A `B` in front sends it to that node instead of A. It has been stored and read again.
 fn history(text: &str) -> History {
     let mut history = History::default();
     for (word, at) in format!("+1 +2 +3 -3 -1 -2 {text}").split(' ').zip(0..) {
+        let (node, word) = word
+            .strip_prefix('B')
+            .map_or(("A", word), |rest| ("B", rest));
         let value = word[1..].trim_end_matches(['?', '!']);
         let action = match &word[..1] {
             "+" => Action::Enqueue {
@@ -20,9 +23,9 @@ fn history(text: &str) -> History {
             "!" => Outcome::Failed,
             _ => Outcome::Ok,
         };
-        let operation = Operation::new("A", "q", action, 2 * at).ended(outcome, 2 * at + 1);
+        let operation = Operation::new(node, "q", action, 2 * at).ended(outcome, 2 * at + 1);
         match word {
-            "." => history.add_final_reads([operation]),
+            "." | ".!" => history.add_final_reads([operation]),
             _ => _ = history.push(&operation),
         }
     }
@@ -72,4 +75,42 @@ fn many_missing_messages_pass_only_if_the_dequeues_failed_during_a_fault() {
     assert!(history.gap_of_drains().is_some());
     history.set_faults(&["a kill".to_owned()], 0);
     assert!(history.gap_of_drains().is_none());
+}
+
+#[test]
+fn only_the_messages_of_an_undrained_node_may_wait_there() {
+    for (text, lost, is_held) in [
+        ("B+b .", 0, true),
+        ("+a B+b .", 1, true),
+        ("+a B+b . B.", 2, false),
+        // A deposed leader.
+        ("B+b . B.!", 1, false),
+        ("B+b B+c -c .", 1, false),
+    ] {
+        let history = history(text);
+        assert_eq!(history.losses().map_or(0, |it| it.lost), lost, "{text}");
+        let undrained =
+            matches!(history.gap_of_drains(), Some(Gap::UndrainedNode(node)) if node == "B");
+        assert_eq!(undrained, is_held, "{text}");
+    }
+}
+
+#[test]
+fn a_dequeue_explains_no_loss_of_an_independent_node() {
+    for (rounds, text, lost) in [
+        (5, "+a B-?", 1),
+        (5, "+a -?", 0),
+        (5, "+c B-c +a B-?", 0),
+        (4, "+a B-?", 0),
+    ] {
+        let turns: Vec<_> = (0..rounds)
+            .map(|it| format!("B+b{it} +a{it} B-b{it} -a{it}"))
+            .collect();
+        let history = history(&format!("{} {text} . B.", turns.join(" ")));
+        assert_eq!(
+            history.losses().map_or(0, |it| it.lost),
+            lost,
+            "{rounds} {text}"
+        );
+    }
 }

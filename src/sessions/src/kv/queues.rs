@@ -5,7 +5,7 @@ use std::time::Duration;
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, sleep};
 use trellis_consistency::{Action, Operation, Outcome};
-use trellis_domain::{Evidence, NodeHandle, NodeName};
+use trellis_domain::{Evidence, NodeHandle};
 
 use super::{
     KvError, KvSession,
@@ -52,7 +52,7 @@ impl KvSession {
             .queues()
             .map(str::to_owned)
             .collect();
-        let mut readers = self.drain_nodes(&queues, within).await?;
+        let (mut readers, mut lasts) = self.drain_nodes(&queues, within).await?;
         let empty_us = self.recorder.now_us();
         let wait = match (self.port().redelivery_within(), purpose) {
             (Some(declared), Purpose::Order) => declared,
@@ -62,7 +62,10 @@ impl KvSession {
         let deadline = Instant::now() + wait;
         let mut is_last = wait.is_zero();
         loop {
-            self.add_drains(&queues, &readers.served[0], empty_us);
+            for last in &mut lasts {
+                (last.begin_us, last.end_us) = (empty_us, Some(self.recorder.now_us()));
+            }
+            self.recorder.history().add_final_reads(lasts);
             if purpose == Purpose::Order {
                 if is_last || !self.violations().is_empty() {
                     break;
@@ -72,7 +75,6 @@ impl KvSession {
                     break;
                 };
                 if is_last {
-                    self.name_holder(&queues, &readers, empty_us)?;
                     return Err(StepError::inconclusive(gap.to_string()));
                 }
             }
@@ -80,7 +82,7 @@ impl KvSession {
             self.recorder.history().clear_final_reads_of_lists(None);
             sleep(DRAIN_EVERY.min(wait)).await;
             is_last = Instant::now() >= deadline;
-            readers = self.drain_nodes(&queues, within).await?;
+            (readers, lasts) = self.drain_nodes(&queues, within).await?;
         }
         let history = self.recorder.history();
         let evidence = readers.evidence(history.len(), began)?;
@@ -88,76 +90,54 @@ impl KvSession {
         if purpose == Purpose::Order || undelivered.messages == 0 {
             return Ok(evidence);
         }
-        let reason = format!(
-            "{} dequeues with an unknown outcome may have taken them",
-            undelivered.unknown_dequeues
-        );
-        let messages = format!("{} undelivered messages", undelivered.messages);
+        let reason = format!("dequeues without an answer may have taken them ({undelivered})");
         self.cluster()
             .progress()
-            .note(&format!("note: {messages} are not judged: {reason}"));
-        Ok(evidence.leaving_out(messages, reason))
+            .note(&format!("note: some messages are not judged: {reason}"));
+        Ok(evidence.leaving_out("some messages", reason))
     }
 
-    fn add_drains(&self, queues: &[String], node: &NodeName, empty_us: u64) {
-        let last = |queue: &String| {
-            Operation::new(
-                node.as_str(),
-                queue,
-                Action::Dequeue { value: None },
-                empty_us,
-            )
-            .ended(Outcome::Ok, self.recorder.now_us())
-        };
-        self.recorder
-            .history()
-            .add_final_reads(queues.iter().map(last));
-    }
-
-    /// Messages that only one node could deliver are lost there, and only if it was drained.
-    fn name_holder(&self, queues: &[String], readers: &Readers, empty_us: u64) -> StepResult {
-        let holders = self.recorder.history().sole_holders_of_undelivered();
-        for holder in holders
-            .iter()
-            .filter(|it| !readers.refused.iter().any(|node| node.as_str() == *it))
-        {
-            self.recorder.history().clear_final_reads_of_lists(None);
-            let Some(node) = readers.served.iter().find(|it| it.as_str() == holder) else {
-                return Err(StepError::inconclusive(format!(
-                    "{holder} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start it before the claim"
-                )));
-            };
-            self.add_drains(queues, node, empty_us);
-        }
-        Ok(())
-    }
-
-    /// Nodes may each hold a part of a queue. At least one of the result has served.
-    async fn drain_nodes(&self, queues: &[String], within: Duration) -> StepResult<Readers> {
+    /// Nodes may each hold a part of a queue. Also returns the last dequeue of each node and queue, without its times.
+    async fn drain_nodes(
+        &self,
+        queues: &[String],
+        within: Duration,
+    ) -> StepResult<(Readers, Vec<Operation>)> {
         let deadline = Instant::now() + within;
         loop {
-            let mut readers = Readers::default();
+            let (mut readers, mut lasts) = (Readers::default(), Vec::new());
             let mut undrained: Vec<&String> = queues.iter().collect();
             for node in self.nodes_for(Purpose::Losses) {
                 for queue in queues {
                     let (drained, answerers) =
                         with_answerers(node.name(), self.drain_queue(&node, queue, within)).await;
-                    match drained {
+                    let outcome = match drained {
                         Ok(()) => {
                             undrained.retain(|it| *it != queue);
                             readers.add(node.name(), answerers);
+                            Outcome::Ok
                         }
-                        Err(KvError::NotLeader { .. }) => readers.refused.push(node.name().clone()),
+                        Err(KvError::NotLeader { .. }) => {
+                            readers.refused.push(node.name().clone());
+                            Outcome::Failed
+                        }
                         Err(error) => {
                             return Err(StepError::from(error)
                                 .within(format!("cannot drain {queue} through {node}")));
                         }
-                    }
+                    };
+                    let last = Operation::new(
+                        node.name().as_str(),
+                        queue,
+                        Action::Dequeue { value: None },
+                        0,
+                    );
+                    lasts.push(last.ended(outcome, 0));
                 }
             }
             let Some(queue) = undrained.first() else {
                 readers.refused.retain(|it| !readers.served.contains(it));
-                return Ok(readers);
+                return Ok((readers, lasts));
             };
             if Instant::now() >= deadline {
                 return Err(StepError::inconclusive(format!(

@@ -69,13 +69,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let lost = history.lost_writes();
     lines.extend(history.losses().map(|it| it.to_string()));
     lines.extend(violations.iter().cloned());
-    lines.push(match history.final_reads() {
-        0 => "not checked for lost writes: the history has no final reads".to_owned(),
-        reads => format!(
+    match history.final_reads() {
+        // That format has none.
+        0 if is_imported => {}
+        0 => lines.push("not checked for lost writes: the history has no final reads".to_owned()),
+        reads => lines.push(format!(
             "{} of {reads} final reads lack a write",
             lost.len().min(reads)
-        ),
-    });
+        )),
+    }
     if let unanswered @ 1.. = history.unanswered_final_reads() {
         lines.push(format!(
             "not checked: {unanswered} final reads without a result"
@@ -179,12 +181,7 @@ fn judge(
                 history.queue_violations()
             };
             let undelivered = history.undelivered();
-            notes.extend((undelivered.messages > 0).then(|| {
-                format!(
-                    "{} messages were not delivered, and {} dequeues have an unknown outcome",
-                    undelivered.messages, undelivered.unknown_dequeues
-                )
-            }));
+            notes.extend((undelivered.messages > 0).then(|| undelivered.to_string()));
             for violation in found {
                 match violation.anomaly {
                     Anomaly::LostWrite => {}

@@ -4,16 +4,17 @@ use test_support::trellis_command::TrellisCommand;
 
 use super::{SLEEPER, assert_steps, with_file};
 
-/// A queue in a file. It shows its habit with the message 5.
+/// A queue in a file. It shows its habit with the message 5. For a pipe `dropped`, it drops the next message and then writes there.
 const QUEUE: &str = r#"
 cd "$1"; touch "$3"; exec 9>lock; flock 9
+if [ -n "$4" ] && [ -p dropped ]; then echo >dropped; rm dropped; exit; fi
 case $2.$4 in
     drops.5) ;;
     doubles.5) printf '5\n5\n' >>"$3" ;;
     invents.5) printf '5\nx\n' >>"$3" ;;
     lingers.) if [ -s "$3" ]; then head -n 1 "$3"; sed -i 1d "$3"; : >empty
     else echo >>empty; [ "$(wc -l <empty)" != 12 ] || echo 5; fi ;;
-peeks.) head -n 1 "$3" ;;
+    peeks.) head -n 1 "$3" ;;
     *.) value=$(head -n 1 "$3"); sed -i 1d "$3"; [ "$2.$value" != swallows.5 ] && echo "$value" ;;
     *) echo "$4" >>"$3" ;;
 esac
@@ -46,7 +47,12 @@ fn each_habit_gets_its_verdict() {
         ("doubles", kept, 0, "1 passed"),
         ("doubles", "no message is doubled", 1, "delivered twice"),
         ("invents", kept, 1, "a phantom value of queue"),
-        ("swallows", kept, 0, "1 undelivered messages are not judged"),
+        (
+            "swallows",
+            kept,
+            0,
+            "may have taken them (undelivered messages: 1,",
+        ),
         ("peeks", kept, 1, "and then nothing or null"),
     ] {
         assert_steps(
@@ -95,15 +101,25 @@ fn a_message_that_comes_again_after_the_drain_is_doubled() {
 }
 
 #[test]
-fn the_messages_of_a_stopped_node_are_not_called_lost() {
+fn a_stopped_node_excuses_only_its_own_messages() {
     let clients = CLIENTS.replace("1 node", "2 nodes");
-    let steps = format!(
-        "{clients}\nAnd I stop NODE_2\nThen every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost"
-    );
-    assert_steps(
-        &with_habit("none"),
-        &steps,
-        1,
-        &["NODE_2 was not drained", "kind: inconclusive"],
-    );
+    for (nodes, expected) in [
+        (
+            &["NODE_2"][..],
+            ["NODE_2 was not drained", "kind: inconclusive"],
+        ),
+        (
+            &["NODE_1", "NODE_2"],
+            ["messages are lost; NODE_1", "kind: violation"],
+        ),
+    ] {
+        let trellis = with_habit("none");
+        trellis.write("drop.sh", "cd \"$1\"; mkfifo dropped; cat dropped");
+        let drop = |node| format!("And I run \"sh drop.sh {{{{ node.data }}}}\" on {node}\n");
+        let drops: String = nodes.iter().map(drop).collect();
+        let steps = format!(
+            "{clients}\n{drops}And I stop NODE_2\nThen every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost"
+        );
+        assert_steps(&trellis, &steps, 1, &expected);
+    }
 }
