@@ -90,10 +90,13 @@ pub fn check_functions(text: &str) -> Result<(), String> {
     }
     let text = super::without_comments(text);
     let is_called = |name: &String| {
+        // Neither the end of a longer name, nor a filter or a method.
+        let call = format!(r"(?:^|[^|.\s])\s*\b{}\s*\(", regex::escape(name));
+        let call = regex::Regex::new(&call);
         text.split("{{")
             .skip(1)
             .filter_map(|it| it.split("}}").next())
-            .any(|tag| tag.replace(' ', "").contains(&format!("{name}(")))
+            .any(|tag| call.as_ref().is_ok_and(|it| it.is_match(tag)))
     };
     match variables_in(&text)
         .unwrap_or_default()
@@ -128,6 +131,18 @@ pub(crate) fn explain(error: &minijinja::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_value_whose_name_ends_a_filter_is_no_function() {
+        for (text, is_valid) in [
+            ("{{ place | replace('a', 'b') }}", true),
+            ("{{ round | round(1) }}", true),
+            ("{{uuid()}}", false),
+            ("{{ 1 if now () else 2 }}", false),
+        ] {
+            assert_eq!(check_functions(text).is_ok(), is_valid, "{text}");
+        }
+    }
 
     #[test]
     fn unknown_names_are_errors_and_nothing_is_escaped() {
