@@ -308,7 +308,8 @@ async fn peers_without_new_blocks_confirm_neither_a_node_behind_them_nor_one_ahe
     assert_eq!(last["no_target"]["why"], "stalled");
     assert!(printed.err.contains("the peers stall at"), "{printed:?}");
 
-    let printed = check(&urls(&network, [4]), &public, &stall).await;
+    // With a short limit, a random gap between its blocks would be reported as a stall.
+    let printed = check(&urls(&network, [4]), &public, &["--json", "--within", "6s"]).await;
     printed.assert(3, &["cannot tell whether", "to tell, "]);
     network.end().await;
 }
