@@ -23,7 +23,7 @@ pub(crate) const BACKEND: &str = "local";
 
 /// Runs owned nodes as processes on this machine.
 ///
-/// Its processes are killed when the harness ends. Remaining resources (child processes of nodes, folders) are in the run ledger, for [`Deployer::reap`].
+/// Its processes are killed when the harness ends. Remaining resources (daemons of nodes, folders) are in the run ledger, for [`Deployer::reap`].
 #[derive(Debug)]
 pub struct LocalDeployer {
     pool: Arc<PortPool>,

@@ -53,7 +53,7 @@ pub(crate) struct Watched {
 
 impl Watched {
     /// Observes a child that leads its own process group.
-    pub(crate) fn new(child: Child, tether: Option<Tether>) -> std::io::Result<Self> {
+    pub(crate) fn new(child: Child, tether: Tether) -> std::io::Result<Self> {
         let pid = child
             .id()
             .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?))
@@ -65,7 +65,7 @@ impl Watched {
                 leader: Mutex::default(),
                 end: watch::Sender::new(None),
             }),
-            tether,
+            tether: Some(tether),
             child,
             changes,
         })

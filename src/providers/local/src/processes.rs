@@ -14,8 +14,8 @@ use crate::label::Label;
 
 /// The process table. An error means that it cannot be read, as without free file descriptors.
 pub(crate) trait Table {
-    /// Starts a process that passes `mark` on to its descendants, and is killed with the harness. Keep the tether for as long as it runs.
-    fn start(&self, command: Command, mark: Option<u64>) -> io::Result<(Child, Option<Tether>)>;
+    /// Starts a process that passes `mark` on to its descendants, and whose group is killed with the harness. Keep the tether for as long as it runs.
+    fn start(&self, command: Command, mark: Option<u64>) -> io::Result<(Child, Tether)>;
 
     fn all(&self) -> io::Result<Vec<Pid>>;
 

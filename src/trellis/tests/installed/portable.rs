@@ -15,7 +15,7 @@ fn with_child(child: &str) -> TrellisCommand {
     let script =
         format!("{child} sh -c 'echo $PPID $$ >$0.pids; echo up; exec sleep 1000' $0 & wait");
     trellis.write("apps/node.sh", &script);
-    trellis.portable()
+    trellis
 }
 
 fn pids(trellis: &TrellisCommand) -> [String; 2] {
@@ -25,7 +25,7 @@ fn pids(trellis: &TrellisCommand) -> [String; 2] {
 
 #[test]
 fn faults_reach_a_child_without_the_group_and_the_variables_of_its_node() {
-    let trellis = with_child("setsid");
+    let trellis = with_child("setsid").portable();
     trellis.write(
         "state.sh",
         "for pid in $(cat apps/node.sh.pids); do grep -q \") [$1] \" /proc/$pid/stat || exit; done",
@@ -48,8 +48,11 @@ fn no_process_of_a_node_outlives_a_killed_harness() {
     if !has(&["/bin/ps", "-A"], "apt-get install procps") {
         return;
     }
-    for step in ["I pause NODE_1", "the cluster runs for 1 ms"] {
-        let trellis = with_child("setsid");
+    for (trellis, step) in [
+        (with_child("setsid").portable(), "I pause NODE_1"),
+        (with_child("setsid").portable(), "the cluster runs for 1 ms"),
+        (with_child(""), "the cluster runs for 1 ms"),
+    ] {
         trellis.write_scenario(&format!("Given a cluster of 1 node\nWhen {step}\nAnd I run \"touch done\" on NODE_1\nAnd the cluster runs for 5 minutes"));
         let run = trellis.start(&["test"]);
         eventually(step, || trellis.path("done").exists());
@@ -59,6 +62,23 @@ fn no_process_of_a_node_outlives_a_killed_harness() {
         run.wait();
         eventually("the end of the node", || alive() == 0);
     }
+}
+
+#[test]
+fn a_daemon_without_any_sign_of_its_node_is_named_and_ended() {
+    if !has(&["lsof", "-v"], "apt-get install lsof") {
+        return;
+    }
+    let trellis = with_child("").portable();
+    trellis.write(
+        "apps/node.sh",
+        "pids=$(setsid sh -c 'echo $$ $$; exec sleep 1000 >&-' &); echo $pids >$0.pids",
+    );
+    trellis.write_scenario("Given a cluster of 1 node");
+    trellis
+        .call(&["test"])
+        .assert(1, &["the program must stay in the foreground"]);
+    assert!(!pids(&trellis).iter().any(|pid| is_alive(pid)));
 }
 
 #[test]

@@ -2,6 +2,9 @@
 //!
 //! A process is known by its id and the time of its start. This process keeps the marks, and each search passes them on to children and to the members of a group.
 //! A process is not found if it has left its parent and its group between two searches, and changed its environment.
+//! Its `token` still finds it after the end of the first process of its node.
+
+mod token;
 
 use std::{
     collections::HashMap,
@@ -18,6 +21,7 @@ use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, Sys
 use tokio::process::Child;
 use trellis_os::Tether;
 
+use self::token::Token;
 use super::{Handle, Member, Table, group_of};
 use crate::label::Label;
 
@@ -32,13 +36,39 @@ struct Identity {
     started: u64,
 }
 
+#[derive(Default)]
+struct Marks {
+    of_processes: HashMap<Identity, u64>,
+    /// For each mark, the process that was started with it, if that was seen.
+    tokens: HashMap<u64, (Option<Identity>, Token)>,
+}
+
+impl Marks {
+    /// The processes with `label` that have outlived the first one.
+    fn orphans(&mut self, label: &Label) -> HashMap<Pid, u64> {
+        let mut orphans = HashMap::new();
+        self.tokens.retain(|mark, (leader, token)| {
+            if !label.has_mark(*mark) || leader.is_some_and(Identity::is_running) {
+                return true;
+            }
+            let holders = token.holders();
+            orphans.extend(holders.iter().map(|pid| (*pid, *mark)));
+            !holders.is_empty()
+        });
+        orphans
+    }
+}
+
 impl Table for Portable {
-    fn start(&self, command: Command, mark: Option<u64>) -> io::Result<(Child, Option<Tether>)> {
+    fn start(&self, mut command: Command, mark: Option<u64>) -> io::Result<(Child, Tether)> {
+        let token = mark.map(|_| Token::give(&mut command)).transpose()?;
         let (child, tether) = Tether::spawn(&mut command.into())?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
         let leader = inspect(pid.expect("it was not waited for"), Identity::of)?;
-        marks().extend(leader.zip(mark));
-        Ok((child, Some(tether)))
+        let mut marks = marks();
+        marks.of_processes.extend(leader.zip(mark));
+        marks.tokens.extend(mark.zip(token.map(|it| (leader, it))));
+        Ok((child, tether))
     }
 
     fn all(&self) -> io::Result<Vec<Pid>> {
@@ -49,9 +79,13 @@ impl Table for Portable {
     fn labelled(&self, label: &Label) -> io::Result<Vec<Member>> {
         // Locked first, so that a process that starts meanwhile keeps its mark.
         let mut marks = marks();
+        let orphans = marks.orphans(label);
+        let marks = &mut marks.of_processes;
         let details = ProcessRefreshKind::nothing().with_environ(UpdateKind::Always);
         let system = read(ProcessesToUpdate::All, details)?;
-        let inherited = inherit(&system, |it, _| marks.get(&it).copied());
+        let inherited = inherit(&system, |it, _| {
+            marks.get(&it).or(orphans.get(&it.pid)).copied()
+        });
         for it in inherited.keys() {
             if !marks.contains_key(it) && group_of(it.pid) == Some(it.pid) {
                 // Its parent may end before the watchdog looks for it. The next start reports a watchdog that has ended.
@@ -91,9 +125,9 @@ impl Table for Portable {
     }
 
     fn is_killed(&self, pid: Pid) -> bool {
-        // A killed process wants to run until it has ended. One that sleeps was not killed.
+        // A killed process must be scheduled to begin its exit. One that sleeps was not killed.
         let deadline = Instant::now() + Duration::from_millis(100);
-        loop {
+        while !is_exiting(pid) {
             match status(pid) {
                 Ok(Some(ProcessStatus::Run)) if Instant::now() < deadline => {
                     thread::sleep(POLL_EVERY);
@@ -101,6 +135,7 @@ impl Table for Portable {
                 status => return matches!(status, Ok(None)),
             }
         }
+        true
     }
 
     fn is_frozen(&self, pid: Pid) -> bool {
@@ -156,8 +191,8 @@ impl Handle for Identity {
     }
 }
 
-fn marks() -> MutexGuard<'static, HashMap<Identity, u64>> {
-    static MARKS: LazyLock<Mutex<HashMap<Identity, u64>>> = LazyLock::new(Mutex::default);
+fn marks() -> MutexGuard<'static, Marks> {
+    static MARKS: LazyLock<Mutex<Marks>> = LazyLock::new(Mutex::default);
     MARKS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -180,6 +215,32 @@ fn inherit<T: Copy>(
         }
     }
     found.into_values().collect()
+}
+
+/// `sysinfo` does not tell, and a large process takes seconds to free its memory.
+#[cfg(target_os = "linux")]
+fn is_exiting(pid: Pid) -> bool {
+    super::procfs::Procfs.is_killed(pid)
+}
+
+#[cfg(target_os = "macos")]
+#[expect(unsafe_code, reason = "rustix has no `proc_pidinfo`")]
+fn is_exiting(pid: Pid) -> bool {
+    /// From `sys/proc_info.h`.
+    const PROC_FLAG_INEXIT: u32 = 4;
+    let size = i32::try_from(size_of::<libc::proc_bsdinfo>()).expect("it is small");
+    // SAFETY: the structure has only numbers, and the call writes at most `size` bytes. After an error, no flag is set.
+    unsafe {
+        let mut info: libc::proc_bsdinfo = std::mem::zeroed();
+        libc::proc_pidinfo(
+            pid.as_raw_pid(),
+            libc::PROC_PIDTBSDINFO,
+            0,
+            (&raw mut info).cast(),
+            size,
+        );
+        info.pbi_flags & PROC_FLAG_INEXIT != 0
+    }
 }
 
 fn status(pid: Pid) -> io::Result<Option<ProcessStatus>> {

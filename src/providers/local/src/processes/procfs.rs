@@ -36,11 +36,7 @@ struct Stat {
 }
 
 impl Table for Procfs {
-    fn start(
-        &self,
-        mut command: Command,
-        mark: Option<u64>,
-    ) -> io::Result<(Child, Option<Tether>)> {
+    fn start(&self, mut command: Command, mark: Option<u64>) -> io::Result<(Child, Tether)> {
         let harness = getpid();
         let maximum = getrlimit(Resource::Locks).maximum;
         // Under a hard limit, only the variables of the label identify the process.
@@ -68,8 +64,8 @@ impl Table for Procfs {
         unsafe {
             command.pre_exec(die_with_harness);
         }
-        let mut command = tokio::process::Command::from(command);
-        Ok((command.kill_on_drop(true).spawn()?, None))
+        // The signal covers the time until the tether holds.
+        Tether::spawn(&mut command.into())
     }
 
     fn all(&self) -> io::Result<Vec<Pid>> {
