@@ -124,7 +124,7 @@ impl fmt::Display for Gap {
             ),
             Self::UndrainedNode(node) => write!(
                 f,
-                "{node} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start it before the claim"
+                "{node} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start or resume it before the claim"
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

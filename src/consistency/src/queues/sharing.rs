@@ -3,35 +3,35 @@
 use std::collections::{HashMap, HashSet};
 
 use super::message;
-use crate::History;
+use crate::{History, Outcome};
 
-/// Nodes of one queue do not take so many turns and each deliver only their own messages. A failover is one turn.
+/// Nodes of one queue do not take so many turns in accepting messages, and then each deliver only their own. A failover is one turn.
 const TURNS_MIN: usize = 10;
 
 pub(super) struct Sharing<'a> {
     sharers: HashSet<&'a str>,
-    /// How often the next delivery of one queue came from another node, at most.
+    /// The delivered messages that follow one of another node, in the queue with the most.
     turns: usize,
 }
 
 impl<'a> Sharing<'a> {
     pub(super) fn of(history: &'a History) -> Self {
-        let origins: HashMap<_, _> = history
-            .enqueues()
-            .map(|it| (message(it), it.node.as_str()))
+        let givers: HashMap<_, _> = history
+            .deliveries()
+            .map(|it| (message(it), &it.node))
             .collect();
         let mut queues = HashMap::new();
         let mut sharers = HashSet::new();
-        for it in history.deliveries() {
-            sharers.extend(
-                origins
-                    .get(&message(it))
-                    .copied()
-                    .filter(|node| *node != it.node),
-            );
-            let (latest, turns) = queues.entry(&it.key).or_insert((&it.node, 0));
-            *turns += usize::from(**latest != it.node);
-            *latest = &it.node;
+        for it in history.enqueues() {
+            let giver = givers.get(&message(it));
+            if giver.is_some_and(|node| **node != it.node) {
+                sharers.insert(it.node.as_str());
+            }
+            if it.outcome == Outcome::Ok {
+                let (latest, turns) = queues.entry(&it.key).or_insert((&it.node, 0));
+                *turns += usize::from(giver.is_some() && **latest != it.node);
+                *latest = &it.node;
+            }
         }
         let turns = queues.values().map(|(_, turns)| *turns).max().unwrap_or(0);
         Self { sharers, turns }

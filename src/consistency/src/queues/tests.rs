@@ -97,20 +97,24 @@ fn only_the_messages_of_an_undrained_node_may_wait_there() {
 
 #[test]
 fn a_dequeue_explains_no_loss_of_an_independent_node() {
-    for (rounds, text, lost) in [
-        (5, "+a B-?", 1),
-        (5, "+a -?", 0),
-        (5, "+c B-c +a B-?", 0),
-        (4, "+a B-?", 0),
+    let both = "B+b# +a# B-b# -a#";
+    for (count, round, end, lost) in [
+        (5, both, "+a B-? . B.", 1),
+        (5, both, "+a -? . B.", 0),
+        (5, both, "+c B-c +a B-? . B.", 0),
+        (4, both, "+a B-? . B.", 0),
+        (10, "B+b# +a# B-? -a#", "+a .", 1),
+        // B may have taken the messages of both.
+        (10, "B+b# +a# B-? B-?", ". B.", 0),
     ] {
-        let turns: Vec<_> = (0..rounds)
-            .map(|it| format!("B+b{it} +a{it} B-b{it} -a{it}"))
+        let rounds: Vec<_> = (0..count)
+            .map(|it| round.replace('#', &it.to_string()))
             .collect();
-        let history = history(&format!("{} {text} . B.", turns.join(" ")));
+        let text = format!("{} {end}", rounds.join(" "));
         assert_eq!(
-            history.losses().map_or(0, |it| it.lost),
+            history(&text).losses().map_or(0, |it| it.lost),
             lost,
-            "{rounds} {text}"
+            "{text}"
         );
     }
 }

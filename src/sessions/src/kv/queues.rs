@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, sleep};
-use trellis_consistency::{Action, Operation, Outcome};
+use trellis_consistency::{Action, Gap, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::{
@@ -85,6 +85,10 @@ impl KvSession {
             (readers, lasts) = self.drain_nodes(&queues, within).await?;
         }
         let history = self.recorder.history();
+        // Its messages may be doubled too.
+        if let Some(gap @ Gap::UndrainedNode(_)) = history.gap_of_drains() {
+            return Err(StepError::inconclusive(gap.to_string()));
+        }
         let evidence = readers.evidence(history.len(), began)?;
         let undelivered = history.undelivered();
         if purpose == Purpose::Order || undelivered.messages == 0 {

@@ -103,13 +103,14 @@ fn a_message_that_comes_again_after_the_drain_is_doubled() {
 #[test]
 fn a_stopped_node_excuses_only_its_own_messages() {
     let clients = CLIENTS.replace("1 node", "2 nodes");
-    for (nodes, expected) in [
-        (
-            &["NODE_2"][..],
-            ["NODE_2 was not drained", "kind: inconclusive"],
-        ),
+    let kept = "every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost";
+    let undrained = ["NODE_2 was not drained", "kind: inconclusive"];
+    for (nodes, claim, expected) in [
+        (&["NODE_2"][..], kept, undrained),
+        (&["NODE_2"], "no message is doubled", undrained),
         (
             &["NODE_1", "NODE_2"],
+            kept,
             ["messages are lost; NODE_1", "kind: violation"],
         ),
     ] {
@@ -117,9 +118,7 @@ fn a_stopped_node_excuses_only_its_own_messages() {
         trellis.write("drop.sh", "cd \"$1\"; mkfifo dropped; cat dropped");
         let drop = |node| format!("And I run \"sh drop.sh {{{{ node.data }}}}\" on {node}\n");
         let drops: String = nodes.iter().map(drop).collect();
-        let steps = format!(
-            "{clients}\n{drops}And I stop NODE_2\nThen every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost"
-        );
+        let steps = format!("{clients}\n{drops}And I stop NODE_2\nThen {claim}");
         assert_steps(&trellis, &steps, 1, &expected);
     }
 }
