@@ -80,7 +80,7 @@ main() {
     seen=$(checksum <"$work/$archive")
     [ "${seen%% *}" = "$expected" ] ||
         fail "wrong checksum of $archive: expected $expected, got ${seen%% *}; try again, and tell its publisher if it stays so"
-    tar -xzOf "$work/$archive" "${archive%.tar.gz}/trellis" >"$work/trellis" || fail "cannot unpack $archive; check the free space in $folder"
+    tar -xzOf "$work/$archive" "${archive%.tar.gz}/trellis" >"$work/trellis" || fail "cannot unpack trellis from $archive; check its content, and the free space in $folder"
     chmod 755 "$work/trellis"
     version=$("$work/trellis" --version) || fail "the command does not run in $folder; on Linux it needs glibc 2.28 or newer"
     mv -f "$work/trellis" "$folder/trellis"

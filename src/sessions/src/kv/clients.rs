@@ -350,7 +350,8 @@ impl KvSession {
             }
         };
         let (goal, seen) = (format!("{count} more operations to succeed"), || {
-            self.progress()
+            let done = evidence().as_ref().map_or(0, Evidence::samples);
+            format!("{done} of them; {}", self.progress())
         });
         let (waiter, wait) = (self.waiter(), timeout(within, wait));
         match waiter
@@ -360,7 +361,7 @@ impl KvSession {
             Ok(evidence) => Ok(self.cluster().with_left_out(evidence?)),
             Err(_) => Err(StepError::violation(format!(
                 "waited {within:?} for {goal}; last seen: {}",
-                self.progress()
+                seen()
             ))),
         }
     }
