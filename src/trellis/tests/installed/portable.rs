@@ -7,7 +7,7 @@ use test_support::trellis_command::{Printed, TrellisCommand, is_alive};
 
 use super::{SLEEPER, eventually, trellis, with_file};
 
-/// A node that runs `child` in the background, and has no variables of its label.
+/// A node that runs `child` in the background, and has no variables of its label. `state.sh` checks the states of both.
 fn with_child(child: &str) -> TrellisCommand {
     let trellis = with_file(
         "program = 'env'\nargs = ['-i', '/bin/sh', '{{ app.dir }}/node.sh']\nready = ['log up']",
@@ -15,6 +15,10 @@ fn with_child(child: &str) -> TrellisCommand {
     let script =
         format!("{child} sh -c 'echo $PPID $$ >$0.pids; echo up; exec sleep 1000' $0 & wait");
     trellis.write("apps/node.sh", &script);
+    trellis.write(
+        "state.sh",
+        "for pid in $(cat apps/node.sh.pids); do grep -q \") [$1] \" /proc/$pid/stat || exit; done",
+    );
     trellis
 }
 
@@ -26,10 +30,6 @@ fn pids(trellis: &TrellisCommand) -> [String; 2] {
 #[test]
 fn faults_reach_a_child_without_the_group_and_the_variables_of_its_node() {
     let trellis = with_child("setsid").portable();
-    trellis.write(
-        "state.sh",
-        "for pid in $(cat apps/node.sh.pids); do grep -q \") [$1] \" /proc/$pid/stat || exit; done",
-    );
     trellis.write_scenario(
         r#"Given a cluster of 1 node
         When I pause NODE_1
@@ -65,20 +65,23 @@ fn no_process_of_a_node_outlives_a_killed_harness() {
 }
 
 #[test]
-fn a_daemon_without_any_sign_of_its_node_is_named_and_ended() {
+fn a_daemon_without_any_sign_of_its_node_is_found() {
     if !has(&["lsof", "-v"], "apt-get install lsof") {
         return;
     }
-    let trellis = with_child("").portable();
-    trellis.write(
-        "apps/node.sh",
-        "pids=$(setsid sh -c 'echo $$ $$; exec sleep 1000 >&-' &); echo $pids >$0.pids",
-    );
-    trellis.write_scenario("Given a cluster of 1 node");
-    trellis
-        .call(&["test"])
-        .assert(1, &["the program must stay in the foreground"]);
-    assert!(!pids(&trellis).iter().any(|pid| is_alive(pid)));
+    let daemon = "pids=$(setsid sh -c 'echo $$ $$; exec sleep 1000 >&-' &); echo $pids >$0.pids";
+    for (then, code, expected) in [
+        ("exit", 1, "the program must stay in the foreground"),
+        ("echo up; exec sleep 1000", 0, "1 passed"),
+    ] {
+        let trellis = with_child("").portable();
+        trellis.write("apps/node.sh", &format!("{daemon}; {then}"));
+        trellis.write_scenario(
+            "Given a cluster of 1 node\nWhen I pause NODE_1\nAnd I run \"sh state.sh T\" on NODE_1",
+        );
+        trellis.call(&["test"]).assert(code, &[expected]);
+        assert!(!pids(&trellis).iter().any(|pid| is_alive(pid)));
+    }
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! The process table without what only Linux has.
 //!
 //! A process is known by its id and the time of its start. This process keeps the marks, and each search passes them on to children and to the members of a group.
-//! A process is not found if it has left its parent and its group between two searches, and changed its environment.
-//! Its `token` still finds it after the end of the first process of its node.
+//! A process is not found if it has left its parent and its group between two searches, changed its environment, and closed its `token`.
 
 mod token;
 
@@ -21,7 +20,6 @@ use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, Sys
 use tokio::process::Child;
 use trellis_os::Tether;
 
-use self::token::Token;
 use super::{Handle, Member, Table, group_of};
 use crate::label::Label;
 
@@ -36,38 +34,15 @@ struct Identity {
     started: u64,
 }
 
-#[derive(Default)]
-struct Marks {
-    of_processes: HashMap<Identity, u64>,
-    /// For each mark, the process that was started with it, if that was seen.
-    tokens: HashMap<u64, (Option<Identity>, Token)>,
-}
-
-impl Marks {
-    /// The processes with `label` that have outlived the first one.
-    fn orphans(&mut self, label: &Label) -> HashMap<Pid, u64> {
-        let mut orphans = HashMap::new();
-        self.tokens.retain(|mark, (leader, token)| {
-            if !label.has_mark(*mark) || leader.is_some_and(Identity::is_running) {
-                return true;
-            }
-            let holders = token.holders();
-            orphans.extend(holders.iter().map(|pid| (*pid, *mark)));
-            !holders.is_empty()
-        });
-        orphans
-    }
-}
-
 impl Table for Portable {
     fn start(&self, mut command: Command, mark: Option<u64>) -> io::Result<(Child, Tether)> {
-        let token = mark.map(|_| Token::give(&mut command)).transpose()?;
+        if let Some(mark) = mark {
+            token::give(&mut command, mark)?;
+        }
         let (child, tether) = Tether::spawn(&mut command.into())?;
         let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
         let leader = inspect(pid.expect("it was not waited for"), Identity::of)?;
-        let mut marks = marks();
-        marks.of_processes.extend(leader.zip(mark));
-        marks.tokens.extend(mark.zip(token.map(|it| (leader, it))));
+        marks().extend(leader.zip(mark));
         Ok((child, tether))
     }
 
@@ -77,14 +52,13 @@ impl Table for Portable {
     }
 
     fn labelled(&self, label: &Label) -> io::Result<Vec<Member>> {
+        let holders = token::holders(label);
         // Locked first, so that a process that starts meanwhile keeps its mark.
         let mut marks = marks();
-        let orphans = marks.orphans(label);
-        let marks = &mut marks.of_processes;
         let details = ProcessRefreshKind::nothing().with_environ(UpdateKind::Always);
         let system = read(ProcessesToUpdate::All, details)?;
         let inherited = inherit(&system, |it, _| {
-            marks.get(&it).or(orphans.get(&it.pid)).copied()
+            marks.get(&it).or(holders.get(&it.pid)).copied()
         });
         for it in inherited.keys() {
             if !marks.contains_key(it) && group_of(it.pid) == Some(it.pid) {
@@ -191,8 +165,8 @@ impl Handle for Identity {
     }
 }
 
-fn marks() -> MutexGuard<'static, Marks> {
-    static MARKS: LazyLock<Mutex<Marks>> = LazyLock::new(Mutex::default);
+fn marks() -> MutexGuard<'static, HashMap<Identity, u64>> {
+    static MARKS: LazyLock<Mutex<HashMap<Identity, u64>>> = LazyLock::new(Mutex::default);
     MARKS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
