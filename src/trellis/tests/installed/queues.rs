@@ -77,7 +77,10 @@ fn the_history_of_a_scenario_file_can_be_checked_again() {
     let text =
         std::fs::read_to_string(trellis.path("target/trellis/latest/history.ndjson")).unwrap();
     let lossy = text.replace(r#""dequeue","value":"5""#, r#""dequeue","value":null"#);
-    for (text, code, expected) in [(text, 0, "is consistent"), (lossy, 1, "messages are lost")] {
+    for (text, code, expected) in [
+        (text, 0, "is consistent"),
+        (lossy, 1, "messages are lost; NODE_1"),
+    ] {
         trellis.write("a.ndjson", &text);
         trellis
             .call(&["check-history", "a.ndjson"])
