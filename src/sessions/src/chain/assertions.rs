@@ -163,7 +163,7 @@ impl ChainSession {
         };
         let mut text = format!("{error}\nnot {state}:");
         if let Some(seen) = self.chain().latest() {
-            let view = self.with_unpolled(&seen.snapshot);
+            let view = self.for_step(&seen.snapshot);
             for id in ids.iter().filter(|id| !holds(&view, id)) {
                 let inclusion = inclusion(&view, id);
                 let inclusion = inclusion.map_or_else(|| "unknown".to_owned(), |it| it.to_string());

@@ -32,6 +32,7 @@ struct Seen {
 
 impl LedgerGuard {
     pub(super) fn check(&self, view: &ChainView, journal: &Journal) {
+        self.note_times(view, journal);
         let mut seen = self.seen();
         for violation in view.ledger_violations().iter().skip(seen.violations) {
             let has_block = |node: &&NodeView| {
@@ -51,6 +52,10 @@ impl LedgerGuard {
             });
             seen.violations += 1;
         }
+    }
+
+    pub(super) fn note_times(&self, view: &ChainView, journal: &Journal) {
+        let mut seen = self.seen();
         if view.final_transactions() > 0 {
             seen.first_final_us.get_or_insert(journal.elapsed_us());
         }

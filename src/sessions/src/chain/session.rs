@@ -197,9 +197,16 @@ impl ChainSession {
     /// The poll timed out.
     pub async fn now(&self) -> StepResult<ChainView> {
         match self.0.chain.refresh().await {
-            Ok(seen) => Ok(self.with_unpolled(&seen.snapshot)),
+            Ok(seen) => Ok(self.for_step(&seen.snapshot)),
             Err(error) => Err(StepError::inconclusive(error.describe_with(describe_chain))),
         }
+    }
+
+    /// `view` as a step judges it. What it shows precedes the fault of the next step, even if the task of the guard is late.
+    pub(super) fn for_step(&self, view: &ChainView) -> ChainView {
+        let journal = self.cluster().journal();
+        self.finality().ledger.note_times(view, journal);
+        self.with_unpolled(view)
     }
 
     /// `view` with the nodes that should answer but were not polled, as failing ones. Without them a claim about all nodes would skip them.

@@ -204,7 +204,7 @@ impl ChainSession {
     ) -> StepResult<Result<ChainView, WaitError<ChainView>>> {
         let mut last = None;
         let wait = self.chain().wait_from_now(goal, within, |view| {
-            is_over(last.insert(self.with_unpolled(view)))
+            is_over(last.insert(self.for_step(view)))
         });
         let seen = || self.last_seen();
         let waiter = self.waiter();
