@@ -155,6 +155,7 @@ impl History {
             .or_else(unread)
             .or_else(silent)
             .or_else(|| self.gap_of_drains())
+            .or_else(|| self.gap_of_doubles().filter(|_| self.forbids_doubles))
     }
 
     /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.

@@ -1,6 +1,8 @@
 //! The check of queues: each acknowledged message is dequeued in the end, and none that was not enqueued. No order is required.
 //!
-//! A final read is a dequeue that found a queue drained, or that a node refused. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
+//! A final read is a dequeue that found a queue drained. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
+//!
+//! Where it is open whether nodes share a queue, a verdict must hold both ways: see `Verdict`.
 
 mod sharing;
 #[cfg(test)]
@@ -39,6 +41,15 @@ impl fmt::Display for Undelivered {
     }
 }
 
+/// What queues are counted for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    /// An unknown dequeue explains only a message of a node that is known to share its queue.
+    Pass,
+    /// It explains one of any node, unless the nodes are known to be independent.
+    Loss,
+}
+
 /// An acknowledged message that no dequeue gave.
 struct Missing<'a> {
     enqueue: &'a Operation,
@@ -47,11 +58,13 @@ struct Missing<'a> {
     is_held: bool,
 }
 
-/// One drained queue, or the part of it on an independent node.
+/// One drained queue, or the part of it on one group of nodes.
 struct Drained<'a> {
     last: &'a Operation,
     acknowledged: usize,
     missing: Vec<Missing<'a>>,
+    /// A node that has accepted a message of a client, and whose group was not drained.
+    undrained: Option<&'a str>,
     /// For each unknown dequeue before it was first empty, until when that may well have taken a message.
     taking_until_us: Vec<u64>,
     /// The unknown dequeues during faults, and in all.
@@ -65,6 +78,7 @@ impl<'a> Drained<'a> {
             last,
             acknowledged: 0,
             missing: Vec::new(),
+            undrained: None,
             taking_until_us: Vec::new(),
             unknown_in_faults: 0,
             unknown: 0,
@@ -127,7 +141,7 @@ impl History {
 
     /// What its drained queues have not delivered.
     pub fn undelivered(&self) -> Undelivered {
-        let queues = self.drained();
+        let queues = self.drained(Verdict::Pass);
         Undelivered {
             messages: queues.iter().map(|it| it.missing.len()).sum(),
             unknown_dequeues: queues.iter().map(|it| it.unknown).sum(),
@@ -136,23 +150,27 @@ impl History {
 
     /// The gap of drained queues that lack more messages than a pass may leave in doubt.
     pub fn gap_of_drains(&self) -> Option<Gap> {
-        let queues = self.drained();
-        let undelivered = self.undelivered();
+        let queues = self.drained(Verdict::Pass);
+        let mut missing = queues.iter().flat_map(|it| &it.missing);
+        if let Some(held) = missing.find(|it| it.is_held) {
+            return Some(Gap::UndrainedNode(held.enqueue.node.to_string()));
+        }
         // Otherwise a long wait at a node with errors would explain any loss.
         let is_unexplained = queues.iter().any(|it| !it.is_explained());
-        let acknowledged: usize = queues.iter().map(|it| it.acknowledged).sum();
-        let in_faults: usize = queues.iter().map(|it| it.unknown_in_faults).sum();
+        let sum = |count: fn(&Drained) -> usize| queues.iter().map(count).sum::<usize>();
+        let acknowledged = sum(|it| it.acknowledged);
+        let excused = sum(|it| it.unknown_in_faults.min(it.missing.len()));
         let doubtful_max =
-            (in_faults + acknowledged.div_ceil(UNEXCUSED_PARTS)).min(acknowledged / DOUBTFUL_PARTS);
-        let is_much = undelivered.messages > doubtful_max;
-        let held = queues
-            .iter()
-            .flat_map(|it| &it.missing)
-            .find(|it| it.is_held);
-        (is_unexplained || is_much).then(|| match held {
-            Some(it) => Gap::UndrainedNode(it.enqueue.node.to_string()),
-            None => Gap::Undelivered(undelivered),
-        })
+            (excused + acknowledged.div_ceil(UNEXCUSED_PARTS)).min(acknowledged / DOUBTFUL_PARTS);
+        let is_much = sum(|it| it.missing.len()) > doubtful_max;
+        (is_unexplained || is_much).then(|| Gap::Undelivered(self.undelivered()))
+    }
+
+    /// The gap of a node that was not drained. It may have copies even if no message is missing.
+    pub fn gap_of_doubles(&self) -> Option<Gap> {
+        let queues = self.drained(Verdict::Pass);
+        let node = queues.iter().find_map(|it| it.undrained)?;
+        Some(Gap::UndrainedNode(node.to_owned()))
     }
 
     pub(crate) fn gap_of_queues(&self) -> Option<Gap> {
@@ -164,7 +182,7 @@ impl History {
     }
 
     pub(crate) fn accounts_of_queues(&self) -> impl Iterator<Item = Account<'_>> {
-        self.drained().into_iter().map(|queue| {
+        self.drained(Verdict::Loss).into_iter().map(|queue| {
             let mut account = Account::of(queue.last);
             let missing: Vec<_> = queue.missing.iter().filter(|it| !it.is_held).collect();
             let lacks = Undelivered {
@@ -186,31 +204,35 @@ impl History {
         })
     }
 
-    fn drained(&self) -> Vec<Drained<'_>> {
-        let mut lasts = HashMap::new();
-        let mut asked = HashSet::new();
-        for it in self.final_reads.iter().filter(|it| it.action.is_of_queue()) {
-            asked.extend((it.outcome != Outcome::Unknown).then_some((&it.key, &it.node)));
-            if it.outcome == Outcome::Ok {
+    fn drained(&self, verdict: Verdict) -> Vec<Drained<'_>> {
+        let delivered: HashSet<_> = self.deliveries().map(message).collect();
+        let sharing = Sharing::of(self, &delivered);
+        let is_apart = verdict == Verdict::Pass || sharing.are_independent();
+        let (mut lasts, mut drained) = (HashMap::new(), HashSet::new());
+        for it in &self.final_reads {
+            if it.action.is_of_queue() && it.outcome == Outcome::Ok {
                 lasts.extend([Some(&it.node), None].map(|node| ((&it.key, node), it)));
+                drained.insert((&it.key, sharing.group(&it.node)));
             }
         }
-        let sharing = Sharing::of(self);
-        let delivered: HashSet<_> = self.deliveries().map(message).collect();
         let mut queues = BTreeMap::new();
         for it in &self.of_logs {
             let own = lasts.get(&(&it.key, Some(&it.node)));
             let Some(&last) = own.or_else(|| lasts.get(&(&it.key, None))) else {
                 continue;
             };
-            let part = (&it.key, sharing.are_independent().then_some(&it.node));
+            let group = sharing.group(&it.node);
+            let part = (&it.key, is_apart.then_some(group));
             let queue = queues.entry(part).or_insert_with(|| Drained::by(last));
             match (&it.action, it.outcome) {
                 (Action::Enqueue { .. }, Outcome::Ok) if it.end_us <= Some(last.begin_us) => {
                     queue.acknowledged += 1;
+                    let is_held = !drained.contains(&(&it.key, group));
+                    // The preflight has drained its own message.
+                    if is_held && it.client.is_some() {
+                        queue.undrained = Some(&it.node);
+                    }
                     if !delivered.contains(&message(it)) {
-                        let is_held =
-                            !sharing.shares(&it.node) && !asked.contains(&(&it.key, &it.node));
                         queue.missing.push(Missing {
                             enqueue: it,
                             last,

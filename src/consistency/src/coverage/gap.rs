@@ -47,7 +47,7 @@ pub enum Gap {
     NoDelivery,
     /// Too many messages may be lost, or taken by dequeues with an unknown outcome.
     Undelivered(Undelivered),
-    /// This node may have the missing messages of a queue.
+    /// This node may still have messages of a queue.
     UndrainedNode(String),
 }
 
@@ -124,7 +124,7 @@ impl fmt::Display for Gap {
             ),
             Self::UndrainedNode(node) => write!(
                 f,
-                "{node} was not drained, and may have the missing messages, since no other node has delivered any of its messages; start or resume it before the claim"
+                "{node} was not drained, and may still have messages, since no delivery shows that it shares its queues with a drained node; end its faults before the claim, so that it serves dequeues"
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

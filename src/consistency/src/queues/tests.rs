@@ -1,14 +1,17 @@
 //! Short histories of one queue.
 
+use fastrand::Rng;
+
 use crate::{Action, Anomaly, Gap, History, Operation, Outcome};
 
-/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A `B` in front sends it to that node instead of A. It has been stored and read again.
+/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A capital in front sends it to that node instead of A. It has been stored and read again.
 fn history(text: &str) -> History {
     let mut history = History::default();
     for (word, at) in format!("+1 +2 +3 -3 -1 -2 {text}").split(' ').zip(0..) {
-        let (node, word) = word
-            .strip_prefix('B')
-            .map_or(("A", word), |rest| ("B", rest));
+        let (node, word) = match word.split_at(1) {
+            ("+" | "-" | ".", _) => ("A", word),
+            both => both,
+        };
         let value = word[1..].trim_end_matches(['?', '!']);
         let action = match &word[..1] {
             "+" => Action::Enqueue {
@@ -26,7 +29,7 @@ fn history(text: &str) -> History {
         let operation = Operation::new(node, "q", action, 2 * at).ended(outcome, 2 * at + 1);
         match word {
             "." | ".!" => history.add_final_reads([operation]),
-            _ => _ = history.push(&operation),
+            _ => _ = history.push(&operation.by(Some(1))),
         }
     }
     History::from_lines(history.lines()).unwrap()
@@ -83,8 +86,12 @@ fn only_the_messages_of_an_undrained_node_may_wait_there() {
         ("B+b .", 0, true),
         ("+a B+b .", 1, true),
         ("+a B+b . B.", 2, false),
+        ("B+b B-? .", 0, true),
+        ("B+b . B.!", 0, true),
         // A deposed leader.
-        ("B+b . B.!", 1, false),
+        ("B+b B+c -c B-c . B.!", 1, false),
+        ("B+b B+c C-c .", 0, true),
+        ("B+b B+c C-c C+d -d .", 1, false),
         ("B+b B+c -c .", 1, false),
     ] {
         let history = history(text);
@@ -117,4 +124,102 @@ fn a_dequeue_explains_no_loss_of_an_independent_node() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn an_undrained_node_may_have_copies_of_delivered_messages() {
+    let enough: Vec<_> = (10..30).map(|it| format!("+{it} -{it}")).collect();
+    for (text, is_open) in [
+        ("B+b B-b .", true),
+        ("B+b B-b . B.!", true),
+        ("B+b B-b . B.", false),
+        ("B+b -b .", false),
+        ("B+b? B+c! .", false),
+    ] {
+        let mut history = history(&format!("{} {text}", enough.join(" ")));
+        let is_undrained = |it: &History| matches!(it.stored_gap(), Some(Gap::UndrainedNode(_)));
+        assert!(!is_undrained(&history), "{text}");
+        history.forbid_doubles();
+        assert_eq!(
+            is_undrained(&history),
+            is_open,
+            "{text}: {:?}",
+            history.stored_gap()
+        );
+    }
+}
+
+/// The queue behind one or more simulated nodes.
+#[derive(Debug, Default)]
+struct Store {
+    waiting: Vec<usize>,
+    dropped: usize,
+    /// The unknown dequeues that took nothing. No checker can tell a drop from what they might have taken.
+    idle_errors: usize,
+}
+
+/// Four nodes on up to four stores. In the end, each but A may be stopped or refuse.
+fn simulate(random: &mut Rng) -> (String, [Store; 4]) {
+    let mut stores = <[Store; 4]>::default();
+    let store_count = random.usize(1..=4);
+    let nodes = ["A", "B", "C", "D"].map(|it| (it, random.usize(..store_count)));
+    let mut words = Vec::new();
+    for value in 10..random.usize(10..100) {
+        let (node, store) = nodes[random.usize(..4)];
+        let store = &mut stores[store];
+        let word = match random.u8(..50) {
+            0 => {
+                store.dropped += 1;
+                format!("+{value}")
+            }
+            1 | 2 => {
+                store.idle_errors += usize::from(random.bool() || store.waiting.pop().is_none());
+                "-?".to_owned()
+            }
+            3..24 if !store.waiting.is_empty() => format!("-{}", store.waiting.remove(0)),
+            _ => {
+                store.waiting.push(value);
+                format!("+{value}")
+            }
+        };
+        words.push(format!("{node}{word}"));
+    }
+    for (node, store) in nodes {
+        if node == "A" || random.u8(..4) > 0 {
+            words.extend(
+                stores[store]
+                    .waiting
+                    .drain(..)
+                    .map(|it| format!("{node}-{it}")),
+            );
+            words.push(format!("{node}."));
+        } else if random.bool() {
+            words.push(format!("{node}.!"));
+        }
+    }
+    (words.join(" "), stores)
+}
+
+#[test]
+fn verdicts_are_true_however_the_nodes_share_the_queue() {
+    let (mut passes, mut losses) = (0, 0);
+    for seed in 0..500 {
+        let (text, stores) = simulate(&mut Rng::with_seed(seed));
+        let history = history(&text);
+        let lost = history.losses().map_or(0, |it| it.lost);
+        assert!(
+            lost <= stores.iter().map(|it| it.dropped).sum(),
+            "{text}: {stores:?}"
+        );
+        losses += usize::from(lost > 0);
+        if history.gap_of_drains().is_none() {
+            passes += 1;
+            let is_whole = |it: &Store| it.waiting.is_empty() && it.dropped <= it.idle_errors;
+            assert!(stores.iter().all(is_whole), "{text}: {stores:?}");
+        }
+    }
+    assert!(
+        passes > 100 && losses > 100,
+        "{passes} passes, {losses} losses"
+    );
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, sleep};
-use trellis_consistency::{Action, Gap, Operation, Outcome};
+use trellis_consistency::{Action, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::{
@@ -59,24 +59,26 @@ impl KvSession {
             (Some(declared), Purpose::Losses) => declared.max(within),
             _ => within,
         };
-        let deadline = Instant::now() + wait;
+        let mut deadline = Instant::now() + wait;
         let mut is_last = wait.is_zero();
+        let mut was_whole = false;
         loop {
             for last in &mut lasts {
                 (last.begin_us, last.end_us) = (empty_us, Some(self.recorder.now_us()));
             }
             self.recorder.history().add_final_reads(lasts);
-            if purpose == Purpose::Order {
-                if is_last || !self.violations().is_empty() {
-                    break;
-                }
-            } else {
-                let Some(gap) = self.recorder.history().gap_of_drains() else {
-                    break;
-                };
-                if is_last {
-                    return Err(StepError::inconclusive(gap.to_string()));
-                }
+            let gap = match purpose {
+                Purpose::Order if !self.violations().is_empty() => break,
+                Purpose::Order => self.recorder.history().gap_of_doubles(),
+                _ => self.recorder.history().gap_of_drains(),
+            };
+            match gap {
+                Some(gap) if is_last => return Err(StepError::inconclusive(gap.to_string())),
+                None if purpose != Purpose::Order || wait.is_zero() => break,
+                // The time for redeliveries counts from the first drain that leaves out no messages.
+                None if !was_whole => (was_whole, deadline) = (true, Instant::now() + wait),
+                None if is_last => break,
+                _ => {}
             }
             // A node that cannot be drained again may have the missing messages by now.
             self.recorder.history().clear_final_reads_of_lists(None);
@@ -85,10 +87,6 @@ impl KvSession {
             (readers, lasts) = self.drain_nodes(&queues, within).await?;
         }
         let history = self.recorder.history();
-        // Its messages may be doubled too.
-        if let Some(gap @ Gap::UndrainedNode(_)) = history.gap_of_drains() {
-            return Err(StepError::inconclusive(gap.to_string()));
-        }
         let evidence = readers.evidence(history.len(), began)?;
         let undelivered = history.undelivered();
         if purpose == Purpose::Order || undelivered.messages == 0 {
@@ -115,28 +113,22 @@ impl KvSession {
                 for queue in queues {
                     let (drained, answerers) =
                         with_answerers(node.name(), self.drain_queue(&node, queue, within)).await;
-                    let outcome = match drained {
+                    match drained {
                         Ok(()) => {
                             undrained.retain(|it| *it != queue);
                             readers.add(node.name(), answerers);
-                            Outcome::Ok
+                            let empty = Action::Dequeue { value: None };
+                            let last = Operation::new(node.name().as_str(), queue, empty, 0);
+                            lasts.push(last.ended(Outcome::Ok, 0));
                         }
                         Err(KvError::NotLeader { .. }) => {
                             readers.refused.push(node.name().clone());
-                            Outcome::Failed
                         }
                         Err(error) => {
                             return Err(StepError::from(error)
                                 .within(format!("cannot drain {queue} through {node}")));
                         }
-                    };
-                    let last = Operation::new(
-                        node.name().as_str(),
-                        queue,
-                        Action::Dequeue { value: None },
-                        0,
-                    );
-                    lasts.push(last.ended(outcome, 0));
+                    }
                 }
             }
             let Some(queue) = undrained.first() else {

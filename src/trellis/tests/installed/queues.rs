@@ -4,9 +4,10 @@ use test_support::trellis_command::TrellisCommand;
 
 use super::{SLEEPER, assert_steps, with_file};
 
-/// A queue in a file. It shows its habit with the message 5. For a pipe `dropped`, it drops the next message and then writes there.
+/// A queue in a file. It shows its habit with the message 5. For a pipe `dropped`, it drops the next message and then writes there. With a file `busy`, it refuses.
 const QUEUE: &str = r#"
 cd "$1"; touch "$3"; exec 9>lock; flock 9
+if [ -e busy ]; then echo BUSY >&2; exit 1; fi
 if [ -n "$4" ] && [ -p dropped ]; then echo >dropped; rm dropped; exit; fi
 case $2.$4 in
     drops.5) ;;
@@ -28,7 +29,7 @@ const CLIENTS: &str = "Given a cluster of 1 node
 fn with_habit(habit: &str) -> TrellisCommand {
     let command = format!("run sh queue.sh {{{{ node.data }}}} {habit} {{{{ queue }}}}");
     let trellis = with_file(&format!(
-        "{SLEEPER}redelivery_within = '2s'\nclient.queue = {{ enqueue = '{command} {{{{ value }}}}', dequeue = '{command}' }}"
+        "{SLEEPER}redelivery_within = '2s'\nclient.refused = ['BUSY']\nclient.queue = {{ enqueue = '{command} {{{{ value }}}}', dequeue = '{command}' }}"
     ));
     trellis.write("queue.sh", QUEUE);
     trellis
@@ -124,4 +125,23 @@ fn a_stopped_node_excuses_only_its_own_messages() {
         let steps = format!("{clients}\n{drops}And I stop NODE_2\nThen {claim}");
         assert_steps(&trellis, &steps, 1, &expected);
     }
+}
+
+#[test]
+fn the_messages_of_a_node_that_refuses_are_not_judged() {
+    let clients = CLIENTS.replace("1 node", "2 nodes");
+    let trellis = with_habit("none");
+    trellis.write(
+        "refuse.sh",
+        "cd \"$1\"; mkfifo dropped; cat dropped; touch busy",
+    );
+    let steps = format!(
+        "{clients}\nAnd I run \"sh refuse.sh {{{{ node.data }}}}\" on NODE_2\nThen no message is doubled"
+    );
+    assert_steps(
+        &trellis,
+        &steps,
+        1,
+        &["NODE_2 was not drained", "kind: inconclusive"],
+    );
 }
