@@ -212,7 +212,7 @@ impl History {
         for it in &self.final_reads {
             if it.action.is_of_queue() && it.outcome == Outcome::Ok {
                 lasts.extend([Some(&it.node), None].map(|node| ((&it.key, node), it)));
-                drained.insert((&it.key, sharing.group(&it.node)));
+                drained.insert(sharing.group(it));
             }
         }
         let mut queues = BTreeMap::new();
@@ -221,13 +221,13 @@ impl History {
             let Some(&last) = own.or_else(|| lasts.get(&(&it.key, None))) else {
                 continue;
             };
-            let group = sharing.group(&it.node);
+            let group = sharing.group(it);
             let part = (&it.key, is_apart.then_some(group));
             let queue = queues.entry(part).or_insert_with(|| Drained::by(last));
             match (&it.action, it.outcome) {
                 (Action::Enqueue { .. }, Outcome::Ok) if it.end_us <= Some(last.begin_us) => {
                     queue.acknowledged += 1;
-                    let is_held = !drained.contains(&(&it.key, group));
+                    let is_held = !drained.contains(&group);
                     // The preflight has drained its own message.
                     if is_held && it.client.is_some() {
                         queue.undrained = Some(&it.node);

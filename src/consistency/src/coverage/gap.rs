@@ -124,7 +124,7 @@ impl fmt::Display for Gap {
             ),
             Self::UndrainedNode(node) => write!(
                 f,
-                "{node} was not drained, and may still have messages, since no delivery shows that it shares its queues with a drained node; end its faults before the claim, so that it serves dequeues"
+                "{node} was not drained, and may still have messages, since no delivery shows that it shares their queue with a drained node; at the claim, it must have no fault and serve dequeues"
             ),
             Self::NoFinalRead(key) => write!(f, "{key:?} was not read in the end"),
         }

@@ -1,18 +1,21 @@
-//! Which nodes serve the same queues, as their deliveries show.
+//! Which nodes serve the same queue, as their deliveries show.
 
 use std::collections::{HashMap, HashSet};
 
 use super::message;
-use crate::{History, Outcome};
+use crate::{History, Operation, Outcome};
 
 /// Nodes of one queue do not take so many turns in accepting messages, and then each deliver only their own. A failover is one turn.
 const TURNS_MIN: usize = 10;
 
-/// Two nodes are in one group if one has delivered a message that was sent to the other.
+/// A queue and a node.
+type Place<'a> = (&'a str, &'a str);
+
+/// Two nodes are in one group of a queue if one has delivered a message of it that was sent to the other.
 #[derive(Default)]
 pub(super) struct Sharing<'a> {
-    /// Leads from each node towards the one that names its group.
-    parents: HashMap<&'a str, &'a str>,
+    /// Leads from each place towards the one that names its group.
+    parents: HashMap<Place<'a>, Place<'a>>,
     /// The delivered messages that follow one of another node, in the queue with the most.
     turns: usize,
 }
@@ -20,9 +23,9 @@ pub(super) struct Sharing<'a> {
 impl<'a> Sharing<'a> {
     pub(super) fn of(history: &'a History, delivered: &HashSet<(&str, Option<&str>)>) -> Self {
         let mut sharing = Self::default();
-        let (mut receivers, mut queues) = (HashMap::new(), HashMap::new());
+        let (mut enqueues, mut queues) = (HashMap::new(), HashMap::new());
         for it in history.enqueues() {
-            receivers.insert(message(it), &it.node);
+            enqueues.insert(message(it), it);
             if it.outcome == Outcome::Ok {
                 let (latest, turns) = queues.entry(&it.key).or_insert((&it.node, 0));
                 *turns += usize::from(delivered.contains(&message(it)) && **latest != it.node);
@@ -31,8 +34,8 @@ impl<'a> Sharing<'a> {
             }
         }
         for it in history.deliveries() {
-            let receiver = receivers.get(&message(it)).copied().unwrap_or(&it.node);
-            let [one, other] = [receiver, &it.node].map(|node| sharing.group(node));
+            let enqueue = enqueues.get(&message(it)).copied().unwrap_or(it);
+            let (one, other) = (sharing.group(enqueue), sharing.group(it));
             if one != other {
                 sharing.parents.insert(other, one);
             }
@@ -40,11 +43,12 @@ impl<'a> Sharing<'a> {
         sharing
     }
 
-    pub(super) fn group(&self, mut node: &'a str) -> &'a str {
-        while let Some(parent) = self.parents.get(node) {
-            node = parent;
+    pub(super) fn group(&self, operation: &'a Operation) -> Place<'a> {
+        let mut place = (operation.key.as_str(), operation.node.as_str());
+        while let Some(&parent) = self.parents.get(&place) {
+            place = parent;
         }
-        node
+        place
     }
 
     /// Whether a dequeue takes only messages that were sent to its node. Otherwise two groups may yet be one.

@@ -149,6 +149,18 @@ fn an_undrained_node_may_have_copies_of_delivered_messages() {
     }
 }
 
+#[test]
+fn nodes_that_share_one_queue_need_not_share_another() {
+    let mut history = history("B+b -b .");
+    let done = |node, action, at| Operation::new(node, "other", action, at).ended(Outcome::Ok, at);
+    history.push(&done("B", Action::Enqueue { value: "c".into() }, 20).by(Some(1)));
+    history.add_final_reads([done("A", Action::Dequeue { value: None }, 21)]);
+    assert!(history.losses().is_none());
+    for gap in [history.gap_of_drains(), history.gap_of_doubles()] {
+        assert!(matches!(gap, Some(Gap::UndrainedNode(_))), "{gap:?}");
+    }
+}
+
 /// The queue behind one or more simulated nodes.
 #[derive(Debug, Default)]
 struct Store {

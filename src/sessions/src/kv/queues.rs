@@ -88,6 +88,7 @@ impl KvSession {
         }
         let history = self.recorder.history();
         let evidence = readers.evidence(history.len(), began)?;
+        let evidence = self.cluster().with_left_out(evidence);
         let undelivered = history.undelivered();
         if purpose == Purpose::Order || undelivered.messages == 0 {
             return Ok(evidence);

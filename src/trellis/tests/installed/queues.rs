@@ -145,3 +145,16 @@ fn the_messages_of_a_node_that_refuses_are_not_judged() {
         &["NODE_2 was not drained", "kind: inconclusive"],
     );
 }
+
+#[test]
+fn a_shared_queue_passes_without_a_stopped_node_and_names_it() {
+    let trellis = with_habit("none");
+    trellis.write("queue.sh", &QUEUE.replace("cd \"$1\";", ""));
+    let clients = CLIENTS.replace("1 node", "2 nodes");
+    trellis.write_scenario(&format!(
+        "{clients}\nAnd I stop NODE_2\nThen no message is doubled"
+    ));
+    trellis
+        .call(&["test", "-v"])
+        .assert(0, &["left out: NODE_2 (stopped)"]);
+}
