@@ -50,11 +50,12 @@ fn a_fork_is_found_at_any_depth_and_height() {
 #[test]
 fn a_logos_fork_that_grows_slowly_is_found_although_its_slots_are_not_final() {
     let (trellis, peers) = (trellis(), peers(&Roughness::default()));
-    for missed in [200, 5_000] {
+    // The last one has a later slot than the head of the peers.
+    for (missed, behind) in [(200, 203), (5_000, 5_003), (200, 199)] {
         let local = near(LongChain {
             fork: 1_000_000,
             missed,
-            ..LongChain::of_height(HEIGHT - missed - 3)
+            ..LongChain::of_height(HEIGHT - behind)
         });
         let line = line("--wire logos --every-ms 50", &local, &peers);
         trellis.start(&words(&line)).wait_for("forked");

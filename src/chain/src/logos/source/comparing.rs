@@ -49,7 +49,7 @@ impl LogosSource {
         }
     }
 
-    /// Whether `block` is among those from the last final one to `tip`; `None` unless its height or its slot is.
+    /// Whether `block` is among those from the last final one to `tip`; `None` if both its height and its slot are below them.
     async fn has_recent(
         &self,
         tip: &BlockPosition,
@@ -60,11 +60,9 @@ impl LogosSource {
         if let Some(id) = id_in(&ids, tip, block.height) {
             return Ok(Some(id == block.id));
         }
-        // A branch that grows slowly has recent slots at old heights.
-        let lowest = ids
-            .last()
-            .filter(|_| tip.slot >= Some(slot) && !ids.contains(&block.id));
-        let Some(lowest) = lowest else {
+        // A branch that grows slowly has recent slots at old heights, even later ones than `tip`.
+        let is_lower = block.height < tip.height && !ids.contains(&block.id);
+        let Some(lowest) = ids.last().filter(|_| is_lower) else {
             return Ok(None);
         };
         let lowest_slot = self.block(*lowest).await?.and_then(|it| it.slot);
