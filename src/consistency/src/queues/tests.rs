@@ -150,6 +150,16 @@ fn an_undrained_node_may_have_copies_of_delivered_messages() {
 }
 
 #[test]
+fn a_node_that_had_only_the_message_of_the_preflight_needs_no_drain() {
+    for (client, is_open) in [(None, false), (Some(1), true)] {
+        let mut history = history("B-b .");
+        let enqueue = Operation::new("B", "q", Action::Enqueue { value: "b".into() }, 0);
+        history.push(&enqueue.ended(Outcome::Ok, 1).by(client));
+        assert_eq!(history.gap_of_doubles().is_some(), is_open, "{client:?}");
+    }
+}
+
+#[test]
 fn nodes_that_share_one_queue_need_not_share_another() {
     let mut history = history("B+b -b .");
     let done = |node, action, at| Operation::new(node, "other", action, at).ended(Outcome::Ok, at);
