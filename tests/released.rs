@@ -36,8 +36,9 @@ const KV_NODE: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
 const V0_0_2: &str = "e283cb3";
 const V0_1_0: &str = "ba129d29";
 const V0_1_1: &str = "5e2428ff";
+const V0_1_2: &str = "26d14e17";
 /// The releases whose folders have `commands` and `runs`.
-const RELEASES: [&str; 3] = [V0_0_2, V0_1_0, V0_1_1];
+const RELEASES: [&str; 4] = [V0_0_2, V0_1_0, V0_1_1, V0_1_2];
 
 #[test]
 fn flags_and_variables_are_accepted() {

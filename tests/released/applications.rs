@@ -1,50 +1,50 @@
-//! The keys that 0.1.1 added to application, scenario and cluster files keep their meaning.
+//! The keys that 0.1.1 and 0.1.2 added to application, scenario, cluster and settings files keep their meaning.
+
+use std::time::Duration;
 
 use trellis::AppFile;
 use trellis_scenario::ScenarioFile;
+use trellis_settings::{Dialect, Settings};
 
-use crate::{V0_1_1, sample_of, trellis_of};
+use crate::{TRELLIS, V0_1_1, V0_1_2, read, sample_of, trellis_of};
 
 #[test]
 fn consoles_requests_and_drivers_run_transactions() {
-    assert_passes("transactions", 3);
+    assert_passes(V0_1_1, "transactions", 3);
 }
 
 #[test]
 fn consoles_requests_and_drivers_send_and_poll() {
-    assert_passes("logs", 3);
+    assert_passes(V0_1_1, "logs", 3);
 }
 
 #[test]
 fn commands_and_drivers_delete_keys() {
-    assert_passes("keys", 2);
+    assert_passes(V0_1_1, "keys", 2);
 }
 
 #[test]
 fn own_phrases_run_and_are_inherited() {
-    assert_passes("phrases", 2);
+    assert_passes(V0_1_1, "phrases", 2);
 }
 
 #[test]
 fn declared_faults_are_injected_and_healed() {
-    assert_passes("faults", 1);
+    assert_passes(V0_1_1, "faults", 1);
 }
 
 #[test]
 fn the_table_membership_changes_the_voters() {
-    assert_passes("members", 1);
+    assert_passes(V0_1_1, "members", 1);
 }
 
 #[test]
 fn a_client_with_statuses_and_redirects_is_read() {
-    let file = AppFile::load(&sample_of(V0_1_1, "project/apps/http.toml")).unwrap();
-    assert!(file.has_client());
+    assert!(app_file(V0_1_1, "http").has_client());
 }
 
 #[test]
 fn scenario_files_with_transactions_logs_ledgers_and_later_faults_are_valid() {
-    let mut apps = trellis::applications();
-    apps.add_folder(&sample_of(V0_1_1, "project/apps"));
     for name in [
         "transactions",
         "logs",
@@ -53,10 +53,7 @@ fn scenario_files_with_transactions_logs_ledgers_and_later_faults_are_valid() {
         "disks",
         "declared",
     ] {
-        let path = sample_of(V0_1_1, &format!("project/scenarios/{name}.toml"));
-        let file = ScenarioFile::load(&path).unwrap();
-        let app = apps.choose(file.app.as_deref()).unwrap();
-        file.scenario(app).build().expect(name);
+        assert_valid(V0_1_1, name);
     }
 }
 
@@ -70,9 +67,101 @@ fn a_cluster_file_gives_its_nodes_initial_peers() {
     assert_eq!(up.wait().0, Some(0));
 }
 
+#[test]
+fn requests_and_drivers_enqueue_and_dequeue() {
+    assert_passes(V0_1_2, "queues", 2);
+}
+
+#[test]
+fn a_node_crashes_at_its_file_calls_and_at_a_log_line() {
+    assert_passes(V0_1_2, "crash-points", 1);
+}
+
+#[test]
+fn requests_have_a_sequence_and_own_phrases_pass_on_their_text() {
+    assert_passes(V0_1_2, "requests", 2);
+}
+
+#[test]
+fn blocks_with_times_are_read() {
+    assert_passes(V0_1_2, "chain", 2);
+}
+
+#[test]
+fn the_times_of_failover_redelivery_and_blocks_are_read() {
+    let queues = app_file(V0_1_2, "requests");
+    assert_eq!(queues.failover_within(), Some(Duration::from_secs(45)));
+    assert_eq!(queues.redelivery_within(), Some(Duration::from_millis(200)));
+    let chain = app_file(V0_1_2, "chain");
+    let block_time = chain.chain().unwrap().block_time();
+    assert_eq!(block_time, Some(Duration::from_secs(12)));
+}
+
+#[test]
+fn steady_overrides_the_default_of_a_chain() {
+    let is_steady = |name| app_file(V0_1_2, name).chain().unwrap().is_always_steady();
+    assert!(is_steady("steady-chain"));
+    assert!(!is_steady("chain"));
+}
+
+#[test]
+fn scenario_files_with_queues_expected_statuses_and_torn_writes_are_valid() {
+    for name in ["queues", "requests", "writes"] {
+        assert_valid(V0_1_2, name);
+    }
+}
+
+#[test]
+fn settings_select_a_dialect() {
+    let folder = sample_of(V0_1_2, "project/settings");
+    for (name, dialect) in [
+        ("trellis", Dialect::Trellis),
+        ("logos-qa", Dialect::LogosQa),
+    ] {
+        let file = folder.join(format!("{name}.toml"));
+        let settings = Settings::load(Some(&file), &folder).unwrap();
+        assert_eq!(settings.dialect(), dialect);
+    }
+}
+
+/// `--help` does not list this variable, so `commands/` cannot have it.
+#[test]
+fn a_variable_selects_the_portable_path() {
+    let trellis = trellis_of(V0_1_2, "project").portable();
+    let printed = trellis.call(&["test", "features/crash-points.feature"]);
+    printed.assert(2, &["TRELLIS_PORTABLE is set"]);
+}
+
+/// Devchain takes the place of the Logos node.
+#[test]
+fn the_files_of_init_logos_run_without_key_args() {
+    let trellis = trellis_of(V0_1_2, "logos");
+    let program = format!("{TRELLIS:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain' }}");
+    let file = read(&trellis.path("apps/logos.toml"))
+        .replace("\"logos-blockchain-node\"", &program)
+        .replace("\"3000/udp\"", "3000");
+    trellis.write("apps/logos.toml", &file);
+    let printed = trellis.call(&["test", "features/payment.feature"]);
+    printed.assert(0, &["1 passed, 0 failed"]);
+}
+
+fn app_file(release: &str, name: &str) -> AppFile {
+    AppFile::load(&sample_of(release, &format!("project/apps/{name}.toml"))).unwrap()
+}
+
 #[track_caller]
-fn assert_passes(feature: &str, scenarios: usize) {
-    let trellis = trellis_of(V0_1_1, "project");
+fn assert_valid(release: &str, scenario: &str) {
+    let mut apps = trellis::applications();
+    apps.add_folder(&sample_of(release, "project/apps"));
+    let path = sample_of(release, &format!("project/scenarios/{scenario}.toml"));
+    let file = ScenarioFile::load(&path).unwrap();
+    let app = apps.choose(file.app.as_deref()).unwrap();
+    file.scenario(app).build().expect(scenario);
+}
+
+#[track_caller]
+fn assert_passes(release: &str, feature: &str, scenarios: usize) {
+    let trellis = trellis_of(release, "project");
     let printed = trellis.call(&["test", &format!("features/{feature}.feature")]);
     printed.assert(0, &[&format!("{scenarios} passed, 0 failed")]);
 }

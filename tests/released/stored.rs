@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use trellis_report::EventReader;
 
-use crate::{RELEASES, V0_0_2, V0_1_0, V0_1_1, parse, read, sample_of, trellis_of};
+use crate::{RELEASES, V0_0_2, V0_1_0, V0_1_1, V0_1_2, parse, read, sample_of, trellis_of};
 
 const RUNS: [&str; 2] = ["features", "scenario"];
 
@@ -14,7 +14,12 @@ fn every_field_of_every_event_is_read() {
         let mut reader = EventReader::open(&folder).unwrap();
         for line in read(&folder.join("events.ndjson")).lines() {
             let event = reader.next_event().unwrap().expect(line);
-            assert_contains(&json!(event), &parse(line), line);
+            let mut released = parse(line);
+            // This field only repeats that of `attempt_failed`, from which the reader takes it.
+            if released["type"] == "attempt_finished" {
+                released.as_object_mut().unwrap().remove("kind");
+            }
+            assert_contains(&json!(event), &released, line);
         }
         assert_eq!(reader.next_event().unwrap(), None);
     }
@@ -62,6 +67,12 @@ fn check_history_gives_the_released_verdicts() {
         (V0_1_1, "transactions-violation", 1),
         (V0_1_1, "logs", 0),
         (V0_1_1, "logs-violation", 1),
+        (V0_1_2, "queues", 0),
+        (V0_1_2, "queues-doubled", 1),
+        (V0_1_2, "queues-lost", 1),
+        (V0_1_2, "jepsen-register", 0),
+        (V0_1_2, "jepsen-keys-violation", 1),
+        (V0_1_2, "jepsen-lists-violation", 1),
     ] {
         let trellis = trellis_of(release, "histories");
         let released = read(&trellis.path(&format!("{name}.txt")));
@@ -78,7 +89,9 @@ fn check_history_gives_the_released_verdicts() {
             .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
         let lines: Vec<String> = lines.collect();
         assert!(!lines.is_empty());
-        let printed = trellis.call(&["check-history", &format!("{name}.ndjson")]);
+        let is_jepsen = name.starts_with("jepsen-");
+        let extension = if is_jepsen { "edn" } else { "ndjson" };
+        let printed = trellis.call(&["check-history", &format!("{name}.{extension}")]);
         printed.assert(code, &lines.iter().map(String::as_str).collect::<Vec<_>>());
     }
 }
