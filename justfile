@@ -47,7 +47,7 @@ dist:
     .ci/dist
 
 # Compares the public API with releases; needs jq and `cargo install cargo-semver-checks`.
-semver +RELEASES="5e2428ff ba129d29":
+semver +RELEASES="26d14e17 5e2428ff ba129d29":
     .ci/semver {{RELEASES}}
 
 # The book; needs `cargo install mdbook`.

@@ -29,6 +29,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-steps",
         ],
     ),
+    ("released-paths-26d14e17", &[]),
     ("released-paths-5e2428ff", &[]),
     ("released-paths-ba129d29", &[]),
     ("outside-crate", &["trellis"]),
