@@ -25,7 +25,7 @@ use std::{
 
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
 
-use allowed::ALLOWED;
+use allowed::{ALLOWED, ALLOWED_EVERYWHERE};
 
 /// The folders with sources.
 const ALL: &[&str] = &["src", "steps", "fixtures", "tests"];
@@ -53,7 +53,7 @@ fn only_listed_dependencies_between_crates_exist() {
             .iter()
             .filter(|edge| edge.kind != DependencyKind::Development)
             .map(|edge| edge.name.as_str())
-            .filter(|name| members.contains(name));
+            .filter(|name| members.contains(name) && !ALLOWED_EVERYWHERE.contains(name));
         for edge in edges {
             assert!(
                 allowed[package.name.as_str()].contains(edge),
@@ -169,6 +169,17 @@ fn http_clients_are_built_in_one_place() {
     let is_exempt = |file: &Path| file.starts_with("src/http") || file.ends_with("layering.rs");
     for file in rust_files(ALL).filter(|file| !is_exempt(file)) {
         assert_absent(&file, &builders, "build the client with node_http");
+    }
+}
+
+#[test]
+fn async_traits_use_the_attribute_that_compiles_faster() {
+    // The facade exports the original attribute, which needs no further dependency.
+    let is_exempt =
+        |file: &Path| file.starts_with("src/async-trait") || file == "src/trellis/src/lib.rs";
+    for file in rust_files(&["src", "steps", "fixtures"]).filter(|file| !is_exempt(file)) {
+        let originals = ["use async_trait::", "#[async_trait::"];
+        assert_absent(&file, &originals, "use quick_async_trait::async_trait");
     }
 }
 

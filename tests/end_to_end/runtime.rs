@@ -325,7 +325,7 @@ struct PortTaker {
     taken: Arc<Mutex<BTreeMap<NodeName, TcpListener>>>,
 }
 
-#[async_trait::async_trait]
+#[quick_async_trait::async_trait]
 impl Application for PortTaker {
     delegate_application!(app: name, capabilities, ports, command, config_artifact);
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, fmt, fs, path::Path, time::Duration};
 
-use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
+use quick_async_trait::async_trait;
 use serde_json::Value;
 use test_support::{
     machine::{has_etcd, is_selected},

@@ -1,10 +1,14 @@
 //! The allowed dependencies between the crates of the workspace.
 
+/// The workspace crates that belong to no layer.
+pub(crate) const ALLOWED_EVERYWHERE: &[&str] = &["quick-async-trait"];
+
 /// Every crate of the workspace, with the workspace crates that it may depend on.
 ///
 /// A new dependency is an architectural decision; give the reason in the commit.
 pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ("opaque", &[]),
+    ("quick-async-trait", &[]),
     ("readable", &[]),
     ("node-http", &[]),
     ("released-book", &[]),

@@ -217,7 +217,7 @@ impl Found {
             Type::Path(it) => last(&it.path),
             _ => "_".to_owned(),
         };
-        if let Some((_, path, _)) = &item.trait_ {
+        if let Some((path, _)) = &item.trait_ {
             // The private types of a hidden module implement traits too.
             scope.is_hidden = false;
             return self.add(

@@ -7,8 +7,8 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
 use openraft_kv::OpenRaftKv;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodePlan, PeerPlan, Probe, SelfDescription,
     delegate_application,

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use rustix::process::{Pid, Signal, kill_process};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, LogTail, NodeOperations, ProviderError,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis::{AppFile, FileApp};
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, Probe, SelfDescription,

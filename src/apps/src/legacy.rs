@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_observation::{
     DynError, ObservationConfig, ObservationHandle, ObservedSource, Observer, PollFailure,
 };

@@ -11,8 +11,8 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
 use cfgsync_core::ArtifactFile;
+use quick_async_trait::async_trait;
 use regex::Regex;
 use trellis_domain::{
     AppName, CapabilitySet, Endpoint, EndpointError, EndpointName, NetworkIdentity, NoEndpoint,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::{CapabilitySet, Credential, Endpoint, NodeName};
 

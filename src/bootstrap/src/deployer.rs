@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use cfgsync_core::ArtifactFile;
+use quick_async_trait::async_trait;
 use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
 
 use crate::{

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::{NodeName, Permit};
 
 use crate::{Instance, LogTail, ProviderError, StopReport};

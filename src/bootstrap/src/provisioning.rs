@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
 use crate::{

@@ -22,8 +22,8 @@ mod state;
 
 use std::{slice, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use trellis_clock::{Instant, timeout};
 use trellis_observation::{
     DynError, ObservedSource, Observer, PollFailure, SourcePollError, poll_sources,

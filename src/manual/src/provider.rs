@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, Instance, LogTail, MissingNode,
     NodeAction, NodeOperations, ProviderError, StopReport, in_one_line,

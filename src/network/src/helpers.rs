@@ -5,8 +5,8 @@
 
 use std::{collections::BTreeMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
     sync::{Mutex, OwnedMutexGuard},

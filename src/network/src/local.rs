@@ -14,8 +14,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
-use async_trait::async_trait;
 use netlink_packet_route::link::LinkFlags;
+use quick_async_trait::async_trait;
 use socket2::{Domain, Socket, Type};
 use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;

@@ -14,9 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
 use axum::{Router, extract::State, routing::get};
 use futures::{StreamExt, stream::FuturesUnordered};
+use quick_async_trait::async_trait;
 use reqwest::Client;
 use tokio::net::TcpListener;
 use trellis_observation::{

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 
 use crate::source::{DynError, ObservedSource};
 

@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use opentelemetry::{
     KeyValue,
     metrics::{Meter, MeterProvider as _},
@@ -23,6 +22,7 @@ use opentelemetry_sdk::{
     metrics::{PeriodicReader, SdkMeterProvider},
     trace::SpanExporter as _,
 };
+use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use tokio::{runtime::Handle, task::spawn_blocking};
 use trellis_report::{ClusterEvent, Event, EventReader};

@@ -13,7 +13,7 @@ mod process;
 
 use std::fmt;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 
 pub use crash_point::*;
 pub use damage::*;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, PoisonError, Weak};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::{NodeName, Operation};
 
 use crate::Cluster;

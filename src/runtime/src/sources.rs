@@ -5,7 +5,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::{DynError, ObservedSource, SourceProvider};

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};

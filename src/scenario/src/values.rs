@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future::{BoxFuture, join_all};
+use quick_async_trait::async_trait;
 use trellis_apps::{
     AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
     Watcher, nodes_variable,

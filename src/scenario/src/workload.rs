@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;

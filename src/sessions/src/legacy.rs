@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::NodeHandle;
 use trellis_observation::{ObservationHandle, ObservedSource, Observer};

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodePlan, PeerPlan, PortAccess, Probe, SelfDescription,
     delegate_application,

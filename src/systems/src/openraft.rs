@@ -1,7 +1,7 @@
 //! openraft-kv behind the port of key-value applications.
 
-use async_trait::async_trait;
 use openraft_kv::{ClientError, KvClient, NodeId, NodeState, OpenRaftKv, RaftSnapshot};
+use quick_async_trait::async_trait;
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 use trellis_sessions::{

@@ -2,7 +2,7 @@
 
 use std::{any::Any, sync::Arc};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::Application;
 use trellis_runtime::Cluster;
 use trellis_sessions::StepResult;

@@ -14,8 +14,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use cucumber::{gherkin::Step, given, then};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, Application, ArtifactFile, ClusterRequest, Deployer, DynError, NodeCommand,
     NodeControl, NodePlan, PeerPlan, PortSpec, Probe, ProviderError, ReapError, ReapReport,

@@ -7,8 +7,8 @@ mod legacy;
 
 use std::{collections::BTreeMap, fmt::Write as _, fs, path::Path, sync::LazyLock};
 
-use async_trait::async_trait;
 use cucumber::{given, then, when};
+use quick_async_trait::async_trait;
 use trellis_domain::{AttachSpec, ExternalNode, NodeName, Secret};
 use trellis_scenario::chain::ChainSession;
 use trellis_steps::{

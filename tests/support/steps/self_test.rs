@@ -13,8 +13,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use cucumber::{gherkin::Step, given, then, when};
+use quick_async_trait::async_trait;
 
 use child::{HarnessRun, files_below};
 use trellis_domain::Secret;

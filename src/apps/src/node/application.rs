@@ -12,10 +12,10 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future::join_all;
 use minijinja::{Value, value::Serde};
 use opaque::Opaque;
+use quick_async_trait::async_trait;
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::{EndpointName, NodeName};
 use trellis_supervisor::Supervisor;
 

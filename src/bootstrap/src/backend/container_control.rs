@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::{StreamExt as _, stream};
+use quick_async_trait::async_trait;
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::{
     sync::{Mutex, watch},
     task::JoinHandle,

@@ -1,10 +1,10 @@
 //! The source for a predefined catalog.
 
-use async_trait::async_trait;
 use cfgsync_core::{
     ConfigResolution, NodeConfigSource, NodeRegistration, NotReady, RegisterError, RegisterOutcome,
     RegistrationLimits, RegistrationOverview, RegistrationStore, in_short,
 };
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
 use crate::{

@@ -5,12 +5,12 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
 use cfgsync_artifacts::{ArtifactConflict, ArtifactFile};
 use cfgsync_core::{
     ConfigResolution, NodeArtifactsPayload, NodeConfigSource, NodeRegistration, RegisterError,
     RegisterOutcome, RegistrationLimits, RegistrationOverview, RegistrationStore,
 };
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
 use crate::{

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use cfgsync_artifacts::{ArtifactConflict, ArtifactFile};
 use cfgsync_core::{
     ConfigResolution, NodeConfigSource, NodeRegistration, RegisterError, RegisterOutcome,
     RegistrationLimits, RegistrationOverview, RegistrationStore,
 };
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Bundle source: serves the nodes of a bundle.
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::SystemTime};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Serialize;
 use thiserror::Error;
 use tokio::sync::watch;

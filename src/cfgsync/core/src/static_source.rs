@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
 use crate::{

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde_json::json;
 
 use super::{

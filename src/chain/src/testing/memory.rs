@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use sha2::{Digest as _, Sha256};
 
 use crate::{

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::time::sleep;
 use trellis_observation::{
     DynError, ObservationConfig, ObservationHandle, ObservationRuntime, ObservedSource, Observer,

@@ -12,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
 use deployer_contract::{http, serve, unique};
+use quick_async_trait::async_trait;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

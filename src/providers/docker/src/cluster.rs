@@ -2,8 +2,8 @@
 
 use std::{net::IpAddr, path::Path, sync::Arc};
 
-use async_trait::async_trait;
 use bollard::{Docker, models::NetworkCreateRequest};
+use quick_async_trait::async_trait;
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
     ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,

@@ -10,13 +10,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerInspectResponse, ContainerState},
     query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use async_trait::async_trait;
 use bollard::Docker;
+use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, ProviderError, ReapError,

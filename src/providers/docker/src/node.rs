@@ -17,12 +17,12 @@ use std::{
     },
 };
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig, PortBinding},
     query_parameters::{CreateContainerOptions, RemoveContainerOptions},
 };
+use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
     ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,

@@ -6,8 +6,8 @@ mod deployer;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use futures::{FutureExt as _, future::BoxFuture};
+use quick_async_trait::async_trait;
 use testcontainers::{
     ContainerRequest, Image, ImageExt as _, ReuseDirective, TestcontainersError,
     core::{ContainerPort, PortMapping},

@@ -6,7 +6,6 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
 use k8s_openapi::api::{
     apps::v1::{ReplicaSet, StatefulSet},
     core::v1::{Pod, Service},
@@ -15,6 +14,7 @@ use kube::{
     Api, Client, ResourceExt as _,
     api::{ListParams, LogParams},
 };
+use quick_async_trait::async_trait;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
     Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,

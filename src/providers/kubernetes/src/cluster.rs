@@ -11,13 +11,13 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future;
 use k8s_openapi::{
     NamespaceResourceScope,
     api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota},
 };
 use kube::{Api, Client, Resource, ResourceExt as _, runtime::wait::await_condition};
+use quick_async_trait::async_trait;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, env, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
     ReapError, ReapReport, backend::ContainerControl,

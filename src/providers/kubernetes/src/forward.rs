@@ -7,10 +7,10 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
+use quick_async_trait::async_trait;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},

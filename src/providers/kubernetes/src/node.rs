@@ -5,9 +5,9 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
-use async_trait::async_trait;
 use futures::future;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
+use quick_async_trait::async_trait;
 use serde_json::json;
 use trellis_bootstrap::{
     Address, ArtifactFile, DynError, Instance, LogTail, NodePort, Placement, PortSpec, Transport,

@@ -9,7 +9,6 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::{FutureExt as _, future::OptionFuture};
 use k8s_openapi::{
     api::core::v1::{Event, Pod},
@@ -19,6 +18,7 @@ use kube::{
     Api,
     api::{AttachParams, LogParams},
 };
+use quick_async_trait::async_trait;
 use tokio::{
     io::AsyncReadExt as _,
     time::{sleep, timeout},

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,

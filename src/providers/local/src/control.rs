@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{

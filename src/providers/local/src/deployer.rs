@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,

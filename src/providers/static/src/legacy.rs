@@ -4,7 +4,7 @@
 
 use std::{cell::RefCell, sync::Arc};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{AttachError, AttachProvider, Discovery};
 use trellis_domain::CapabilitySet;
 

@@ -12,7 +12,7 @@ use std::{
     path::Path,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_saphyr::{DefaultMessageFormatter, MessageFormatter as _};
 use trellis_bootstrap::{

@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{CrashPoint, Loss, PointAction, Supervisor, Syncs};
 use trellis_clock::{sleep, timeout};

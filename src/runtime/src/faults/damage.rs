@@ -6,7 +6,7 @@ use std::{
     sync::{MutexGuard, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::Damage;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};

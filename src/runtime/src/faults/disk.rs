@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::DiskChange;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};

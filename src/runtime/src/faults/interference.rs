@@ -2,8 +2,8 @@
 
 use std::{fmt, slice, time::Duration};
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::Interference;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation, VerdictKind};

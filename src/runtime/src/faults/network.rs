@@ -1,6 +1,6 @@
 //! Faults of the network: who may cause them, and what a cluster offers for them.
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use tokio::sync::watch;
 use trellis_domain::{NodeName, Operation};
 use trellis_network::NetworkFault;

@@ -2,8 +2,8 @@
 
 use std::{fmt, slice};
 
-use async_trait::async_trait;
 use futures::future::{join_all, try_join_all};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{__private::undo_as, Loss};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit};

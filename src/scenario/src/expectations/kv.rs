@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 
 use crate::{Context, Expectation, Plan, StepResult};
 

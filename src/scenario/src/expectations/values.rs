@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_apps::SILENCE_MAX;
 
 use crate::{Context, Expectation, Plan, StepResult, values::parse_statement};

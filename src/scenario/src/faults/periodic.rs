@@ -4,8 +4,8 @@ mod network;
 
 use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
 
-use async_trait::async_trait;
 use futures::FutureExt as _;
+use quick_async_trait::async_trait;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation, Ownership};
 use trellis_network::NetworkFault;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::Evidence;
 
 use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};

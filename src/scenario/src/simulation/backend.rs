@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap, future::pending, net::Ipv4Addr, path::Path, sync::Arc, time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, ArtifactFile, ClusterRequest, Deployer, ExitReport, Instance, LogTail,
     NodeCommand, NodeControl, NodeOperations, NodePort, Placement, PortSpec, ProviderError,

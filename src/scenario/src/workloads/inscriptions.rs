@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use async_trait::async_trait;
 use futures::FutureExt as _;
+use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};

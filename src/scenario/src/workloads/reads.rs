@@ -6,8 +6,8 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use async_trait::async_trait;
 use futures::{FutureExt as _, future::join_all};
+use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use trellis_clock::timeout;
 

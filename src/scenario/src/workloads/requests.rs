@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::{FutureExt as _, future::select_ok};
+use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{

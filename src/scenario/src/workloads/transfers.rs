@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::FutureExt as _;
+use quick_async_trait::async_trait;
 use tokio::time::{Instant, timeout_at};
 use trellis_settings::Limit;
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::Instant};
 use trellis_settings::Limit;
 

@@ -6,7 +6,7 @@ mod source;
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_apps::{ChainTable, FileApp};
 use trellis_bootstrap::Application;
 use trellis_chain::{

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_chain::ChainView;
 use trellis_domain::{NodeHandle, NodeName, Operation, VerdictKind};
 use trellis_report::ClusterEvent;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_chain::{ChainSource, Peers};
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use trellis_bootstrap::Application;
 use trellis_chain::{

@@ -1,6 +1,6 @@
 //! Signing: the port that makes transactions of the accounts of a chain.
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_chain::{OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 

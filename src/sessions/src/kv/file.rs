@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future::join_all;
+use quick_async_trait::async_trait;
 use trellis_apps::{FileApp, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState};
 use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};

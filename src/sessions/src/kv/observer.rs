@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_domain::NodeHandle;
 use trellis_observation::{
     DynError, ObservationConfig, ObservationHandle, ObservedSource, Observer, PollFailure,

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{AdminRequest, Damage};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::{Cluster, Fault, OperationError};

@@ -4,7 +4,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 use trellis_bootstrap::Application;

@@ -1,6 +1,6 @@
 //! Wallets of Bitcoin-family nodes. The wallet of an account is on its home node.
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 use trellis_chain::{

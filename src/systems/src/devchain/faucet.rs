@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use trellis_chain::Owner;
 use trellis_domain::Credential;

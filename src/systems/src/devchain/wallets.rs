@@ -1,10 +1,10 @@
 //! The wallets and the ledger of devchain, for the port of Logos nodes.
 
-use async_trait::async_trait;
 use devchain::{
     Account, FEE, Genesis, Id, NoteId, Notes, Wallet,
     transaction::{Note, Payload, SignedTransaction, note_id},
 };
+use quick_async_trait::async_trait;
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_sessions::{

@@ -14,7 +14,7 @@ use std::{
     time::SystemTime,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{

@@ -8,8 +8,8 @@ use std::{
     time::SystemTime,
 };
 
-use async_trait::async_trait;
 use devchain::{DevchainClient, Genesis};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig,

@@ -4,7 +4,7 @@ mod funding;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use trellis_chain::{

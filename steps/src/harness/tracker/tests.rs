@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, atomic::AtomicU64};
 
-use async_trait::async_trait;
 use cucumber::{
     event::{Retries, Source},
     gherkin::{Feature, GherkinEnv, Rule, Scenario},
 };
 use futures::FutureExt as _;
+use quick_async_trait::async_trait;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_apps::{Answer, NodeClient, Request, Variables, json_text};
 use trellis_clock::Instant;
 use trellis_report::{ClusterEvent, Exchange};

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cucumber::{given, then};
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
+use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
 use trellis_domain::VerdictKind;

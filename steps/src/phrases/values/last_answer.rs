@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use trellis_apps::{__private::misspelling, Answer, Headers, NodeClient, Request, ValueRef};
 use trellis_domain::NodeName;
 use trellis_runtime::Journal;

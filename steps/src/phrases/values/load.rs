@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use async_trait::async_trait;
 use cucumber::{gherkin::Step, then, when};
+use quick_async_trait::async_trait;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::timeout;
 use trellis_scenario::{__private::kind_without_success, Context, Latency, Requests};

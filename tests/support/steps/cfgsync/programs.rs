@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use regex::Regex;
 use serde_json::Value;
 use tokio::process::Command;

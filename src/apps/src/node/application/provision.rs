@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
 use minijinja::{Value, value::Serde};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand,
     NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use node_http::RateLimit;
+use quick_async_trait::async_trait;
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},

@@ -5,12 +5,12 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerSummary, ContainerSummaryStateEnum as State},
     query_parameters::ListContainersOptions,
 };
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode,
 };

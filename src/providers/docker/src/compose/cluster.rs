@@ -6,11 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerStateStatusEnum as Status, HealthStatusEnum},
 };
+use quick_async_trait::async_trait;
 use serde_json::Value;
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{

@@ -5,7 +5,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     container::LogOutput,
@@ -15,6 +14,7 @@ use bollard::{
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _};
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport, backend::node_log,
 };

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
-use async_trait::async_trait;
+use quick_async_trait::async_trait;
 use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_bootstrap::{

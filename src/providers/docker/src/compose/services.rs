@@ -2,11 +2,11 @@
 
 use std::{fs, path::Path};
 
-use async_trait::async_trait;
 use bollard::{
     Docker,
     models::{ContainerInspectResponse, HealthStatusEnum},
 };
+use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,

@@ -9,8 +9,8 @@ use std::{
     },
 };
 
-use async_trait::async_trait;
 use bollard::Docker;
+use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, DynError, FaultSupport, Instance, NodeControl,
     Placement, PortSpec, ProviderError, ReapError, ReapReport,

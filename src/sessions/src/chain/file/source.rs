@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use futures::future::{join_all, try_join};
+use quick_async_trait::async_trait;
 use trellis_chain::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head, Mode,
     NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,

@@ -5,7 +5,6 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use cfgsync_artifacts::{ArtifactFile, ArtifactSet};
 use cfgsync_core::{
     BearerToken, CfgsyncClient, CfgsyncServerState, ClientError, ClientLimits, ConfigResolution,
@@ -13,6 +12,7 @@ use cfgsync_core::{
     RegisterError, RegisterOutcome, RegistrationOverview, RegistrationStore, ServerLimits,
     StaticConfigSource, WaitState, bind_loopback, build_cfgsync_router, serve_cfgsync,
 };
+use quick_async_trait::async_trait;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
