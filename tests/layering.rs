@@ -8,6 +8,10 @@ mod api;
 mod ci;
 #[path = "layering/clock.rs"]
 mod clock;
+// Cargo may not have downloaded the optional crates otherwise.
+#[cfg(feature = "kubernetes")]
+#[path = "layering/features.rs"]
+mod features;
 #[path = "layering/folders.rs"]
 mod folders;
 #[path = "layering/hidden.rs"]
