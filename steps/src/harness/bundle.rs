@@ -32,6 +32,7 @@ pub(super) struct Bundler {
     is_local: bool,
     /// The paths of features are relative to it.
     base: PathBuf,
+    checksums: versions::Checksums,
 }
 
 /// What `report.md` says beside the failure.
@@ -63,6 +64,7 @@ impl Bundler {
             base,
             is_of_crate: own_command != COMMAND,
             is_local: options.run.on.as_ref().is_none_or(|it| it == "local"),
+            checksums: versions::Checksums::default(),
         }
     }
 
@@ -79,7 +81,7 @@ impl Bundler {
         let app = world.app().ok()?;
         let folder = &world.attempt.folder;
         let command_lines = command_lines(folder);
-        let mut versions = versions::of(&command_lines, self.is_local).await;
+        let mut versions = versions::of(&command_lines, self.is_local, &self.checksums).await;
         versions.insert(0, format!("application: {}", app.description()));
         world.attempt.journal.observe_timed(|| {
             vec![Fact::new(

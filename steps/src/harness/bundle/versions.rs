@@ -1,13 +1,14 @@
 //! The versions of Trellis, of the machine and of the programs of the nodes.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     env,
     fs::File,
     io::{self, Read as _},
     path::{Path, PathBuf},
     process::Stdio,
-    time::Duration,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, SystemTime},
 };
 
 use sha2::{Digest as _, Sha256};
@@ -16,8 +17,19 @@ use trellis_clock::timeout;
 
 const PRINTED_WITHIN: Duration = Duration::from_secs(3);
 
+/// The checksums of the programs of a run. A large program takes seconds, and many scenarios may fail.
+#[derive(Clone, Default)]
+pub(super) struct Checksums(Arc<Mutex<BTreeMap<FileState, String>>>);
+
+/// A path with the size and modification time of its file, since a scenario may replace a program.
+type FileState = (PathBuf, u64, SystemTime);
+
 /// One line for each. The name of an image has its version.
-pub(super) async fn of(command_lines: &[(String, String)], is_local: bool) -> Vec<String> {
+pub(super) async fn of(
+    command_lines: &[(String, String)],
+    is_local: bool,
+    checksums: &Checksums,
+) -> Vec<String> {
     let mut lines = vec![format!(
         "Trellis {} on {} {}",
         env!("CARGO_PKG_VERSION"),
@@ -33,9 +45,10 @@ pub(super) async fn of(command_lines: &[(String, String)], is_local: bool) -> Ve
             lines.push(program);
             continue;
         };
+        let checksums = checksums.clone();
         let version = match printed(&path).await {
             Some(version) => Some(version),
-            None => tokio::task::spawn_blocking(move || checksum(&path).ok())
+            None => tokio::task::spawn_blocking(move || checksums.of(&path).ok())
                 .await
                 .ok()
                 .flatten(),
@@ -84,8 +97,46 @@ async fn printed(program: &Path) -> Option<String> {
     Some(line.trim().chars().take(200).collect())
 }
 
-fn checksum(program: &Path) -> io::Result<String> {
-    let mut hash = Sha256::new();
-    io::copy(&mut File::open(program)?, &mut hash)?;
-    Ok(format!("SHA-256 {:x}", hash.finalize()))
+impl Checksums {
+    /// Blocks. Scenarios that fail together wait for one calculation.
+    fn of(&self, program: &Path) -> io::Result<String> {
+        let mut file = File::open(program)?;
+        let metadata = file.metadata()?;
+        let state = (program.to_owned(), metadata.len(), metadata.modified()?);
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(checksum) = known.get(&state) {
+            return Ok(checksum.clone());
+        }
+        let mut hash = Sha256::new();
+        io::copy(&mut file, &mut hash)?;
+        let checksum = format!("SHA-256 {:x}", hash.finalize());
+        known.insert(state, checksum.clone());
+        Ok(checksum)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    #[test]
+    fn a_program_is_read_again_only_when_its_size_or_time_changes() {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("node");
+        let checksums = Checksums::default();
+        let checksum_of = |content: &str, seconds| {
+            let mut file = File::create(&program).unwrap();
+            file.write_all(content.as_bytes()).unwrap();
+            let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
+            file.set_modified(modified).unwrap();
+            checksums.of(&program).unwrap()
+        };
+        let first = checksum_of("abc", 1);
+        assert!(first.starts_with("SHA-256 ba7816bf8f01cfea"), "{first}");
+        assert_eq!(checksum_of("xyz", 1), first);
+        assert_ne!(checksum_of("xyz", 2), first);
+        assert_ne!(checksum_of("abcd", 1), first);
+    }
 }
