@@ -109,6 +109,26 @@ fn every_file_begins_with_a_description() {
     }
 }
 
+/// `doctest = false` saves a run of rustdoc, but must not turn off an example.
+#[test]
+fn a_library_with_examples_has_documentation_tests() {
+    let metadata = metadata();
+    let targets = metadata.packages.iter().flat_map(|it| &it.targets);
+    for library in targets.filter(|it| it.is_lib() && !it.doctest) {
+        let folder = library.src_path.parent().unwrap();
+        let folder = folder.strip_prefix(&metadata.workspace_root).unwrap();
+        for file in rust_files(&[folder.as_str()]) {
+            let text = read(&file);
+            let mut comments = text.lines().filter(|it| it.trim_start().starts_with("//"));
+            assert!(
+                !comments.any(|comment| comment.contains("```")),
+                "{} has an example; remove `doctest = false` from its Cargo.toml",
+                file.display()
+            );
+        }
+    }
+}
+
 #[test]
 fn steps_do_not_sleep_or_poll() {
     let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
