@@ -8,7 +8,7 @@ mod nodes;
 mod script;
 mod world;
 
-use std::{collections::BTreeMap, env};
+use std::{collections::BTreeMap, env, iter, num::NonZeroUsize, ops::Range, sync::Mutex, thread};
 
 use tokio::runtime::Builder;
 use trellis_domain::VerdictKind;
@@ -59,15 +59,26 @@ fn is_right(world: &World, truth: Truth, verdict: &StepResult) -> bool {
     }
 }
 
+/// Each world has a runtime and a clock of its own, so worlds can run side by side.
+fn on_all_cores(seeds: Range<u64>, check: impl Fn(u64) + Sync) {
+    let seeds = Mutex::new(seeds);
+    let next_seed = || seeds.lock().unwrap().next();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, NonZeroUsize::get) {
+            scope.spawn(|| iter::from_fn(next_seed).for_each(&check));
+        }
+    });
+}
+
 #[test]
 fn each_world_gets_its_verdict() {
     let number = |name| env::var(name).ok().map(|it| it.parse::<u64>().unwrap());
     let first = number("TRELLIS_TEST_WORLD");
     let count = number("TRELLIS_TEST_WORLDS").unwrap_or(first.map_or(WORLDS, |_| 1));
     let first = first.or(number("TRELLIS_TEST_SEED")).unwrap_or(0);
-    let mut seen = BTreeMap::<_, u64>::new();
-    let mut wrong = Vec::new();
-    for seed in first..first + count {
+    let seen = Mutex::new(BTreeMap::<_, u64>::new());
+    let wrong = Mutex::new(Vec::new());
+    on_all_cores(first..first + count, |seed| {
         let world = World::of(seed);
         let (nodes, _, verdict) = run(&world);
         let truth = nodes.truth();
@@ -75,11 +86,15 @@ fn each_world_gets_its_verdict() {
             println!(
                 "TRELLIS_TEST_WORLD={seed}: the claim is {truth:?}, and the verdict {verdict:?}\n{world:?}"
             );
-            wrong.push(seed);
+            wrong.lock().unwrap().push(seed);
         }
+        let mut seen = seen.lock().unwrap();
         *seen.entry((world.subject, truth)).or_default() += 1;
-    }
+    });
+    let seen = seen.into_inner().unwrap();
+    let wrong = wrong.into_inner().unwrap();
     println!("{seen:?}");
+    assert_eq!(seen.values().sum::<u64>(), count);
     assert!(wrong.is_empty(), "wrong verdicts in the worlds {wrong:?}");
 }
 
