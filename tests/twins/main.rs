@@ -45,7 +45,7 @@ use twin::Twin;
 /// Is set for the child process that is the harness.
 const HARNESS: &str = "TRELLIS_TEST_TWINS_HARNESS";
 /// Twins mostly wait for deadlines, so more of them can run at once than the cores suggest. Too many starve each other on a busy machine.
-const LIMITS: [&str; 4] = ["--concurrency", "10", "--nodes", "40"];
+const LIMITS: [&str; 4] = ["--concurrency", "14", "--nodes", "56"];
 
 fn root() -> PathBuf {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
