@@ -8,7 +8,9 @@ use std::{
 };
 
 use rustix::{
-    fs::{FallocateFlags, Mode, OFlags, fallocate, fcntl_setfl, fstat, fstatvfs, openat},
+    fs::{
+        FallocateFlags, Mode, OFlags, fallocate, fcntl_setfl, fstat, fstatvfs, ftruncate, openat,
+    },
     io::Errno,
 };
 
@@ -67,7 +69,7 @@ impl Disk {
     /// # Errors
     /// A size below its content.
     pub fn limit(&mut self, bytes: u64) -> Result<(), NetworkError> {
-        let was_filled = self.ballast.take().is_some();
+        let was_filled = self.remove_ballast().during("free the disk")?;
         let resized = self.set_size(bytes);
         if was_filled {
             self.fill()?;
@@ -104,11 +106,22 @@ impl Disk {
     /// # Errors
     /// A disk that was not filled.
     pub fn free(&mut self) -> Result<(), NetworkError> {
-        let freed = match self.ballast.take() {
-            Some(_) => self.resize(self.size_bytes),
-            None => Err(io::Error::other("it was not filled")),
+        let freed = match self.remove_ballast() {
+            Ok(true) => self.resize(self.size_bytes),
+            Ok(false) => Err(io::Error::other("it was not filled")),
+            Err(error) => Err(error),
         };
         freed.during("free the disk")
+    }
+
+    /// Returns whether there was one.
+    fn remove_ballast(&mut self) -> io::Result<bool> {
+        let Some(ballast) = self.ballast.take() else {
+            return Ok(false);
+        };
+        // Closing the file is not enough: a process that another thread is starting has a copy of its descriptor.
+        ftruncate(ballast, 0)?;
+        Ok(true)
     }
 
     fn take_free_space(&mut self) -> io::Result<()> {

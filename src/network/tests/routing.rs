@@ -7,6 +7,7 @@ use std::{
     fs,
     io::{self, Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
+    os::unix::fs::MetadataExt as _,
     process::Command,
     sync::Arc,
     thread,
@@ -327,4 +328,26 @@ async fn a_disk_is_limited_filled_and_freed() {
     assert!(disk.free().is_err());
     assert_eq!(fs::read(disk.path().join("b")).unwrap().len(), 4 << 20);
     assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
+}
+
+/// A process that another thread is starting has a copy of each descriptor, until it runs its program.
+#[tokio::test]
+async fn a_disk_is_freed_while_its_descriptors_have_copies() {
+    let Some(net) = fixture() else { return };
+    let home = tempfile::tempdir().unwrap();
+    let mut disk = Disk::mount(&net.namespaces, home.path()).unwrap();
+    disk.limit(8 << 20).unwrap();
+    disk.fill().unwrap();
+    let device = fs::metadata(disk.path()).unwrap().dev();
+    let copies: Vec<fs::File> = fs::read_dir("/proc/self/fd")
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| fs::metadata(path).is_ok_and(|it| it.is_file() && it.dev() == device))
+        .map(|path| fs::File::options().write(true).open(path).unwrap())
+        .collect();
+    assert!(!copies.is_empty());
+    disk.free().unwrap();
+    let file = home.path().join("a");
+    let script = format!("echo text >{} && echo ok", file.display());
+    assert_eq!(net.shell(&script), "ok\n");
 }
