@@ -43,8 +43,6 @@ mod publishing;
 mod runner;
 mod scenario;
 mod share;
-#[cfg(test)]
-mod simulation;
 mod topology;
 mod undeclared_faults;
 mod values;
