@@ -16,6 +16,7 @@ mod memory;
 mod missing;
 mod options;
 pub(crate) mod phrases;
+pub(crate) mod play;
 mod prepare;
 mod recording;
 mod run;

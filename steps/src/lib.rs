@@ -36,3 +36,9 @@ pub use trellis_domain::Evidence;
 pub use trellis_sessions::kv;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict};
+
+/// For the tests of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::harness::play::play;
+}

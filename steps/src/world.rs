@@ -108,9 +108,14 @@ impl TrellisWorld {
         if suite.cancel.is_cancelled() {
             return Err(io::ErrorKind::Interrupted.into());
         }
+        Ok(Self::of(suite))
+    }
+
+    /// A World for a scenario of `suite`.
+    pub(crate) fn of(suite: Arc<Suite>) -> Self {
         let ledger = Arc::clone(suite.run.ledger());
         let folder = suite.run.folder().path().join("unnamed");
-        Ok(Self::with(suite, ledger, folder))
+        Self::with(suite, ledger, folder)
     }
 
     fn with(suite: Arc<Suite>, ledger: Arc<RunLedger>, folder: PathBuf) -> Self {

@@ -8,7 +8,7 @@ mod reads;
 pub(crate) mod requests;
 mod schedule;
 mod sender;
-mod thread;
+pub(crate) mod thread;
 mod transfers;
 mod writes;
 

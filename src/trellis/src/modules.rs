@@ -161,6 +161,9 @@ pub mod steps {
         StepArguments, StepError, StepResult, Subject, SuiteApp, TrellisWorld, Verdict, Within,
         effects,
     };
+
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
 }
 
 /// The applications that ship with Trellis.

@@ -189,16 +189,14 @@ impl Harness {
     }
 
     /// Opens the run and creates its suite.
-    pub(super) async fn prepare(
-        self,
+    pub(super) async fn open_suite(
+        &mut self,
         options: &HarnessOptions,
         settings: Arc<Settings>,
-        screen: &Screen,
         backend: Backend,
         plans: HashMap<ScenarioKey, ScenarioPlan>,
-    ) -> Result<Arc<Context>, HarnessError> {
+    ) -> Result<Suite, HarnessError> {
         let state = options.run.state_folder();
-        summary::abandoned(&state, screen);
         let out = self.out(options).to_owned();
         let mut request = RunRequest::new(backend.deployer, out, state);
         let providers = backend.attach.iter().map(|it| it.name()).collect();
@@ -206,37 +204,8 @@ impl Harness {
         request.starts_nodes = plans.values().any(|plan| plan.nodes_max > 0);
         let cancel = request.cancel.clone();
         let run = Run::open(request).await?;
-        log_to(
-            run.folder().path(),
-            options.run.log.as_deref().unwrap_or("info"),
-        );
-        let command = rerun_command(self.command, options);
-        run.record(None, Event::invoked(command.clone()));
-        let default = self.apps.get(None).ok();
-        let apps = plans
-            .values()
-            .filter_map(|it| it.app.as_ref().or(default.map(SuiteApp::name)));
-        let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
-        let mut scenarios = summary::counted(plans.len(), "scenario");
-        if let Some(times) = options.repeat.map(usize::from) {
-            run.record(None, Event::repeated(times));
-            scenarios = format!("{scenarios} {}", summary::counted(times, "time"));
-        }
-        screen.line(format_args!(
-            "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
-            backend.name,
-            apps.join(", "),
-            options.concurrency(),
-            backend.budget
-        ));
-        if let Some(variant) = default.filter(|it| it.sources().len() > 1)
-            && options.run.app.is_none()
-            && plans.values().any(|it| it.app.is_none())
-        {
-            screen.line(format_args!("warning: {} is the default only because its name comes first; choose with --app, or with `Given the application is \"NAME\"`", variant.description()));
-        }
-        let suite = Suite {
-            apps: self.apps,
+        Ok(Suite {
+            apps: std::mem::take(&mut self.apps),
             run,
             providers,
             budget: backend.budget,
@@ -249,7 +218,50 @@ impl Harness {
             seed: options.seed.unwrap_or_else(|| fastrand::u32(..).into()),
             varies_seed: options.repeat.is_some() && options.seed.is_none(),
             clusters: AtomicU64::new(0),
-        };
+        })
+    }
+
+    /// Opens the suite of this process, and announces the run.
+    pub(super) async fn prepare(
+        mut self,
+        options: &HarnessOptions,
+        settings: Arc<Settings>,
+        screen: &Screen,
+        backend: Backend,
+        plans: HashMap<ScenarioKey, ScenarioPlan>,
+    ) -> Result<Arc<Context>, HarnessError> {
+        summary::abandoned(&options.run.state_folder(), screen);
+        let suite = self.open_suite(options, settings, backend, plans).await?;
+        let Suite { run, plans, .. } = &suite;
+        log_to(
+            run.folder().path(),
+            options.run.log.as_deref().unwrap_or("info"),
+        );
+        let command = rerun_command(self.command, options);
+        run.record(None, Event::invoked(command.clone()));
+        let default = suite.apps.get(None).ok();
+        let apps = plans
+            .values()
+            .filter_map(|it| it.app.as_ref().or(default.map(SuiteApp::name)));
+        let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
+        let mut scenarios = summary::counted(plans.len(), "scenario");
+        if let Some(times) = options.repeat.map(usize::from) {
+            run.record(None, Event::repeated(times));
+            scenarios = format!("{scenarios} {}", summary::counted(times, "time"));
+        }
+        screen.line(format_args!(
+            "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
+            run.backend(),
+            apps.join(", "),
+            options.concurrency(),
+            suite.budget
+        ));
+        if let Some(variant) = default.filter(|it| it.sources().len() > 1)
+            && options.run.app.is_none()
+            && plans.values().any(|it| it.app.is_none())
+        {
+            screen.line(format_args!("warning: {} is the default only because its name comes first; choose with --app, or with `Given the application is \"NAME\"`", variant.description()));
+        }
         let (keep, board) = (
             options.run.keep.unwrap_or_default(),
             Board::new(screen.clone()),

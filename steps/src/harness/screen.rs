@@ -37,6 +37,11 @@ impl Screen {
         Self::new(out, err, || Term::stdout().size_checked(), is_live)
     }
 
+    /// A screen that shows nothing.
+    pub(super) fn silent() -> Self {
+        Self::new(Box::new(io::sink()), Box::new(io::sink()), || None, false)
+    }
+
     fn new(
         out: Box<dyn Write + Send>,
         err: Box<dyn Write + Send>,

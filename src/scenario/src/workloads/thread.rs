@@ -3,6 +3,7 @@
 //! There no other work of the harness delays a request, no request crosses between threads, and the lateness of one timer shows that of all requests.
 
 use std::{
+    cell::Cell,
     future::pending,
     sync::{Mutex, PoisonError},
     thread,
@@ -16,6 +17,15 @@ use crate::StepResult;
 /// Threads without a sender. They do not end, because they may serve connections of a shared HTTP client.
 static IDLE: Mutex<Vec<Handle>> = Mutex::new(Vec::new());
 
+thread_local! {
+    static KEEPS_LOAD: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Keeps the load that this thread starts on this thread. A simulation needs that, since the clock of another thread would not pause with its own.
+pub fn keep_load_on_this_thread() {
+    KEEPS_LOAD.set(true);
+}
+
 /// A thread that is in use until it is dropped.
 struct Lease(Handle);
 
@@ -23,8 +33,7 @@ struct Lease(Handle);
 pub(super) async fn run<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> StepResult<T> {
-    // The clock of another thread would not pause with that of the simulation.
-    if cfg!(test) {
+    if KEEPS_LOAD.get() {
         return Ok(work.await);
     }
     let lease = Lease::take()?;
