@@ -49,7 +49,7 @@ use crate::{
         replica::ReplicaField,
         tls::TlsSource,
     },
-    request::Request,
+    request::{Request, error_filter::ErrorFilter},
 };
 
 use check::Checker;
@@ -94,6 +94,7 @@ pub struct AppFile {
     pub(crate) shutdown: Option<Shutdown>,
     pub(crate) tls: Option<TlsSource>,
     pub(crate) ready: Vec<Ready>,
+    pub(crate) error: Option<Arc<ErrorFilter>>,
     pub(crate) answer_within: Option<Duration>,
     pub(crate) watch_every: Option<Duration>,
     failover_within: Option<Duration>,

@@ -51,8 +51,15 @@ pub mod __private {
     };
     pub use crate::node::{
         application::with_transport,
-        client::{Transport, misspelling},
-        keys::answerers::with_answerers,
+        client::{
+            Transport, failure_of_load,
+            judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
+            misspelling,
+        },
+        keys::{
+            answerers::with_answerers,
+            doubts::{doubt_of_write, unknown_since},
+        },
     };
     pub use crate::watch::marks::Marks;
 }

@@ -6,10 +6,11 @@ pub(crate) mod answer;
 pub(crate) mod condition;
 pub(crate) mod error;
 pub(crate) mod error_body;
-pub(crate) mod pages;
+pub(crate) mod error_filter;
 pub(crate) mod reader;
 pub(crate) mod rpc;
 pub(crate) mod spelling;
+pub(crate) mod usual;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -17,7 +18,10 @@ use trellis_domain::KindName;
 
 use crate::{
     data::{self, filter::Filter, json},
-    request::answer::Answer,
+    request::{
+        answer::Answer,
+        error_body::{Fields, is_outcome},
+    },
 };
 
 /// The default port.
@@ -35,7 +39,7 @@ pub struct Request {
     /// Whether the values that its templates insert are escaped.
     pub(crate) escapes: bool,
     pub(crate) follows_redirects: bool,
-    /// The only status that load takes for a success.
+    /// The status or exit code that the user expects. No guess overrules it.
     pub(crate) expected: Option<i32>,
     /// Whether the answer is the text of metrics, which may look like a table.
     pub(crate) is_for_metrics: bool,
@@ -221,6 +225,16 @@ impl Request {
         answer.is_success && !(self.filter.is_some() && is_denied)
     }
 
+    /// Whether it has a filter that looks at a field with this name.
+    pub(crate) fn reads(&self, name: &str) -> bool {
+        self.filter.as_ref().is_some_and(|it| it.reads(name))
+    }
+
+    /// Whether its filter looks at what these `fields` say about the outcome, and so deals with errors itself.
+    pub(crate) fn reads_outcome(&self, fields: &Fields) -> bool {
+        fields.names().any(|it| is_outcome(it) && self.reads(it))
+    }
+
     /// The request for the metrics of an application without a watch called `metrics`.
     pub(crate) fn metrics(has_own_port: bool) -> Self {
         let port = if has_own_port { "metrics:" } else { "" };
@@ -239,13 +253,14 @@ impl Request {
         })
     }
 
-    /// A command, with its arguments.
+    /// A command, with its arguments. Only its exit code says whether it has succeeded.
     pub fn command(text: &str) -> Self {
         Self::new(
             RequestKind::Command(text.to_owned()),
             None,
             &format!("run {text}"),
         )
+        .expecting(0)
     }
 
     /// The same request with a body, which is the standard input of a command, and the parameters of `rpc`.
@@ -355,7 +370,7 @@ impl Request {
     /// Its identity: text, headers, body, and how the answer is read.
     pub(crate) fn key(&self) -> String {
         let reading = (self.follows_redirects, self.is_for_metrics, self.is_text);
-        let options = (reading, self.answer_within, &self.input);
+        let options = (reading, self.expected, self.answer_within, &self.input);
         let variants = self.variants.iter().flat_map(|it| &it.by_kind);
         let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();
         format!("{} {:?} {options:?} {variants:?}", self.text, self.kind)

@@ -59,6 +59,8 @@ struct State {
     unsent: u64,
     /// The requests that the harness was too late for.
     skipped: u64,
+    /// The failed requests whose responses only looked like errors.
+    unknown: u64,
     /// The rate of all senders together.
     per_second: u64,
     lag: Lag,
@@ -116,6 +118,7 @@ impl Default for State {
             free: Vec::new(),
             unsent: 0,
             skipped: 0,
+            unknown: 0,
             per_second: 0,
             lag: Lag::default(),
             first_due: None,

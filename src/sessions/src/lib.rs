@@ -33,7 +33,7 @@ pub mod __private {
     };
     pub use crate::kv::{
         checkpoint::settle,
-        findings::wrong_read,
+        findings::{too_few_successes, wrong_read},
         haste::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
         probe::spread_probe,
     };

@@ -165,6 +165,7 @@ impl<'a> Checker<'a> {
             setup_origin: raw.setup.first().map(|first| first.span().start),
             shutdown: self.shutdown(raw)?,
             ready: self.ready(raw)?,
+            error: self.error_filter(raw)?.map(Arc::new),
             answer_within: within,
             watch_every: self.watch_every(raw)?,
             failover_within: raw.failover_within,

@@ -30,6 +30,14 @@ impl Heir {
     pub(super) fn merge(self, fields: &mut Table, own: Table) {
         let has_own_watches = own.contains_key("watch");
         let keeps_names = NAMED.iter().all(|it| !own.contains_key(*it));
+        // `replica.leader` needs that role, so the inherited table would make the file invalid.
+        let drops_leader = own.contains_key("roles") && entry(&own, "roles", "leader").is_none();
+        if drops_leader
+            && own.contains_key("replica")
+            && entry(fields, "replica", "leader").is_some()
+        {
+            fields.remove("replica");
+        }
         let mut defaults = fields.clone();
         defaults.retain(|key, _| ["program", "image"].contains(&key));
         for (key, value) in own {
@@ -113,7 +121,7 @@ impl RawFile {
         replace!(program, image, install, args, ports, files, nodes, secrets);
         replace!(init, setup, stop, ready, answer_within, requests, watch);
         replace!(roles, replica, client, identity, after, watch_every, alarms);
-        replace!(faults, membership, binding, chain, needs, tls, kinds);
+        replace!(faults, membership, binding, chain, needs, tls, kinds, error);
         replace!(failover_within, redelivery_within, phrases, values, env);
         file.inherit_keys(self, own, merged);
         file

@@ -62,6 +62,8 @@ pub(super) struct RawFile {
     pub(super) tls: Option<Spanned<RawTls>>,
     /// When a node is ready, such as "GET /health", "tcp PORT" or "log TEXT". All entries must hold.
     pub(super) ready: Option<Vec<Text>>,
+    /// A jq filter that says whether a response with a successful status is an error, such as ".error" or ".code > 0". With it, Trellis does not guess.
+    pub(super) error: Option<Text>,
     /// The time limit of probes, watches and requests, such as "10s".
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]

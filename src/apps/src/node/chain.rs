@@ -19,8 +19,8 @@ use crate::{
     data::{json, template::Variables, text::shortened},
     file::chain::ChainTable,
     file::chain::Steady,
-    node::client::NodeClient,
-    request::pages::is_page,
+    node::client::{NodeClient, Purpose},
+    request::error_body::is_page,
     request::{Request, answer::Received, error::RequestError},
 };
 
@@ -277,7 +277,11 @@ impl ChainClient {
         let sent =
             self.client
                 .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
-        let received = sent.await?;
+        let mut received = sent.await?;
+        let judged = self
+            .client
+            .judge(&request, &mut received, Purpose::Operation, ANSWER_WITHIN);
+        judged.await?;
         let Some((gateway, status)) = self.gateway.as_ref().zip(received.http_status) else {
             return Ok(received);
         };
@@ -323,7 +327,7 @@ fn refused(received: &Received) -> ChainError {
 }
 
 fn shown(received: &Received) -> String {
-    shortened(received.answer.text.trim(), SHOWN_CHARS_MAX)
+    shortened(received.answer.text.trim(), SHOWN_CHARS_MAX) + received.answer.advice()
 }
 
 fn nothing() -> ChainError {

@@ -3,6 +3,7 @@
 mod command;
 mod exchange;
 mod http;
+pub(crate) mod judge;
 mod redirect;
 mod repeated;
 mod shown;
@@ -24,8 +25,9 @@ use trellis_domain::NodeHandle;
 
 pub use exchange::Transport;
 use exchange::{Resend, Route};
+pub(super) use judge::Purpose;
 pub(super) use redirect::Unfollowed;
-pub use repeated::{RepeatedRequest, Unread};
+pub use repeated::{RepeatedRequest, Unread, failure_of_load};
 
 use crate::{
     data::{
@@ -40,6 +42,7 @@ use crate::{
         Request, RequestKind,
         answer::{Answer, Received},
         error::RequestError,
+        error_body::is_outcome,
         spelling::Spelling,
     },
 };
@@ -139,6 +142,22 @@ impl NodeClient {
         &self.node
     }
 
+    /// The clients of the other running nodes that Trellis has started with the same `[client]` table.
+    pub(super) fn managed_peers(&self) -> Vec<Self> {
+        let inventory = self.cluster.inventory();
+        let nodes = inventory.iter().flat_map(|it| it.nodes());
+        let others = nodes
+            .filter(|it| it.is_managed() && it.state.is_running() && it.name() != self.node.name());
+        let clients = others.map(|node| Self {
+            node: node.clone(),
+            file: Opaque::new(Arc::clone(self.cluster.file.of_kind(node.kind.as_ref()))),
+            ..self.clone()
+        });
+        clients
+            .filter(|it| it.client_table() == self.client_table())
+            .collect()
+    }
+
     /// Sends `request`. Its templates can use `variables` in addition to those of the node.
     ///
     /// The node has the time `within` to answer, unless the file sets a limit for the request. A filter then has that time again, more for a large answer, and 10 seconds at most.
@@ -151,10 +170,20 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<Answer, RequestError> {
-        let (answer, _) = self
-            .send_noting_redirect(request, variables, within)
-            .await?;
-        Ok(answer)
+        self.send_for(Purpose::Step, request, variables, within)
+            .await
+    }
+
+    pub(super) async fn send_for(
+        &self,
+        purpose: Purpose,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<Answer, RequestError> {
+        let route = self.route(Resend::IfSafe);
+        let read = self.send_and_read(purpose, request, variables, route, None, within);
+        Ok(read.await?.0)
     }
 
     /// Like [`NodeClient::send`], for a watch. `spelling` learns which keys of its filter the answer has.
@@ -166,11 +195,24 @@ impl NodeClient {
         spelling: &Spelling,
     ) -> Result<Answer, RequestError> {
         let route = self.route(Resend::IfSafe);
-        let read = self.send_and_read(request, variables, route, Some(spelling), within);
+        let read = self.send_and_read(
+            Purpose::Watch,
+            request,
+            variables,
+            route,
+            Some(spelling),
+            within,
+        );
         let mut answer = read.await?.0;
-        // A filter may be made for the page.
-        if answer.is_served_page() && self.own(request)?.filter.is_none() {
-            answer.is_success &= !self.is_error_page(self.own(request)?, &answer.text);
+        if let Some(error) = self
+            .file
+            .error
+            .as_ref()
+            .filter(|_| answer.is_error_in_body())
+            && let Some(fields) = answer.value.as_object_mut()
+        {
+            // Claims can read the error. Its other fields may only be placeholders.
+            fields.retain(|name, _| error.reads(name) || is_outcome(name));
         }
         Ok(answer)
     }
@@ -186,7 +228,14 @@ impl NodeClient {
         within: Duration,
     ) -> Result<(Answer, bool), RequestError> {
         let (answer, was_redirected, _) = self
-            .send_and_read(request, variables, self.route(Resend::IfSafe), None, within)
+            .send_and_read(
+                Purpose::Step,
+                request,
+                variables,
+                self.route(Resend::IfSafe),
+                None,
+                within,
+            )
             .await?;
         Ok((answer, was_redirected))
     }
@@ -207,12 +256,13 @@ impl NodeClient {
             resend: Resend::IfSafe,
         };
         let spelling = Some(&self.cluster.reader.spelling);
-        self.send_and_read(request, variables, route, spelling, within)
+        self.send_and_read(Purpose::Step, request, variables, route, spelling, within)
             .await
     }
 
     async fn send_and_read(
         &self,
+        purpose: Purpose,
         request: &Request,
         variables: &Variables,
         route: Route<'_>,
@@ -222,6 +272,7 @@ impl NodeClient {
         let own = self.own(request)?;
         let rendered = self.render(own, variables)?;
         let mut received = self.send_rendered(own, &rendered, route, within).await?;
+        self.judge(own, &mut received, purpose, within).await?;
         if let Some(spelling) = spelling {
             Box::pin(spelling.learn_from(request, own, &received, within)).await;
         }
@@ -237,13 +288,24 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
     ) -> Result<(), String> {
+        self.send_confirmed_for(Purpose::Operation, request, variables, within)
+            .await
+    }
+
+    pub(super) async fn send_confirmed_for(
+        &self,
+        purpose: Purpose,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(), String> {
         let shown = format!("`{}` on {}", self.rendered(request, variables), self.node);
         let route = Route {
             connections: Some(&Connections::default()),
             resend: Resend::Never,
         };
         match self
-            .send_and_read(request, variables, route, None, within)
+            .send_and_read(purpose, request, variables, route, None, within)
             .await
         {
             Ok((answer, ..)) if request.confirms(&answer) => Ok(()),
@@ -252,7 +314,7 @@ impl NodeClient {
         }
     }
 
-    /// The answer, before it is parsed or filtered.
+    /// The answer, before it is judged, parsed or filtered.
     pub(crate) async fn send_unfiltered(
         &self,
         request: &Request,
@@ -330,27 +392,18 @@ impl NodeClient {
             Rendered::Http(http) => Box::pin(self.exchange(request, http, route)),
             Rendered::Driver(name) => {
                 let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
-                return watched.await?.classified(request);
+                return watched.await;
             }
             Rendered::Command(command, input) => {
                 Box::pin(command::run(command, input.clone(), &self.file.folder))
             }
         };
         let answer = timeout(within, answer).await;
-        let mut received = answer
-            .map_err(|_| RequestError::TimedOut(within))??
-            .classified(request)?;
-        // Probes and steps may wait for a page.
-        if received.answer.is_success && self.is_error_page(request, received.body()) {
-            received.answer.is_success = matches!(route.resend, Resend::IfSafe);
+        let received = answer.map_err(|_| RequestError::TimedOut(within))??;
+        if request.rpc.is_some() {
+            return received.unwrap_rpc();
         }
         Ok(received)
-    }
-
-    fn is_error_page(&self, request: &Request, body: &str) -> bool {
-        self.cluster
-            .error_pages
-            .includes(self.node.kind.as_ref(), request.text(), body)
     }
 
     pub(crate) fn variables(&self, more: &Variables) -> Variables {

@@ -16,13 +16,17 @@ use crate::{
         AppFile, tls,
         variables::{self, Traits},
     },
-    node::{driver::Drivers, tls::ClusterTls},
-    request::{pages::ErrorPages, reader::ValueReader},
+    node::{
+        driver::Drivers,
+        keys::{doubts::Doubts, missing::MissingKeys},
+        tls::ClusterTls,
+    },
+    request::{reader::ValueReader, usual::UsualResponses},
 };
 
 /// The state of one cluster. The handles of its nodes link to it.
 pub(crate) struct ClusterState {
-    file: Opaque<Arc<AppFile>>,
+    pub(super) file: Opaque<Arc<AppFile>>,
     /// The nodes of the applications in `needs`, by their names in the file.
     pub(crate) needs: Vec<(String, NodeHandle)>,
     nodes: Mutex<BTreeMap<NodeName, NodeState>>,
@@ -35,7 +39,11 @@ pub(crate) struct ClusterState {
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
-    pub(crate) error_pages: ErrorPages,
+    pub(crate) usual: UsualResponses,
+    missing_keys: Mutex<MissingKeys>,
+    /// Held while one client finds out how a missing key is reported, so that the others need not.
+    pub(crate) learning: tokio::sync::Mutex<()>,
+    doubts: Mutex<Doubts>,
     /// The last value of `sequence`.
     pub(crate) sequence: AtomicU64,
     /// Whether each console that was tried ends at an error, by its command.
@@ -64,7 +72,10 @@ impl ClusterState {
             tls: OnceLock::new(),
             drivers: Drivers::default(),
             reader: ValueReader::default(),
-            error_pages: ErrorPages::default(),
+            usual: UsualResponses::default(),
+            missing_keys: Mutex::default(),
+            learning: tokio::sync::Mutex::default(),
+            doubts: Mutex::default(),
             sequence: AtomicU64::default(),
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
@@ -126,6 +137,14 @@ impl ClusterState {
 
     pub(crate) fn lookalikes(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
         lock(&self.lookalikes)
+    }
+
+    pub(crate) fn missing_keys(&self) -> MutexGuard<'_, MissingKeys> {
+        lock(&self.missing_keys)
+    }
+
+    pub(crate) fn doubts(&self) -> MutexGuard<'_, Doubts> {
+        lock(&self.doubts)
     }
 
     pub(crate) fn release(&self) {

@@ -1,12 +1,15 @@
 //! Operations on keys, lists, logs and queues, by the `[client]` table of an application file.
 
-mod absence;
 pub(crate) mod answerers;
 mod call;
 mod classify;
 mod console;
+pub(crate) mod doubts;
 mod lists;
+pub(crate) mod missing;
 mod operands;
+mod requests;
+mod wording;
 
 use std::{
     sync::{Arc, Mutex},
@@ -21,16 +24,16 @@ use trellis_consistency::{ClientKind, ListAction};
 
 use self::{
     call::Call,
-    classify::{Class, Content, Doubt, Operation, Said, classify},
+    classify::{Class, Doubt, Said, classify},
+    requests::Outcome,
 };
 use crate::{
-    data::{template::Variables, text::shortened},
-    file::keys::{DriverCommand, KeyAccess, KeyRequests},
+    data::text::shortened,
+    file::keys::{DriverCommand, KeyAccess},
     node::{
-        client::{NodeClient, Unfollowed},
+        client::NodeClient,
         driver::{Drivers, Reply},
     },
-    request::{Request, answer::Received, error_body},
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -165,8 +168,14 @@ impl NodeClient {
         self.connect(Some(within))
             .await
             .map_err(|it| it.to_string())?;
-        match timeout(within, self.perform(PROBE)).await {
-            Ok(Ok(_) | Err(KeyError::Refused(_) | KeyError::NoQuorum(_))) => Ok(()),
+        let asked = async {
+            match access {
+                Some(KeyAccess::Requests(keys)) => self.probe_by_request(keys, PROBE).await,
+                _ => self.perform(PROBE).await.map(drop),
+            }
+        };
+        match timeout(within, asked).await {
+            Ok(Ok(()) | Err(KeyError::Refused(_) | KeyError::NoQuorum(_))) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
             Err(_) => Err(format!(
                 "no answer within {within:?}",
@@ -223,122 +232,6 @@ impl NodeClient {
             Class::Unknown(_) => Err(KeyError::NoAnswer(text())),
         }
     }
-
-    async fn by_request(&self, keys: &KeyRequests, call: Call<'_>) -> Result<Value, KeyError> {
-        let request = call.request(keys)?;
-        let operands = self.operands_for(request, call);
-        let entry = |value: &str| (call.key().to_owned(), value.to_owned());
-        if let Call::Write { value, .. } | Call::Swap { value, .. } = call
-            && (keys.signs.occur_in(value)
-                || value.trim_start().starts_with(['{', '[', '<'])
-                || error_body::is_error_line(value)
-                || matches!(value, "" | "null"))
-        {
-            self.cluster.lookalikes().insert(entry(value));
-        }
-        // Another node cannot show this one's own copy.
-        let is_own_copy = matches!(call, Call::Read { is_local: true, .. });
-        let follows = keys.follows_redirects && !is_own_copy;
-        let mut received = self.send_key(request, &operands, follows).await?;
-        received.answer.is_success &= !received.is_broken();
-        // A stored value may look like an error, and so may a missing key.
-        if matches!(received.answer.status, 0 | 200) && !received.answer.is_success {
-            let body = received.body().trim_end();
-            let is_stored = [body, received.body()]
-                .iter()
-                .any(|it| self.cluster.lookalikes().contains(&entry(it)));
-            received.answer.is_success = is_stored
-                || request.filter.is_some()
-                    && matches!(
-                        call,
-                        Call::Read { .. } | Call::Poll { .. } | Call::Dequeue { .. }
-                    )
-                    && error_body::is_error(body)
-                    && absence::is_stated(body, call.key());
-        }
-        let (content, problem) = match content(request, &received).await {
-            Ok(content) => (content, String::new()),
-            Err(problem) => (Content::Nothing, format!("; its filter failed: {problem}")),
-        };
-        let said = Said::Node {
-            answer: &received.answer,
-            content,
-            signs: &keys.signs,
-            was_written: &|value| self.cluster.lookalikes().contains(&entry(value)),
-        };
-        let class = classify(call.operation(), said);
-        let text = |more: &str| {
-            let request = self.rendered(request, &operands);
-            let value = operands.get("value").and_then(minijinja::Value::as_str);
-            let doubt = self
-                .quoting_doubt(call.key(), value.unwrap_or_default())
-                .map(|it| format!("; {it}"));
-            format!(
-                "{request} returned {}{more}{}",
-                received.answer,
-                doubt.unwrap_or_default()
-            )
-        };
-        Err(match (class, self.unfollowed(request, &received)) {
-            (Class::Value(value), _) => return Ok(value),
-            (Class::Missing, _) => return Ok(Value::Null),
-            (Class::Refused, _) => KeyError::Refused(text("")),
-            (Class::Unknown(Doubt::NoQuorum), _) => KeyError::NoQuorum(text("")),
-            (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(&format!(
-                "; that may be the value that was written, or a missing key, so write another value{}",
-                if request.is_text {
-                    ""
-                } else {
-                    ", or give the read `text = true`"
-                }
-            ))),
-            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && is_own_copy => {
-                KeyError::Refused(text(&format!(
-                    "; it redirects to {node}, which cannot show this node's own copy; for keys, give [client] a `local_read`"
-                )))
-            }
-            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(
-                &format!("; its redirect to {node} cannot be followed"),
-            )),
-            (_, Some(Unfollowed::Node(node))) => KeyError::Other(text(&format!(
-                "; it redirects to {node}, so set `follow_redirects = true` in [client], or list the status in `refused`"
-            ))),
-            (_, Some(Unfollowed::Elsewhere(address))) => KeyError::Other(text(&format!(
-                "; it redirects to {address}, which is not this port of a node of the cluster"
-            ))),
-            _ if call.operation() == Operation::Swap && !received.answer.is_success => {
-                KeyError::Other(text(
-                    "; if that means another value, list its status or a text in `mismatch`",
-                ))
-            }
-            _ if call.operation() == Operation::Read
-                && matches!(received.answer.status, 0 | 200)
-                && error_body::is_error(received.body()) =>
-            {
-                KeyError::Other(text(
-                    "; if that means a missing key, let a filter read the error and give `null` for it",
-                ))
-            }
-            _ => KeyError::Other(text(&problem)),
-        })
-    }
-
-    async fn send_key(
-        &self,
-        request: &Request,
-        operands: &Variables,
-        follows_redirects: bool,
-    ) -> Result<Received, KeyError> {
-        let connection = self.connection.as_ref();
-        let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
-        let sent = match self.send_unfiltered(request, operands, within).await {
-            Ok(received) if follows_redirects => {
-                Box::pin(self.follow_redirects(request, operands, within, received)).await
-            }
-            sent => sent,
-        };
-        sent.map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))
-    }
 }
 
 /// The first operation of a new driver, which changes nothing.
@@ -350,15 +243,4 @@ fn probe(driver: &DriverCommand) -> Value {
         ClientKind::Queues => Call::Dequeue { queue: PROBE_KEY }.to_json(),
         _ => PROBE.to_json(),
     }
-}
-
-/// The part of `received` that has the result of `request`, or the error of its filter.
-async fn content<'a>(request: &Request, received: &'a Received) -> Result<Content<'a>, String> {
-    let (body, form) = (received.body(), received.form_for(request));
-    Ok(match &request.filter {
-        _ if !received.answer.is_success => Content::Nothing,
-        Some(filter) => Content::Filtered(filter.apply(body, form, ANSWER_WITHIN).await?),
-        None if request.is_text => Content::Text(body),
-        None => Content::Plain(body),
-    })
 }

@@ -12,7 +12,10 @@ use trellis_os::sockets;
 use crate::{
     data::template::{self, Variables},
     file::ready::Ready,
-    node::{client::NodeClient, log_scan},
+    node::{
+        client::{NodeClient, Purpose},
+        log_scan,
+    },
     request::condition::Condition,
 };
 
@@ -36,7 +39,8 @@ impl Ready {
         let endpoint = |port: &str| node.required_endpoint(port);
         let (is_ready, seen) = match self {
             Self::Answers(request, condition) => {
-                let answer = match client.send(request, variables, ANSWER_WITHIN).await {
+                let sent = client.send_for(Purpose::Ready, request, variables, ANSWER_WITHIN);
+                let answer = match sent.await {
                     Err(error) if node.is_managed() && error.is_not_installed() => {
                         return Err(BootstrapError::probe(node.name().clone(), error.into()).into());
                     }
@@ -60,15 +64,17 @@ impl Ready {
                     let error = readable::in_one_line(&error);
                     format!("{shown}{}: {error}", port.unwrap_or_default())
                 })?;
-                let holds = match condition {
+                let is_ready = match condition {
                     Some(condition) => {
                         let condition: Condition =
                             template::rendered(condition, variables)?.parse()?;
-                        condition.holds(condition.value.find(&answer.value).as_ref())
+                        // A filter can make any value of an error in which it does not find its key.
+                        let is_readable = answer.is_success
+                            || answer.has_good_status() && request.filter.is_none();
+                        is_readable && condition.holds(condition.value.find(&answer.value).as_ref())
                     }
                     None => request.confirms(&answer),
                 };
-                let is_ready = answer.is_success && holds;
                 let filter = request.filter.as_ref().filter(|_| is_ready);
                 if let Some(key) = filter.and_then(|it| it.misspelt_in(&answer.text)) {
                     return Ok(Probe::NotYet(format!(

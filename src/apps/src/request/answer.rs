@@ -30,6 +30,10 @@ const SHOWN_CHARS_MAX: usize = 4_000;
 /// The same for one that should be JSON-RPC, and may be a whole page.
 const RPC_CHARS_MAX: usize = 200;
 
+/// Follows an error with a successful status in messages.
+const ERROR_ADVICE: &str =
+    " (taken for an error; `error` in the application file defines what counts as one)";
+
 /// The response of a node, or the output of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
@@ -124,19 +128,8 @@ impl Received {
         }
     }
 
-    /// Decides whether it is a success, for every reader and before any filter.
-    pub(crate) fn classified(mut self, request: &Request) -> Result<Self, RequestError> {
-        if request.rpc.is_some() {
-            return self.unwrap_rpc();
-        }
-        let telling = error_body::telling_keys(self.body());
-        let is_read = |key: &String| request.filter.as_ref().is_some_and(|it| it.reads(key));
-        self.answer.is_success &= telling.is_empty() || telling.iter().any(is_read);
-        Ok(self)
-    }
-
     /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
-    fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
+    pub(crate) fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
         match rpc::reply(self.body()) {
             Some(Reply::Result(result)) => {
                 self.answer.text = result.to_owned();
@@ -247,6 +240,30 @@ impl Answer {
         rpc::is_error(&self.text)
     }
 
+    /// Whether its status or exit code is that of a success, whatever its body says.
+    pub(crate) fn has_good_status(&self) -> bool {
+        matches!(self.status, 0 | 200..300)
+    }
+
+    /// Whether it has failed in spite of its status.
+    pub(crate) fn is_error_in_body(&self) -> bool {
+        !self.is_success && self.has_good_status()
+    }
+
+    /// Whether it is a page with the status of a success, even if it is an error page.
+    pub(crate) fn is_served_page(&self) -> bool {
+        self.has_good_status() && error_body::is_page(&self.text)
+    }
+
+    /// What a message adds to it.
+    pub(crate) fn advice(&self) -> &'static str {
+        if self.is_error_in_body() && !self.is_rpc_error() {
+            ERROR_ADVICE
+        } else {
+            ""
+        }
+    }
+
     fn unread(status: i32, is_success: bool, text: String) -> Self {
         conceal_keys(&text);
         Self {
@@ -265,7 +282,13 @@ impl fmt::Display for Answer {
         // A filter may have dropped the text of an error.
         if !self.is_success || value.is_null() || value.is_string() || json::has_missing(value) {
             let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
-            return write!(f, "{}: {}", self.status, readable::text(&text));
+            return write!(
+                f,
+                "{}: {}{}",
+                self.status,
+                readable::text(&text),
+                self.advice()
+            );
         }
         write!(
             f,

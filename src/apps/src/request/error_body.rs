@@ -1,125 +1,180 @@
-//! Errors that come with a successful status or exit code.
+//! The signs of an error in a response with a successful status. They are guesses, so they can only make a response unknown.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
 use serde_json::{Map, Value};
 
-use super::rpc;
-
-/// The keys that hold an error.
-const MESSAGE_KEYS: [&str; 5] = ["error", "errors", "err", "errmsg", "errormessage"];
-/// Those that tell a success from a failure.
-const FLAG_KEYS: [&str; 3] = ["ok", "success", "status"];
-/// Those that describe an error or its request. A table with any other key has data, whatever else it says.
-const DETAIL_KEYS: [&str; 16] = [
-    "code",
-    "codename",
-    "description",
-    "detail",
-    "details",
-    "errorcode",
-    "errortype",
-    "extensions",
-    "message",
-    "msg",
-    "path",
-    "reason",
-    "requestid",
-    "statuscode",
-    "timestamp",
-    "type",
-];
-/// Those that an error leaves `null`.
-const DATA_KEYS: [&str; 3] = ["data", "result", "value"];
+/// The names of the fields that hold an error.
+const ERROR_NAMES: &str = "err(?:or)?_?(?:s|msg|message|code|no)?|exception";
+/// The fields that tell a success from a failure.
+const FLAG_NAMES: [&str; 3] = ["ok", "success", "status"];
+/// The fields that say why a request has failed.
+const REASON_NAMES: &str = "code|message|msg|reason|detail|description";
+/// The beginnings of the fields that any response may have, whatever was asked.
+const METADATA_NAMES: &str = "request|trace|retry|timestamp|extensions";
+/// The fields of an envelope that an error leaves empty.
+const PAYLOAD_NAMES: [&str; 3] = ["data", "result", "value"];
 /// The first words of errors in line protocols, which clients such as `redis-cli` and `nc` print with the exit code 0.
-const FIRST_WORDS: [&str; 16] = [
-    "(error)",
-    "-ERR",
-    "CLIENT_ERROR",
-    "CLUSTERDOWN",
-    "ERR",
-    "ERROR",
-    "LOADING",
-    "MASTERDOWN",
-    "MISCONF",
-    "MOVED",
-    "NOAUTH",
-    "NOREPLICAS",
-    "OOM",
-    "READONLY",
-    "SERVER_ERROR",
-    "TRYAGAIN",
-];
+const FIRST_WORDS: &str = r"\(error\)|-?ERR|(?:\w+_)?ERROR|CLUSTERDOWN|LOADING|MASTERDOWN|MISCONF|MOVED|NOAUTH|NOREPLICAS|OOM|READONLY|TRYAGAIN";
+/// The titles of pages that stand in for a service.
+const OUTAGES: &str =
+    "service [a-z ]*unavailable|bad gateway|gateway time|server error|(?:for|under) maintenance";
 
-/// Whether `text` is an error of JSON-RPC, or a table with nothing but an error message and its details.
-pub(crate) fn is_error(text: &str) -> bool {
-    !telling_keys(text).is_empty()
+static ERROR: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u)^(?:{ERROR_NAMES})$")));
+static REASON: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u)^error|{REASON_NAMES}")));
+static METADATA: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u)^(?:{METADATA_NAMES})")));
+
+/// What makes a response look like an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sign {
+    /// A field such as `error` has a message or a code.
+    Message,
+    /// A flag such as `ok` is false, and there is no such message.
+    Flag,
+    /// It is a page of HTML, as proxies send during an outage.
+    Page,
 }
 
-/// The keys by which `text` tells that it is such an error. A filter that reads one decides for itself.
-pub(crate) fn telling_keys(text: &str) -> Vec<String> {
-    // Load sends thousands of requests a second, and most answers are not parsed.
-    if !["\"err", "\"Err", "\"message\""]
-        .iter()
-        .any(|it| text.contains(it))
-    {
-        return Vec::new();
-    }
-    if rpc::is_error(text) {
-        return vec!["error".to_owned()];
-    }
-    let fields: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
-    let mut telling = Vec::new();
-    let mut has_failed = false;
-    for (key, value) in &fields {
-        if is_among(key, &MESSAGE_KEYS) {
-            has_failed |= is_message(value);
-            telling.push(key.clone());
-        } else if is_among(key, &FLAG_KEYS) && flag(value) != Some(true) {
-            has_failed |= flag(value) == Some(false);
-            telling.push(key.clone());
-        } else if !is_detail(key, value) {
-            return Vec::new();
-        } else if key.to_lowercase().ends_with("code") {
-            telling.push(key.clone());
+/// The top-level fields of a response, without an empty payload. Only a JSON object has any.
+pub(crate) struct Fields(Map<String, Value>);
+
+impl Sign {
+    pub(crate) fn of(body: &str) -> Option<Self> {
+        // Load gets thousands of responses a second, and most need not be parsed.
+        static CANDIDATE: LazyLock<Regex> = LazyLock::new(|| {
+            let flags = FLAG_NAMES.join("|");
+            regex(&format!(
+                r#"(?i-u)"(?:(?:{ERROR_NAMES})"\s*:\s*["\[{{t1-9-]|(?:{flags})"\s*:\s*(?:false|0|"error|"fail))"#
+            ))
+        });
+        if is_page(body) {
+            return Some(Self::Page);
+        }
+        if !body.trim_start().starts_with('{') || !CANDIDATE.is_match(body) {
+            return None;
+        }
+        let fields = Fields::of(body);
+        let has_message = |(name, value): (&String, &Value)| {
+            // A number in `errors` is a count, not a code.
+            ERROR.is_match(name) && is_message(value, !name.ends_with('s'))
+        };
+        if fields.reports_success() {
+            None
+        } else if fields.0.iter().any(has_message) {
+            Some(Self::Message)
+        } else {
+            fields.has_flag(false).then_some(Self::Flag)
         }
     }
-    if has_failed { telling } else { Vec::new() }
+
+    /// Whether `body`, which has this sign, tells of an error and of nothing else.
+    pub(crate) fn is_all_of(self, body: &str) -> bool {
+        static OUTAGE: LazyLock<Regex> = LazyLock::new(|| {
+            regex(&format!(
+                r"(?i)<(?:title|h1|body|html)[^>]*>(?:[^<]*(?:{OUTAGES})|\s*maintenance\s*<)"
+            ))
+        });
+        let fields = Fields::of(body);
+        match self {
+            Self::Page => OUTAGE.is_match(body),
+            // A flag by itself may answer a question.
+            Self::Flag if fields.0.len() == 1 => false,
+            Self::Flag | Self::Message => !fields.names().any(is_data),
+        }
+    }
 }
 
-/// Whether such an error may have this key.
-pub(super) fn may_have(key: &str) -> bool {
-    [&MESSAGE_KEYS[..], &FLAG_KEYS, &DETAIL_KEYS]
-        .iter()
-        .any(|it| is_among(key, it))
+impl Fields {
+    /// Whatever follows the object is ignored, such as the error output of a command.
+    pub(crate) fn of(text: &str) -> Self {
+        let first = serde_json::Deserializer::from_str(text).into_iter().next();
+        let mut fields: Map<String, Value> = first.and_then(Result::ok).unwrap_or_default();
+        fields.retain(|name, value| !(is_among(name, &PAYLOAD_NAMES) && is_empty(value)));
+        Self(fields)
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &Value)> {
+        self.0.iter()
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub(crate) fn reports_success(&self) -> bool {
+        let has_code_0 = self.0.get("code").is_some_and(|code| code == 0);
+        (has_code_0 || self.has_flag(true)) && !self.has_flag(false)
+    }
+
+    /// Whether JSON-RPC or GraphQL has rejected the request itself, as both do with a plain `GET`.
+    pub(crate) fn rejects_request(&self) -> bool {
+        let field = |name| self.0.get(name).unwrap_or(&Value::Null);
+        let code = field("error")["code"].as_i64();
+        matches!(code, Some(-32_700 | -32_602..=-32_600))
+            || field("errors")[0]["message"].is_string()
+    }
+
+    fn has_flag(&self, expected: bool) -> bool {
+        self.iter().any(|(name, value)| {
+            // As a `status`, 0 is a success for some systems and a failure for others.
+            let is_number = value.is_number() && name.eq_ignore_ascii_case("status");
+            is_among(name, &FLAG_NAMES) && !is_number && flag(value) == Some(expected)
+        })
+    }
 }
 
-/// Whether `text` is a table that denies a success, with or without a reason.
-pub(crate) fn is_denial(text: &str) -> bool {
-    let fields: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
-    fields
-        .iter()
-        .any(|(key, value)| is_among(key, &FLAG_KEYS) && flag(value) == Some(false))
+/// Whether a field with this name says how a request has ended, or why.
+pub(crate) fn is_outcome(name: &str) -> bool {
+    is_among(name, &FLAG_NAMES) || ERROR.is_match(name) || REASON.is_match(name)
+}
+
+/// Whether a field with this name has something that was asked for.
+pub(crate) fn is_data(name: &str) -> bool {
+    !is_outcome(name) && !METADATA.is_match(name)
 }
 
 pub(crate) fn is_error_line(text: &str) -> bool {
-    let first = text.split_once(' ').map(|it| it.0.trim_end_matches(':'));
-    first.is_some_and(|it| FIRST_WORDS.contains(&it))
+    static LINE: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?-u)^(?:{FIRST_WORDS}):? ")));
+    LINE.is_match(text)
 }
 
-fn is_among(key: &str, keys: &[&str]) -> bool {
-    keys.contains(&&*key.to_lowercase().replace('_', ""))
+pub(crate) fn is_page(text: &str) -> bool {
+    let begins_with = |tag: &str| {
+        text.trim_start()
+            .get(..tag.len())
+            .is_some_and(|it| it.eq_ignore_ascii_case(tag))
+    };
+    begins_with("<html") || begins_with("<!doctype html")
 }
 
-fn is_detail(key: &str, value: &Value) -> bool {
-    is_among(key, &DETAIL_KEYS) && !(key == "code" && value == 0)
-        || is_among(key, &DATA_KEYS) && value.is_null()
-}
-
-fn is_message(value: &Value) -> bool {
+/// Whether it has nothing but `null` and empty strings, at any depth.
+pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
-        Value::String(text) => !text.is_empty() && flag(value) != Some(true),
-        Value::Array(all) => all.iter().any(is_message),
-        Value::Object(_) => is_message(&value["message"]) || is_message(&value["reason"]),
-        _ => false,
+        Value::Array(items) => items.iter().all(is_empty),
+        Value::Object(fields) => fields.values().all(is_empty),
+        other => other.is_null() || other == "",
+    }
+}
+
+fn is_among(name: &str, names: &[&str]) -> bool {
+    names.iter().any(|it| it.eq_ignore_ascii_case(name))
+}
+
+fn is_message(value: &Value, may_be_code: bool) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(is_set) => *is_set,
+        Value::Number(code) => may_be_code && code.as_i64().is_some_and(|it| it != 0),
+        Value::String(text) => !matches!(text.as_str(), "" | "0") && flag(value) != Some(true),
+        Value::Array(items) => items.iter().any(|it| is_message(it, false)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, it)| is_message(it, name == "code")),
     }
 }
 
@@ -128,8 +183,12 @@ fn flag(value: &Value) -> Option<bool> {
     match value.as_str().map(str::to_lowercase).as_deref() {
         Some("ok" | "success") => Some(true),
         Some("error" | "fail" | "failure") => Some(false),
-        _ => value.as_bool(),
+        _ => value.as_bool().or(value.as_f64().map(|it| it != 0.0)),
     }
+}
+
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("the pattern is valid")
 }
 
 #[cfg(test)]
@@ -137,19 +196,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_with_data_or_without_a_message_is_no_error() {
+    fn a_count_or_a_reported_success_is_no_sign_of_an_error() {
         for text in [
-            r#"{"error":"last sync failed","height":7}"#,
-            r#"{"errors":[{"message":"no"}],"data":{"a":1}}"#,
             r#"{"errors":[]}"#,
             r#"{"errors":3}"#,
+            r#"{"errors":{"disk":3}}"#,
+            r#"{"error":0.5}"#,
             r#"{"ok":true,"error":"none"}"#,
             r#"{"code":0,"error":"none"}"#,
-            r#"{"errmsg":"ok"}"#,
+            r#"{"errmsg":"ok","errcode":0}"#,
+            r#"{"status":0}"#,
             r#"{"status":"syncing","message":"wait"}"#,
-            r#"{"ok":false}"#,
+            r#"{"job":{"error":"no disk"}}"#,
         ] {
-            assert!(!is_error(text), "{text}");
+            assert_eq!(Sign::of(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_sign_is_found_with_or_without_data_beside_it() {
+        for (text, sign, is_all) in [
+            (r#"{"error":"slow","height":7}"#, Sign::Message, false),
+            (r#"{"errors":["no"],"data":{"a":1}}"#, Sign::Message, false),
+            (
+                r#"{"errors":["no"],"data":{"a":null}}"#,
+                Sign::Message,
+                true,
+            ),
+            (r#"{"ErrorCode": 7, "TraceId": "x"}"#, Sign::Message, true),
+            (r#"{"ok":false}"#, Sign::Flag, false),
+            (r#"{"ok":0,"msg":"no","data":[]}"#, Sign::Flag, true),
+            ("<html><title>Bike maintenance</title>", Sign::Page, false),
+            ("<html><title>502 Bad Gateway</title>", Sign::Page, true),
+        ] {
+            assert_eq!(Sign::of(text), Some(sign), "{text}");
+            assert_eq!(sign.is_all_of(text), is_all, "{text}");
         }
     }
 }

@@ -7,7 +7,11 @@ use std::{
 
 use serde_json::Value;
 
-use super::{answer::Answer, error_body, spelling::Spelling};
+use super::{
+    answer::Answer,
+    error_body::{Fields, Sign, is_outcome},
+    spelling::Spelling,
+};
 use crate::data::{metrics, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
@@ -31,18 +35,13 @@ impl ValueReader {
         answer: &Answer,
     ) -> Result<Option<Value>, NoAnswer> {
         let found = value.find(&answer.value);
-        let is_whole = || {
-            error_body::telling_keys(&answer.text)
-                .iter()
-                .any(|it| answer.value.get(it).is_some())
-        };
-        let is_part = |key| key == "error" || error_body::may_have(key) && is_whole();
-        let names_error = !answer.is_success
-            && matches!(value, ValueRef::Watched { pointer, .. } if pointer.split('/').any(is_part));
-        if names_error && found.is_some() && error_body::is_error(&answer.text) {
-            return Ok(found);
+        if !answer.is_success {
+            return found
+                .filter(|_| is_shown(value, answer))
+                .map(Some)
+                .ok_or(NoAnswer);
         }
-        if !answer.is_success || cannot_have(answer, value) {
+        if cannot_have(answer, value) {
             return Err(NoAnswer);
         }
         let mut json = self.json.lock().unwrap_or_else(PoisonError::into_inner);
@@ -54,6 +53,21 @@ impl ValueReader {
         }
         Ok(found)
     }
+}
+
+/// Whether `value`, which was found in a failed `answer`, counts. An unknown response shows the fields that it has, and an error only itself.
+pub(crate) fn is_shown(value: &ValueRef, answer: &Answer) -> bool {
+    let ValueRef::Watched { pointer, .. } = value else {
+        return false;
+    };
+    let mut names = pointer.split('/').skip(1);
+    if answer.is_rpc_error() {
+        return names.any(|it| it == "error");
+    }
+    let field = names.next().filter(|it| Fields::of(&answer.text).has(it));
+    field.is_some_and(|it| {
+        answer.has_good_status() || is_outcome(it) && Sign::of(&answer.text).is_some()
+    })
 }
 
 /// Whether `answer` has no metrics or no fields, and so says nothing about `value`.

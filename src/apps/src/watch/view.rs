@@ -8,7 +8,11 @@ use trellis_domain::{NodeName, VerdictKind};
 use super::Problem;
 use crate::{
     data::{json, template::Variables, text::shortened, value::ValueRef},
-    request::{Request, answer::Answer, reader::cannot_have},
+    request::{
+        Request,
+        answer::Answer,
+        reader::{cannot_have, is_shown},
+    },
 };
 
 /// How long a node may take to answer a poll, unless its file sets another limit.
@@ -140,10 +144,13 @@ impl NodeAnswers {
                 .value
                 .as_ref()
                 .map(|value| value.find(&answer.value));
+            let counts = answer.is_success
+                || reading
+                    .value
+                    .as_ref()
+                    .is_some_and(|it| is_shown(it, answer));
             let description = match value {
-                Some(Some(value)) if answer.is_success => {
-                    json::shown_up_to(&value, SHOWN_CHARS_MAX)
-                }
+                Some(Some(value)) if counts => json::shown_up_to(&value, SHOWN_CHARS_MAX),
                 Some(None) if answer.is_success && reading.cannot_read(answer) => {
                     format!("not readable in the answer {answer}")
                 }
@@ -151,10 +158,12 @@ impl NodeAnswers {
                 Some(_) => format!("unknown in the failed answer {answer}"),
                 None => answer.to_string(),
             };
-            (
-                shortened(&description, SHOWN_CHARS_MAX),
-                at.elapsed().as_secs_f64(),
-            )
+            // The advice must not be cut off with a long body.
+            let description = match description.strip_suffix(answer.advice()) {
+                Some(rest) => shortened(rest, SHOWN_CHARS_MAX) + answer.advice(),
+                None => shortened(&description, SHOWN_CHARS_MAX),
+            };
+            (description, at.elapsed().as_secs_f64())
         });
         match (result.error.as_ref().map(|(_, text)| text), before) {
             (None, Some((value, age))) => format!("{label} is {value} ({age:.1} s ago)"),

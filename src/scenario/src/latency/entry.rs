@@ -65,6 +65,11 @@ impl Entry {
         self.answered = Some(Instant::now());
     }
 
+    /// Its answer looks like an error, and may be a success.
+    pub(crate) fn note_unknown(&self) {
+        self.latencies.state().unknown += 1;
+    }
+
     /// Whether stalls of the harness can explain that there was no answer `within` this time.
     pub(crate) fn is_excused(&self, within: Duration) -> bool {
         self.latencies.state().lag.excuse(self.mark, Instant::now()) >= within

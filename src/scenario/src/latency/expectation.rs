@@ -73,6 +73,10 @@ impl Latency {
                     .last_error()
                     .map(|it| format!("the last error: {it}")),
             );
+            let at_best = tally.in_time() + latencies.state().unknown;
+            if share.is_met(at_best, tally.due()) {
+                return StepError::inconclusive(lines.join("\n  "));
+            }
             error.with_text(lines.join("\n  "))
         })
     }

@@ -104,8 +104,16 @@ impl Delivery {
     }
 
     pub(super) fn is_met(&self, share: Share) -> bool {
+        self.may_be_met(share, 0)
+    }
+
+    /// Whether it is met if so many of the failures were successes.
+    pub(super) fn may_be_met(&self, share: Share, unknown: u64) -> bool {
         let (succeeded, unexplained) = self.counts();
-        share.is_met(succeeded, succeeded + unexplained)
+        share.is_met(
+            succeeded + unknown.min(unexplained),
+            succeeded + unexplained,
+        )
     }
 
     /// Whether [`Delivery::is_met`] is the same however the `waiting` operations end.

@@ -10,6 +10,7 @@ use futures::{FutureExt as _, future::join_all};
 use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use trellis_clock::timeout;
+use trellis_sessions::__private::too_few_successes;
 
 use super::{ANSWER_WITHIN, delivery::Delivery};
 use crate::{
@@ -53,6 +54,7 @@ impl Workload for Reads {
                 .push(key.clone());
             self.write_and_read(kv, key)
         };
+        let began = trellis_clock::Instant::now();
         let attended = delivery.attend(context, |_| delivery.after_failures(), read);
         let ((answered, last_error), _attending) = tokio::try_join!(
             self.read_until_stopped(context, &delivery),
@@ -65,9 +67,11 @@ impl Workload for Reads {
                 "no read was answered for more than half of the time, and no fault explains it; {answered} were answered"
             )
         } else {
-            delivery
+            let ended = trellis_clock::Instant::now();
+            let confirmed = delivery
                 .confirm(context, delivery.after_failures(), read)
-                .await?;
+                .await;
+            confirmed.map_err(|error| too_few_successes(kv, ended, error.to_string()))?;
             // A stale read is no failure to try again.
             for key in keys.into_inner().unwrap_or_else(PoisonError::into_inner) {
                 kv.check_linearizable(Some(&key))?;
@@ -77,9 +81,11 @@ impl Workload for Reads {
             return Ok(());
         };
         let cause = last_error.unwrap_or_else(|| "a write was not acknowledged".to_owned());
-        Err(StepError::violation(format!(
-            "{problem}; last seen: {cause}"
-        )))
+        Err(too_few_successes(
+            kv,
+            began,
+            format!("{problem}; last seen: {cause}"),
+        ))
     }
 }
 

@@ -13,7 +13,7 @@ use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
-    __private::{check_functions, misspelling},
+    __private::{always_looks_like_error, check_functions, misspelling},
     AppFile, RepeatedRequest, Request,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -22,13 +22,15 @@ use trellis_settings::Limit;
 
 use super::{
     delivery::{Delivery, Recovery},
-    sender::{Job, Mode, Sender, Targets, probe},
+    sender::{Blame, Job, Mode, Sender, Targets, probe},
     thread,
 };
 use crate::{Context, Plan, StepError, StepResult, Workload, latency::micros, share::Share};
 
 /// How often the measurements are checked for a complete second.
 const RECORD_EVERY: Duration = Duration::from_millis(100);
+
+const TAKEN_FOR_DATA: &str = "every response had an error beside its data, and counted as a success; if that is wrong, set `error` in the application file";
 
 /// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
 ///
@@ -44,15 +46,12 @@ pub struct Requests {
     headers: BTreeMap<String, String>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
-    blame: Arc<Mutex<VerdictKind>>,
+    blame: Arc<Mutex<Blame>>,
 }
 
 /// The kind of the failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
 pub fn kind_without_success(requests: &Requests) -> VerdictKind {
-    *requests
-        .blame
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
+    requests.blame().kind()
 }
 
 impl Requests {
@@ -65,7 +64,7 @@ impl Requests {
             status: None,
             headers: BTreeMap::new(),
             answered: CancellationToken::new(),
-            blame: Arc::new(Mutex::new(VerdictKind::Violation)),
+            blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
         }
     }
 
@@ -146,7 +145,14 @@ impl Requests {
                 ..Recovery::since(end_us.saturating_sub(round_us))
             }
         };
-        let attempt = |node| probe_any(find_targets(), node, context.latencies().answer_within());
+        let attempt = |node| {
+            probe_any(
+                find_targets(),
+                node,
+                context.latencies().answer_within(),
+                &self.blame,
+            )
+        };
         let stopped = async {
             context.stop.cancelled().await;
             context.cluster.timeline().now_us()
@@ -156,17 +162,27 @@ impl Requests {
             never = assist(context, targets, &find_targets) => match never {},
             ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended?,
         };
-        if let Some(doubt) = any_client.and_then(|it| misspelling(&it, &request, "")) {
+        if let Some(doubt) = any_client
+            .as_ref()
+            .and_then(|it| misspelling(it, &request, ""))
+        {
             return Err(StepError::inconclusive(doubt));
         }
-        let note = judged?;
-        if let Some(note) = note {
+        let is_doubtful = any_client.is_some_and(|it| always_looks_like_error(&it, &request));
+        for note in judged?
+            .as_deref()
+            .into_iter()
+            .chain(is_doubtful.then_some(TAKEN_FOR_DATA))
+        {
             context.cluster.journal().note(format!("{self}: {note}"));
         }
         let confirmed = delivery
             .confirm(context, recovery(stopped_us), attempt)
             .await;
         confirmed.map_err(|error| {
+            if self.blame() == Blame::Unknown {
+                return error.with_kind(VerdictKind::Inconclusive);
+            }
             let remedy = match mode {
                 Mode::Background => "write `requests may keep failing`",
                 Mode::Workload => "expect a latency with a `percent` below 50",
@@ -175,6 +191,10 @@ impl Requests {
                 "{error}\n  if the system needs longer, set `failover_within`; if some nodes never answer by design, {remedy}"
             ))
         })
+    }
+
+    fn blame(&self) -> Blame {
+        *self.blame.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn checked_rate(&self) -> Result<u32, String> {
@@ -209,11 +229,16 @@ impl Requests {
 }
 
 /// Succeeds if a request to `node` does, or to any node if none is named.
-async fn probe_any(targets: Targets, node: Option<NodeName>, within: Duration) -> StepResult {
+async fn probe_any(
+    targets: Targets,
+    node: Option<NodeName>,
+    within: Duration,
+    blame: &Mutex<Blame>,
+) -> StepResult {
     let mut probes = Vec::new();
     for (_, request) in targets {
         if (node.as_ref()).is_none_or(|node| node == request.client().node().name()) {
-            probes.push(probe(request, within).boxed());
+            probes.push(probe(request, within, blame).boxed());
         }
     }
     if probes.is_empty() {

@@ -16,7 +16,7 @@ use tokio_util::{
     sync::CancellationToken,
     task::{TaskTracker, task_tracker::TaskTrackerToken},
 };
-use trellis_apps::{RepeatedRequest, RequestError};
+use trellis_apps::{__private::failure_of_load, RepeatedRequest, RequestError};
 use trellis_domain::{NodeName, VerdictKind};
 
 use super::{delivery::Delivery, schedule::Schedule};
@@ -61,8 +61,26 @@ pub(super) struct Job {
     pub(super) stop: CancellationToken,
     /// Cancelled at the first success.
     pub(super) first_success: CancellationToken,
-    /// Until then, what its last failure shows.
-    pub(super) blame: Arc<Mutex<VerdictKind>>,
+    /// What its last failure shows.
+    pub(super) blame: Arc<Mutex<Blame>>,
+}
+
+/// What a failed request shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// The kind of the failure, as long as no request has succeeded.
+    Of(VerdictKind),
+    /// Nothing: its response only looks like an error.
+    Unknown,
+}
+
+impl Blame {
+    pub(super) fn kind(self) -> VerdictKind {
+        match self {
+            Self::Of(kind) => kind,
+            Self::Unknown => VerdictKind::Inconclusive,
+        }
+    }
 }
 
 pub(super) struct Sender {
@@ -76,6 +94,8 @@ pub(super) struct Sender {
     unread: TaskTracker,
     answered: u64,
     failed: BTreeMap<NodeName, u64>,
+    /// The failed requests whose responses only looked like errors.
+    unknown: u64,
     /// The requests that no node could take.
     unsent: u64,
     /// The requests that the harness was too late for, or has failed at.
@@ -89,7 +109,7 @@ type Answered = (Arc<RepeatedRequest>, Instant);
 
 enum Failed {
     Node {
-        kind: VerdictKind,
+        blame: Blame,
         node: NodeName,
         due: Instant,
         error: String,
@@ -112,6 +132,7 @@ impl Sender {
             unread: TaskTracker::new(),
             answered: 0,
             failed: BTreeMap::new(),
+            unknown: 0,
             unsent: 0,
             skipped: 0,
             last_own_error: None,
@@ -218,9 +239,10 @@ impl Sender {
                 node,
                 due,
                 error,
-                kind,
+                blame,
             }) => {
-                *self.blame() = kind;
+                *self.blame() = blame;
+                self.unknown += u64::from(blame == Blame::Unknown);
                 if self.job.mode == Mode::Workload || self.answered > 0 {
                     self.job.delivery.fail(Some(&node), 1, due);
                 }
@@ -265,7 +287,9 @@ impl Sender {
             // The skipped requests might all have succeeded.
             let is_certain = self.answered > 0 && self.job.delivery.is_certain(required, skipped);
             let kind = if self.answered == 0 && is_kept {
-                *self.blame()
+                self.blame().kind()
+            } else if is_kept && self.job.delivery.may_be_met(required, self.unknown) {
+                VerdictKind::Inconclusive
             } else if has_failed && (is_certain || is_kept) {
                 VerdictKind::Violation
             } else {
@@ -276,7 +300,7 @@ impl Sender {
         Ok((skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")))
     }
 
-    fn blame(&self) -> MutexGuard<'_, VerdictKind> {
+    fn blame(&self) -> MutexGuard<'_, Blame> {
         self.job
             .blame
             .lock()
@@ -317,12 +341,20 @@ impl Sender {
 }
 
 /// Sends one request that no measurement counts.
-pub(super) async fn probe(request: Arc<RepeatedRequest>, within: Duration) -> StepResult {
+pub(super) async fn probe(
+    request: Arc<RepeatedRequest>,
+    within: Duration,
+    blame: &Mutex<Blame>,
+) -> StepResult {
     let node = request.client().node();
     let answer = async { request.send(within).await?.read(within).await };
-    match answer.await {
+    let answer = answer.await;
+    if answer.as_ref().is_ok_and(|it| request.is_ambiguous(it)) {
+        *blame.lock().unwrap_or_else(PoisonError::into_inner) = Blame::Unknown;
+    }
+    match answer {
         Ok(answer) if answer.is_success => Ok(()),
-        Ok(answer) => Err(StepError::violation(format!("{node} answered {answer}"))),
+        Ok(answer) => Err(StepError::violation(failure_of_load(&request, &answer))),
         Err(error) => Err(StepError::from(error).within(node)),
     }
 }
@@ -344,24 +376,23 @@ async fn send(
         Err(error) => Err(error),
     };
     let node = request.client().node();
-    let kind = match &answer {
-        Err(RequestError::Filter { .. }) => VerdictKind::Inconclusive,
-        Err(error) if error.verdict_kind() == VerdictKind::Mistake => VerdictKind::Mistake,
-        _ => VerdictKind::Violation,
+    let blame = match &answer {
+        Ok(answer) if request.is_ambiguous(answer) => {
+            entry.note_unknown();
+            Blame::Unknown
+        }
+        Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),
+        Err(error) if error.verdict_kind() == VerdictKind::Mistake => {
+            Blame::Of(VerdictKind::Mistake)
+        }
+        _ => Blame::Of(VerdictKind::Violation),
     };
     let error = match answer {
         Ok(answer) if answer.is_success => {
             entry.complete(Ok(()));
             return Ok((request, due));
         }
-        Ok(answer) if request.is_ambiguous(&answer) => {
-            let doubt = format!(
-                "{node} answered {answer}\n  among other answers, that page may be an error; add a filter, or ask for pages in a load of their own"
-            );
-            entry.skip(doubt.clone());
-            return Err(Failed::Workload(StepError::inconclusive(doubt)));
-        }
-        Ok(answer) => format!("{node} answered {answer}"),
+        Ok(answer) => failure_of_load(&request, &answer),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
             return Err(skip(entry, "it stalled until a request timed out"));
         }
@@ -375,7 +406,7 @@ async fn send(
     let node = node.name().clone();
     entry.complete(Err(error.clone()));
     Err(Failed::Node {
-        kind,
+        blame,
         node,
         due,
         error,

@@ -5,10 +5,11 @@ use std::fmt;
 use futures::future::join_all;
 use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::Instant};
+use trellis_sessions::__private::too_few_successes;
 use trellis_settings::Limit;
 
 use super::delivery::Delivery;
-use crate::{Context, Plan, StepError, StepResult, Workload, kv::WriteCounts, share::Share};
+use crate::{Context, Plan, StepResult, Workload, kv::WriteCounts, share::Share};
 
 /// Clients that each write new keys, one after the other. After a failure a client waits for a leader.
 ///
@@ -43,6 +44,7 @@ impl Workload for Writes {
 
     async fn run(&self, context: &Context) -> StepResult {
         let kv = context.kv()?;
+        let began = trellis_clock::Instant::now();
         let (counts, counted) = watch::channel(WriteCounts::default());
         let clients = async move {
             join_all((0..self.clients).map(|_| kv.write_until(&context.stop, &counts))).await;
@@ -63,17 +65,25 @@ impl Workload for Writes {
             "{self}: {acknowledged} acknowledged, {failed} failed"
         ));
         if acknowledged == 0 {
-            return Err(StepError::violation(format!(
-                "no write was acknowledged; {failed} failed"
-            )));
+            return Err(too_few_successes(
+                kv,
+                began,
+                format!("no write was acknowledged; {failed} failed"),
+            ));
         }
         if !delivery.is_met(Share::HALF) {
-            return Err(StepError::violation(format!(
-                "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
-            )));
+            return Err(too_few_successes(
+                kv,
+                began,
+                format!(
+                    "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
+                ),
+            ));
         }
         let recovery = delivery.after_failures();
-        delivery.confirm(context, recovery, write).await
+        let ended = trellis_clock::Instant::now();
+        let confirmed = delivery.confirm(context, recovery, write).await;
+        confirmed.map_err(|error| too_few_successes(kv, ended, error.to_string()))
     }
 }
 

@@ -18,7 +18,7 @@ use trellis_domain::{Evidence, NodeName};
 use trellis_runtime::__private::{Excuses, Symptom};
 use trellis_settings::Limit;
 
-use super::{KvError, KvSession, client::Client, work::Work};
+use super::{KvError, KvSession, client::Client, findings::too_few_successes, work::Work};
 use crate::{
     Needs, StepError, StepResult,
     error::{background_failure, fail_in_background},
@@ -359,10 +359,11 @@ impl KvSession {
             .await?
         {
             Ok(evidence) => Ok(self.cluster().with_left_out(evidence?)),
-            Err(_) => Err(StepError::violation(format!(
-                "waited {within:?} for {goal}; last seen: {}",
-                seen()
-            ))),
+            Err(_) => Err(too_few_successes(
+                self,
+                began,
+                format!("waited {within:?} for {goal}; last seen: {}", seen()),
+            )),
         }
     }
 

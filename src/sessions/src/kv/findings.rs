@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Write as _};
 
+use trellis_apps::__private::{doubt_of_write, unknown_since};
+use trellis_clock::Instant;
 use trellis_consistency::{Action, IsolationReport, Losses, Operation, Outcome, Violation};
 use trellis_domain::NodeHandle;
 use trellis_report::Finding;
@@ -119,16 +121,28 @@ impl KvSession {
         self.cluster().journal().found(finding);
         let doubt = operations
             .iter()
-            .filter(|it| matches!(it.action, Action::Write { .. }))
+            .filter(|it| matches!(it.action, Action::Write { .. } | Action::Enqueue { .. }))
             .find_map(|write| {
                 let node = self.cluster().node(&write.node.parse().ok()?).ok()?;
-                self.port()
-                    .quoting_doubt(&node, &write.key, write.action.value()?)
+                let value = write.action.value()?;
+                let quoting = self.port().quoting_doubt(&node, &write.key, value);
+                quoting.or_else(|| doubt_of_write(&node, &write.key, value))
             });
         match doubt {
             Some(doubt) => StepError::inconclusive(format!("{head}\n{doubt}{details}")),
             None => StepError::violation(head + details),
         }
+    }
+}
+
+/// The failure for too few successes `since` a time. It is no violation if a response was unknown meanwhile, since that may have been one.
+pub fn too_few_successes(kv: &KvSession, since: Instant, text: String) -> StepError {
+    let nodes = kv.cluster().inventory().snapshot();
+    let unknown = nodes.nodes().find_map(|node| unknown_since(node, since));
+    match unknown {
+        Some(unknown) if text.contains(&unknown) => StepError::inconclusive(text),
+        Some(unknown) => StepError::inconclusive(format!("{text}\n  {unknown}")),
+        None => StepError::violation(text),
     }
 }
 

@@ -22,6 +22,7 @@ use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv,
     checkpoint::Unsettled,
     clients::Clients,
+    findings::too_few_successes,
     probe::WorkingReads,
     recorder::Recorder,
     writer::{WriteCounts, Writer},
@@ -214,6 +215,7 @@ impl KvSession {
             let error = error.map(|text| format!("; the last failed write: {text}"));
             format!("{}{}", self.latest(), error.unwrap_or_default())
         };
+        let began = Instant::now();
         let work = timeout(within, work);
         let done = self
             .waiter
@@ -222,15 +224,12 @@ impl KvSession {
         done.map_err(|_| {
             // The writes of a broken driver say nothing about the nodes.
             let cause = self.state().last_error.as_ref().and_then(StepError::kind);
-            let cause = cause.filter(|it| *it == VerdictKind::Mistake);
-            StepError::of(
-                cause.unwrap_or(VerdictKind::Violation),
-                format!(
-                    "waited {within:?} for {goal}; last seen: {}",
-                    seen(),
-                    within = readable::rounded(within)
-                ),
-            )
+            let within = readable::rounded(within);
+            let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
+            match cause {
+                Some(VerdictKind::Mistake) => StepError::mistake(text),
+                _ => too_few_successes(self, began, text),
+            }
         })
     }
 

@@ -3,8 +3,11 @@
 use std::sync::OnceLock;
 
 use quick_async_trait::async_trait;
-use trellis_apps::{__private::misspelling, Answer, Headers, NodeClient, Request, ValueRef};
-use trellis_domain::NodeName;
+use trellis_apps::{
+    __private::{is_only_denial, is_unknown, looks_like_error, misspelling},
+    Answer, Headers, NodeClient, Request, ValueRef,
+};
+use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
@@ -19,7 +22,9 @@ struct LastAnswer {
     /// What it answers, unless it is the output of a command.
     request: Option<(NodeClient, Request)>,
     /// The failure of the scenario, unless a step reads the answer.
-    failure: Option<String>,
+    failure: Option<(VerdictKind, String)>,
+    /// The same, once a step has claimed that the answer lacks something.
+    failure_of_absence: Option<(VerdictKind, String)>,
     is_read: OnceLock<()>,
 }
 
@@ -36,8 +41,8 @@ impl LastAnswer {
     /// Forgets the answer. An error that no step has read fails the scenario.
     fn close(&mut self, journal: &Journal) {
         let last = std::mem::take(self);
-        if let (Some(failure), None) = (last.failure, last.is_read.get()) {
-            journal.violated(failure);
+        if let (Some((kind, text)), None) = (last.failure, last.is_read.get()) {
+            journal.failed(kind, text);
         }
     }
 }
@@ -83,27 +88,68 @@ pub(super) fn last_header(world: &TrellisWorld, name: &str) -> Option<String> {
     values.reduce(|a, b| format!("{a}, {b}"))
 }
 
+/// The last answer, for a step that looks at what it has. That accepts an error in it.
 pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+    if let Some(last) = world.extension::<LastAnswer>() {
+        _ = last.is_read.set(());
+    }
+    unread_answer(world)
+}
+
+/// The last answer, for a claim that it lacks something. An error lacks everything, so another step must still read that.
+pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+    let last = world.extension_mut::<LastAnswer>();
+    last.failure = last.failure.take().or(last.failure_of_absence.take());
+    unread_answer(world)
+}
+
+/// The last answer, for a step about its value. What a filter makes of an error without reading it shows no more than an absence.
+pub(super) fn filtered_answer(world: &mut TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+    let last = world.extension_mut::<LastAnswer>();
+    let has_filter = last.request.as_ref().is_some_and(|(_, it)| it.has_filter());
+    let has_failed = last.answer.as_ref().is_some_and(|(_, it)| !it.is_success);
+    if has_filter && has_failed {
+        return answer_for_absence(world);
+    }
+    last_answer(world)
+}
+
+pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {
     let missing = "there is no answer yet; send a request or run a command before";
     let last = world.extension::<LastAnswer>();
-    let last = last.inspect(|it| _ = it.is_read.set(()));
     let last = last.and_then(|it| it.answer.as_ref());
     last.ok_or_else(|| StepError::mistake(missing))
 }
 
 /// If the last answer, which is `seen`, is an error with a successful status, a later step must read it.
-pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str) {
+pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str, is_expected: bool) {
     let last = world.extension_mut::<LastAnswer>();
-    let problem = match &last.answer {
-        Some((_, answer)) if answer.is_rpc_error() => {
-            "an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`"
-        }
-        Some((_, answer)) if !answer.is_success => {
-            "an error, and no step read it; add `expecting` with its status"
-        }
-        _ => return,
+    let (Some((_, answer)), Some((client, _))) = (&last.answer, &last.request) else {
+        return;
     };
-    last.failure = Some(format!(
-        "{seen}\nit is {problem}, or check the error with `the answer has`"
-    ));
+    let failure = |kind, problem: &str| {
+        let text = format!("{seen}\nit {problem} check the error with `the answer has`");
+        Some((kind, text))
+    };
+    let guessed = failure(
+        VerdictKind::Inconclusive,
+        "may be an error, and no step read it; set `error` in the application file, add `expecting` with its status, or",
+    );
+    if !is_expected && looks_like_error(client, answer) {
+        last.failure_of_absence.clone_from(&guessed);
+    }
+    last.failure = if answer.is_rpc_error() {
+        let problem =
+            "is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or";
+        failure(VerdictKind::Violation, problem).filter(|_| !is_expected)
+    } else if answer.is_success || is_only_denial(client, answer) {
+        None
+    } else if is_unknown(client, answer) {
+        guessed
+    } else {
+        failure(
+            VerdictKind::Violation,
+            "is an error, and no step read it; if you expect it,",
+        )
+    };
 }

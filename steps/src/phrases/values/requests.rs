@@ -15,15 +15,14 @@ use trellis_settings::Cell;
 
 use super::{
     ValueState, await_claim,
-    comparisons::mark_rising_values,
     effects::{
         answers, doc_string, of_answer, recalls, records, rows, searches, sends, sends_body,
         template, visible,
     },
     exchanges::{expect_secret, keep_exchange, secret_is_concealed},
     last_answer::{
-        keep_answer, keep_details, last_answer, last_header, require_known,
-        require_reading_of_error,
+        answer_for_absence, filtered_answer, keep_answer, keep_details, last_answer, last_header,
+        require_known, require_reading_of_error, unread_answer,
     },
     parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
@@ -47,20 +46,22 @@ declare! {
     "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
     "requests carry these headers:" =>
         effects(|step| header_rows(step).map(|_| Vec::new()))
-        .example("| header | value            |\n| Accept | application/json |"),
+        .example("| header | value            |\n| Accept | application/json |")
+        .passive(),
     "{nodes} answer(s) {request} with {int} within {duration}" => effects(answers),
-    "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
-    "the answer has:" => effects(|step| of_answer(&rows(step)?)).example("| /count = 1 |"),
-    "the answer contains {string}" => effects(searches),
-    "the answer does not contain {string}" => effects(|step| visible(&step.get::<String>(0)?).and(searches(step))),
-    "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
-    "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())),
-    "the answer is:" => effects(doc_string).example(BODY),
-    "the answer is, in any order:" => effects(doc_string).example("\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
-    "I record {value} of the answer as {string}" => effects(|step| records(step, 1)),
+    "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])).passive(),
+    "the answer has:" => effects(|step| of_answer(&rows(step)?)).example("| /count = 1 |").passive(),
+    "the answer contains {string}" => effects(searches).passive(),
+    "the answer does not contain {string}" => effects(|step| visible(&step.get::<String>(0)?).and(searches(step))).passive(),
+    "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())).passive(),
+    "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())).passive(),
+    "the answer is:" => effects(doc_string).example(BODY).passive(),
+    "the answer is, in any order:" => effects(doc_string).example("\"\"\"\n[\"a\", \"b\"]\n\"\"\"").passive(),
+    "I record {value} of the answer as {string}" => effects(|step| records(step, 1)).passive(),
     "I record {value} of the answer as secret {string}" =>
         effects(|step| records(step, 1))
-        .also(|step| step.get(0).map(OwnEffect::RecordsSecret)),
+        .also(|step| step.get(0).map(OwnEffect::RecordsSecret))
+        .passive(),
 }
 
 /// Sends a request to the node, once, and keeps the answer for `the answer has`. Any status but 2xx fails, and so does no answer within 10 seconds. For example `I send GET /health to NODE_1`.
@@ -118,7 +119,6 @@ async fn send_request(
     body: Option<&str>,
 ) -> StepResult {
     let name = world.resolve(node).await?;
-    Box::pin(mark_rising_values(world)).await?;
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
     let request = state.request(values.file(), &request.to_string(), body, status)?;
@@ -155,8 +155,8 @@ async fn send_request(
     keep_answer(world, name, answer);
     keep_details(world, (client.clone(), request), headers);
     if is_expected {
-        if status.is_none() {
-            require_reading_of_error(world, &seen);
+        if has_good_status {
+            require_reading_of_error(world, &seen, status.is_some());
         }
         return Ok(());
     }
@@ -210,7 +210,7 @@ pub(super) fn value_in_answer(
 ) -> StepResult<Value> {
     let value = world.extension_mut::<ValueState>().fill_condition(value)?;
     let value: ValueRef = value.parse().map_err(StepError::mistake)?;
-    let (_, answer) = last_answer(world)?;
+    let (_, answer) = filtered_answer(world)?;
     let missing = || StepError::violation(format!("the answer has no {value}\n{}", shown(answer)));
     let found = find(&value, answer).ok_or_else(missing)?;
     require_known(world, Some(&value)).map(|()| found)
@@ -223,7 +223,7 @@ fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
     for text in conditions {
         let text = world.extension_mut::<ValueState>().fill_condition(text)?;
         let condition: Condition = text.parse().map_err(StepError::mistake)?;
-        let found = find(&condition.value, &last_answer(world)?.1);
+        let found = find(&condition.value, &filtered_answer(world)?.1);
         if found.is_some() {
             require_known(world, Some(&condition.value))?;
         }
@@ -238,21 +238,37 @@ fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
     judge_answer(world, &unmet).map_err(|it| it.with_kind(VerdictKind::of_unmet(is_refuted)))
 }
 
-/// Passes if the text of the last answer and `expected` are in the relation `holds`.
-fn check_text(
-    world: &mut TrellisWorld,
-    expected: &str,
-    goal: &str,
-    holds: fn(&str, &str) -> bool,
-) -> Verdict {
+/// How the text of an answer is compared.
+#[derive(Clone, Copy)]
+enum Relation {
+    Is,
+    Contains,
+    Lacks,
+}
+
+/// Passes if the text of the last answer and `expected` are in this `relation`.
+fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> Verdict {
     let expected = world
         .extension_mut::<ValueState>()
         .fill(&unescape(expected))?;
-    let (node, answer) = last_answer(world)?;
-    if holds(answer.text.trim(), &expected) {
-        return world.passed(Evidence::of(node));
+    let (node, answer) = match relation {
+        Relation::Is | Relation::Contains => last_answer(world)?,
+        Relation::Lacks => answer_for_absence(world)?,
+    };
+    let text = answer.text.trim();
+    let (goal, holds) = match relation {
+        Relation::Is => ("to be", text == expected),
+        Relation::Contains => (
+            "to contain",
+            !expected.is_empty() && text.contains(&expected),
+        ),
+        Relation::Lacks => ("not to contain", !text.contains(&expected)),
+    };
+    if holds {
+        let evidence = Evidence::of(node);
+        return world.passed(evidence);
     }
-    let (expected, text) = (abridged(&expected), abridged(answer.text.trim()));
+    let (expected, text) = (abridged(&expected), abridged(text));
     Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}\nthe answer was {text:?}"
     )))
@@ -268,14 +284,14 @@ fn compare_answer(
     let expected = parse_json(&text).map_err(|problem| {
         StepError::mistake(problem).within("the text below the step is not JSON")
     })?;
-    let differs = !is_same(&last_answer(world)?.1.value, &expected);
+    let differs = !is_same(&filtered_answer(world)?.1.value, &expected);
     require_known(world, None)?;
     let unmet = differs.then(|| format!("expected {}", shown(&expected)));
     judge_answer(world, unmet.as_slice())
 }
 
 fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
-    let (node, answer) = last_answer(world)?;
+    let (node, answer) = unread_answer(world)?;
     if unmet.is_empty() {
         return world.passed(Evidence::of(node));
     }
@@ -382,23 +398,19 @@ fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 /// Fails unless the text of the last answer has this part. It is the body, or the output and the error output of a command, as it was received: not parsed, and not filtered. For example `the answer contains "paid"`.
 #[then(expr = "the answer contains {string}")]
 fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
-    check_text(world, &text, "to contain", |all, part| {
-        !part.is_empty() && all.contains(part)
-    })
+    check_text(world, Relation::Contains, &text)
 }
 
 /// Fails if that text has this part.
 #[then(expr = "the answer does not contain {string}")]
 fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
-    check_text(world, &text, "not to contain", |all, part| {
-        !all.contains(part)
-    })
+    check_text(world, Relation::Lacks, &text)
 }
 
 /// Fails unless that text, without the blanks and line ends around it, is this one. For example `the answer is "PONG"`.
 #[then(expr = "the answer is {string}")]
 fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
-    check_text(world, &text, "to be", |all, expected| all == expected)
+    check_text(world, Relation::Is, &text)
 }
 
 /// Fails unless the answer of the last `I send` has this header, in any letter case, with this value. Several values have `, ` between them.

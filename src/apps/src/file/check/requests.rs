@@ -18,7 +18,9 @@ use crate::{
         ready::Ready,
         vocabulary::Scope,
     },
-    request::{Request, RequestKind, condition::Condition, rpc, split_filter},
+    request::{
+        Request, RequestKind, condition::Condition, error_filter::ErrorFilter, rpc, split_filter,
+    },
 };
 
 /// The values of `watch_every`. With a longer interval, an invariant would miss too much.
@@ -135,6 +137,16 @@ impl Checker<'_> {
         }
         self.check_request(&request, &raw.span())?;
         Ok(request)
+    }
+
+    pub(super) fn error_filter(&self, raw: &RawFile) -> Checked<Option<ErrorFilter>> {
+        let filter = |code: &Text| {
+            ErrorFilter::new(code.get_ref()).map_err(|problem| {
+                let error = self.at(code.span(), problem);
+                error.with_help("write a filter that is true for an error, such as `.code > 0`")
+            })
+        };
+        raw.error.as_ref().map(filter).transpose()
     }
 
     pub(super) fn watch_every(&self, raw: &RawFile) -> Checked<Option<Duration>> {

@@ -23,6 +23,7 @@ use crate::{
         program_path,
         ready::Ready,
     },
+    node::client::Purpose,
 };
 
 /// The time limit of a filter.
@@ -148,7 +149,7 @@ impl Provisioning for FileApp {
             }
             for request in &client.file.setup {
                 client
-                    .send_confirmed(request, &Variables::new(), within)
+                    .send_confirmed_for(Purpose::Setup, request, &Variables::new(), within)
                     .await?;
             }
         }

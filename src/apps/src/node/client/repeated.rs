@@ -9,7 +9,8 @@ use node_http::Connections;
 use trellis_clock::timeout;
 
 use super::{
-    NodeClient, Rendered, RequestError, Resend, Route,
+    NodeClient, Purpose, Rendered, RequestError, Resend, Route,
+    judge::is_unknown,
     varying::{Varying, is_varying},
 };
 use crate::{
@@ -17,8 +18,6 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
-        pages::announces_outage,
-        spelling::Spelling,
     },
 };
 
@@ -37,11 +36,24 @@ enum Prepared {
 
 /// An answer that has arrived. The time that it takes to read it is not the node's.
 pub struct Unread<'a> {
-    spelling: &'a Spelling,
+    client: &'a NodeClient,
     written: &'a Request,
     /// Its form for the kind of the node.
     request: &'a Request,
     received: Received,
+}
+
+/// The message for an `answer` to `request` that is no success.
+pub fn failure_of_load(request: &RepeatedRequest, answer: &Answer) -> String {
+    let text = format!("{} answered {answer}", request.client.node);
+    let is_other_status = request
+        .request
+        .expected
+        .is_some_and(|it| it != answer.status);
+    match text.strip_suffix(answer.advice()) {
+        Some(without_advice) if is_other_status => without_advice.to_owned(),
+        _ => text,
+    }
 }
 
 impl RepeatedRequest {
@@ -65,15 +77,9 @@ impl RepeatedRequest {
         self.client.own(&self.request).is_ok_and(is_varying)
     }
 
-    /// Whether `answer` is a page among other answers, and may be right for its value of `sequence`.
+    /// Whether `answer` looks like an error, and may be a success all the same.
     pub fn is_ambiguous(&self, answer: &Answer) -> bool {
-        answer.is_served_page()
-            && self.client.own(&self.request).is_ok_and(|it| {
-                is_varying(it)
-                    && it.filter.is_none()
-                    && it.expected.is_none_or(|status| status == answer.status)
-                    && !announces_outage(&answer.text, it.text())
-            })
+        self.request.expected.is_none() && is_unknown(&self.client, answer)
     }
 
     /// Sends it once more.
@@ -105,7 +111,7 @@ impl RepeatedRequest {
             .send_rendered(request, rendered, route, within)
             .await?;
         Ok(Unread {
-            spelling: &client.cluster.reader.spelling,
+            client,
             written: &self.request,
             request,
             received,
@@ -119,10 +125,10 @@ impl Unread<'_> {
     /// # Errors
     /// A success with broken JSON, or on which the filter does not begin `within` this time, fails, or gives `false`, `null` or nothing.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
-        let received = self.received;
+        let mut received = self.received;
         if let Some(expected) = self.request.expected {
             let is_success = received.answer.status == expected;
-            // An error in the body of an expected success is still one.
+            // An expected success may still be an error by the file, or by JSON-RPC.
             if !is_success || !matches!(expected, 0 | 200..300) {
                 return Ok(Answer {
                     is_success,
@@ -130,6 +136,10 @@ impl Unread<'_> {
                 });
             }
         }
+        let judged = self
+            .client
+            .judge(self.request, &mut received, Purpose::Load, within);
+        judged.await?;
         if received.is_plain_success(self.request) {
             return Ok(received.answer);
         }
@@ -140,11 +150,8 @@ impl Unread<'_> {
             }
             None => None,
         };
-        Box::pin(
-            self.spelling
-                .learn_from(self.written, self.request, &received, within),
-        )
-        .await;
+        let spelling = &self.client.cluster.reader.spelling;
+        Box::pin(spelling.learn_from(self.written, self.request, &received, within)).await;
         let answer = Box::pin(received.read(self.request, within)).await?;
         if answer.is_success && !self.request.confirms(&answer) {
             return Err(RequestError::Filter {

@@ -22,6 +22,11 @@ pub async fn with_answerers<T>(
     (result, nodes)
 }
 
+/// Awaits requests that Trellis adds to an operation, whose nodes are no evidence for it.
+pub(super) async fn unnoted<T>(requests: impl Future<Output = T>) -> T {
+    ANSWERERS.scope(RefCell::default(), requests).await
+}
+
 pub(crate) fn note(node: &NodeName) {
     // Not every caller wants to know.
     let _ = ANSWERERS.try_with(|it| it.borrow_mut().insert(node.clone()));

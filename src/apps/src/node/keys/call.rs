@@ -58,6 +58,26 @@ impl Call<'_> {
         }
     }
 
+    /// Whether it looks for something that may not be there.
+    pub(super) fn is_lookup(self) -> bool {
+        matches!(
+            self,
+            Self::Read { .. } | Self::Poll { .. } | Self::Dequeue { .. }
+        )
+    }
+
+    /// The same read of another key, or the poll of another log from its beginning.
+    pub(super) fn with_key(self, key: &str) -> Call<'_> {
+        match self {
+            Self::Read { is_local, .. } => Call::Read { key, is_local },
+            Self::Poll { .. } => Call::Poll {
+                log: key,
+                after: None,
+            },
+            _ => unreachable!("only reads and polls can be repeated without an effect"),
+        }
+    }
+
     pub(super) fn kind(self) -> ClientKind {
         match self {
             Self::Write { .. } | Self::Read { .. } | Self::Swap { .. } | Self::Delete { .. } => {

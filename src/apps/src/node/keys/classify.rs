@@ -7,7 +7,7 @@ use crate::{
     file::keys::{Sign, Signs},
     node::driver::Reply,
     request::answer::Answer,
-    request::error_body,
+    request::error_body::Sign as ErrorSign,
 };
 
 const NOT_FOUND: i32 = 404;
@@ -95,18 +95,6 @@ pub(super) fn classify(operation: Operation, said: Said<'_>) -> Class {
         {
             Class::Unknown(Doubt::LikeMissing)
         }
-        Content::Plain(body) | Content::Text(body)
-            if error_body::is_error_line(body) && !was_written(body.trim_end_matches('\n')) =>
-        {
-            Class::Unknown(Doubt::Unrecognised)
-        }
-        Content::Plain(body)
-            if operation == Operation::Write
-                && error_body::is_denial(body)
-                && !was_written(body) =>
-        {
-            Class::Unknown(Doubt::Unrecognised)
-        }
         content => of_content(operation, content),
     };
     match (listed, result) {
@@ -166,7 +154,9 @@ fn of_driver(operation: Operation, result: &str) -> Class {
     match (operation, serde_json::from_str(result)) {
         (Operation::Other, _) => json::read(result).map_or(expected("JSON"), Class::Value),
         (Operation::Write, Ok(Value::Bool(false))) => expected("true or null"),
-        (Operation::Write, _) if error_body::is_error(result) => expected("true or null"),
+        (Operation::Write, _) if ErrorSign::of(result).is_some_and(|it| it.is_all_of(result)) => {
+            expected("true or null")
+        }
         (Operation::Write, _) => Class::Value(true.into()),
         (Operation::Read, Ok(Value::Null)) => Class::Missing,
         (Operation::Read, Ok(value @ Value::String(_)))

@@ -119,12 +119,12 @@ async fn no_reader_takes_an_error_for_a_value() {
         (
             "GraphQL",
             json(200, r#"{"errors":[{"message":"no"}],"data":null}"#),
-            "",
+            "ready",
         ),
         (
             "only a flag",
             json(200, r#"{"ok":false}"#),
-            &all.replace("write ", ""),
+            "ready poll step load role fault swap transaction send",
         ),
         (
             "a line",
@@ -211,25 +211,4 @@ async fn a_page_is_an_error_where_other_answers_are_known() {
     assert_eq!(Box::pin(accepting(&bad)).await, "ready poll step");
     good.write_key("k", page).await.unwrap();
     assert_eq!(bad.read_key("k", false).await.unwrap().unwrap(), page);
-}
-
-#[tokio::test]
-async fn a_missing_leader_is_no_empty_log() {
-    for (error, is_empty) in [
-        ("no such log", true),
-        ("unknown key", true),
-        ("leader not found", false),
-    ] {
-        let node = serving(answering(
-            200,
-            "application/json",
-            json!({ "error": error }).to_string(),
-        ))
-        .await;
-        assert_eq!(
-            node.poll_messages("l", None).await.is_ok(),
-            is_empty,
-            "{error}"
-        );
-    }
 }

@@ -1,0 +1,106 @@
+//! The responses to clients that Trellis may have misread. A failure that rests on one of them blames no node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use trellis_clock::Instant;
+use trellis_domain::NodeHandle;
+
+use super::{SHOWN_CHARS_MAX, wording};
+use crate::{
+    data::text::shortened,
+    node::cluster::ClusterState,
+    request::error_body::{Fields, Sign},
+};
+
+/// The number of writes that are remembered for each form. The usual form is confirmed by the first read.
+const WRITES_MAX: usize = 10_000;
+const FORMS_MAX: usize = 16;
+
+/// Those of one cluster.
+#[derive(Default)]
+pub(crate) struct Doubts {
+    /// The responses that were taken for acknowledgements by their status alone, by their words.
+    forms: BTreeMap<Vec<String>, Form>,
+    /// The last response that was unknown because of a guess.
+    pub(super) last_unknown: Option<(Instant, String)>,
+}
+
+struct Form {
+    example: String,
+    has_sign: bool,
+    /// Whether a read has found the value of a write with such a response.
+    is_confirmed: bool,
+    /// Until then, the keys and values of those writes.
+    writes: BTreeSet<(String, String)>,
+}
+
+/// Why the write of `value` to `key` in the cluster of `node` may have been declined, although its status was a success.
+pub fn doubt_of_write(node: &NodeHandle, key: &str, value: &str) -> Option<String> {
+    let cluster = node.context.get::<ClusterState>()?;
+    let forms = &cluster.doubts().forms;
+    let write = (key.to_owned(), value.to_owned());
+    let form = forms.values().find(|it| it.writes.contains(&write))?;
+    (form.has_sign || forms.values().any(|it| it.is_confirmed)).then(|| {
+        format!(
+            "the write of {value:?} was answered with {}, and no write with such a response was ever read back, so that may be an error; set `error` in the application file to say what an error looks like",
+            readable::line(&form.example)
+        )
+    })
+}
+
+/// The last operation in the cluster of `node` that was unknown because of a guess, unless that was before `since`.
+pub fn unknown_since(node: &NodeHandle, since: Instant) -> Option<String> {
+    let cluster = node.context.get::<ClusterState>()?;
+    let (time, text) = cluster.doubts().last_unknown.clone()?;
+    (time >= since).then_some(text)
+}
+
+impl Doubts {
+    pub(super) fn note_write(&mut self, key: &str, value: &str, body: &str) {
+        if self
+            .forms
+            .values()
+            .any(|it| it.is_confirmed && it.example == body)
+        {
+            return;
+        }
+        let words = words_of(body, key, value);
+        if self.forms.len() == FORMS_MAX && !self.forms.contains_key(&words) {
+            return;
+        }
+        // A response without words cannot decline anything.
+        let is_confirmed = words.is_empty();
+        let form = self.forms.entry(words).or_insert_with(|| Form {
+            example: shortened(body, SHOWN_CHARS_MAX),
+            has_sign: Sign::of(body).is_some(),
+            is_confirmed,
+            writes: BTreeSet::new(),
+        });
+        if !form.is_confirmed && form.writes.len() < WRITES_MAX {
+            form.writes.insert((key.to_owned(), value.to_owned()));
+        }
+    }
+
+    pub(super) fn note_read(&mut self, key: &str, value: &str) {
+        for form in self.forms.values_mut().filter(|it| !it.is_confirmed) {
+            if form.writes.contains(&(key.to_owned(), value.to_owned())) {
+                form.is_confirmed = true;
+                form.writes.clear();
+            }
+        }
+    }
+}
+
+/// The names of the fields of `body` and its words about the outcome, except those that repeat the request.
+fn words_of(body: &str, key: &str, value: &str) -> Vec<String> {
+    let fields = Fields::of(body);
+    let text = wording::of(body, None);
+    // By itself, a number is a revision or a length. In a field about the outcome, it is a code.
+    let has_fields = fields.names().next().is_some();
+    let said = wording::words(&text).filter(|it| has_fields || !it.contains(char::is_numeric));
+    let asked: Vec<&str> = wording::words(key).chain(wording::words(value)).collect();
+    let all = fields.names().chain(said);
+    all.filter(|it| !asked.contains(it))
+        .map(str::to_owned)
+        .collect()
+}

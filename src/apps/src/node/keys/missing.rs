@@ -1,0 +1,235 @@
+//! Learns how a store says that a key is missing, or that a log or a queue is empty.
+//!
+//! Many stores say so with status 200 and a message, just as they report a timeout.
+//! To tell the two apart, Trellis asks for something that cannot be there, and for something that is.
+//! It does so at the first such message, which is in the preflight if there are clients. Other stores get no further request.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter,
+    time::Duration,
+};
+
+use serde_json::Value;
+use trellis_clock::timeout;
+use trellis_consistency::ClientKind;
+
+use super::{Call, KeyError, Outcome, answerers, wording};
+use crate::{data::json, file::keys::KeyRequests, node::client::NodeClient};
+
+const NEVER_WRITTEN: &str = "trellis-never-written";
+/// It is written if no other key is known to have a value.
+const PRESENT: &str = "trellis-present";
+/// A node without a quorum may never answer that write.
+const WRITTEN_WITHIN: Duration = Duration::from_secs(5);
+/// By how many responses one wording must lead all others, so that occasional errors cannot win.
+const LEAD: usize = 6;
+const TRIES_MAX: usize = 40;
+/// How often the read of a present key is tried.
+const CONTROLS_MAX: usize = 3;
+
+/// What one cluster has shown.
+#[derive(Default)]
+pub(crate) struct MissingKeys {
+    /// By the text of the request: its wording for nothing, with [`NEVER_WRITTEN`] as the key. `None` if it needs no message.
+    wordings: BTreeMap<String, Option<String>>,
+    /// The last key, and the last log, that had a value.
+    key: Option<String>,
+    log: Option<String>,
+    /// The queue that gave a message to the last dequeue.
+    queue: Option<String>,
+    deleted: BTreeSet<String>,
+    has_written: bool,
+}
+
+/// A response with a message in place of a value.
+pub(super) struct Message {
+    pub(super) wording: String,
+    pub(super) looks_like_error: bool,
+    /// The result unless it stands for nothing.
+    pub(super) error: KeyError,
+}
+
+impl MissingKeys {
+    /// Notes that `call`, by this `request`, has given `value`.
+    pub(super) fn note(&mut self, call: Call<'_>, request: &str, value: &Value) {
+        let key = call.key();
+        match call {
+            Call::Write { .. } => {
+                self.has_written = true;
+                self.deleted.remove(key);
+                self.key = Some(key.to_owned());
+            }
+            Call::Delete { .. } => {
+                self.deleted.insert(key.to_owned());
+                self.key.take_if(|it| it == key);
+            }
+            Call::Send { .. } => self.log = Some(key.to_owned()),
+            Call::Read { .. } | Call::Dequeue { .. } if value.is_null() => {
+                if !self.deleted.contains(key) && !self.wordings.contains_key(request) {
+                    self.wordings.insert(request.to_owned(), None);
+                }
+            }
+            Call::Read { .. } => self.key = Some(key.to_owned()),
+            Call::Dequeue { .. } => self.queue = Some(key.to_owned()),
+            _ => {}
+        }
+    }
+
+    /// Whether `message` stands for nothing; `None` if that is not learned yet.
+    pub(super) fn recognises(&self, request: &str, key: &str, message: &Message) -> Option<bool> {
+        // A store may have other words for a key that was deleted.
+        if !message.looks_like_error && self.deleted.contains(key) {
+            return Some(true);
+        }
+        let learned = self.wordings.get(request)?.as_ref();
+        Some(learned.is_some_and(|it| is_same(&it.replace(NEVER_WRITTEN, key), &message.wording)))
+    }
+}
+
+impl NodeClient {
+    /// The result of `call`, which was answered with `message`.
+    pub(super) async fn interpret(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'_>,
+        message: Message,
+    ) -> Result<Value, KeyError> {
+        let request = call.request(keys)?.text();
+        let is_nothing = || {
+            self.cluster
+                .missing_keys()
+                .recognises(request, call.key(), &message)
+        };
+        if is_nothing().is_none() {
+            let _turn = self.cluster.learning.lock().await;
+            if is_nothing().is_none() {
+                if call.kind() != ClientKind::Queues {
+                    answerers::unnoted(self.learn_from_unwritten(keys, call)).await;
+                } else if let Some(taken) = self.learn_from_drained(keys, call).await {
+                    return Ok(taken);
+                }
+            }
+        }
+        if is_nothing() == Some(true) {
+            return Ok(Value::Null);
+        }
+        Err(message.error)
+    }
+
+    /// Reads a key or a log that was never written. One with a value, before and after, shows that the node works meanwhile.
+    async fn learn_from_unwritten(&self, keys: &KeyRequests, call: Call<'_>) -> Option<()> {
+        let (node, present) = self.find_present(keys, call).await?;
+        let wording = node
+            .usual_wording(keys, call.with_key(NEVER_WRITTEN))
+            .await
+            .ok()?;
+        if node.finds(keys, call.with_key(&present)).await {
+            let request = call.request(keys).ok()?.text().to_owned();
+            self.cluster
+                .missing_keys()
+                .wordings
+                .insert(request, wording);
+        }
+        Some(())
+    }
+
+    /// Repeats a dequeue right after the queue's last message, since a queue of another name may not exist. Returns a message that it has taken.
+    async fn learn_from_drained(&self, keys: &KeyRequests, call: Call<'_>) -> Option<Value> {
+        let queue = self
+            .cluster
+            .missing_keys()
+            .queue
+            .take_if(|it| it == call.key())?;
+        let request = call.request(keys).ok()?.text().to_owned();
+        match self.usual_wording(keys, call).await {
+            Ok(wording) => {
+                let wording = wording.map(|it| it.replace(&queue, NEVER_WRITTEN));
+                self.cluster
+                    .missing_keys()
+                    .wordings
+                    .insert(request, wording);
+                None
+            }
+            Err(taken) => taken,
+        }
+    }
+
+    /// Repeats `call`, which should find nothing, until one wording leads. The error has the value that it has found instead, if any.
+    async fn usual_wording(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'_>,
+    ) -> Result<Option<String>, Option<Value>> {
+        let mut seen: Vec<String> = Vec::new();
+        for _ in 0..TRIES_MAX {
+            match self.attempt(keys, call).await {
+                Ok(Outcome::Value(value)) if is_nothing(&value) => return Ok(None),
+                Ok(Outcome::Value(value)) => return Err(Some(value)),
+                Ok(Outcome::Message(Message { wording, .. })) => {
+                    let same = seen.iter().filter(|it| is_same(it, &wording)).count();
+                    if same + 1 >= seen.len() - same + LEAD {
+                        return Ok(Some(wording));
+                    }
+                    seen.push(wording);
+                }
+                Err(KeyError::NoAnswer(_)) => break,
+                Err(_) => {}
+            }
+        }
+        Err(None)
+    }
+
+    /// A node, and a key or a log in which `call` finds a value there.
+    async fn find_present(&self, keys: &KeyRequests, call: Call<'_>) -> Option<(Self, String)> {
+        let (known, may_write) = {
+            let missing = self.cluster.missing_keys();
+            match call.kind() {
+                ClientKind::Logs => (missing.log.clone(), false),
+                // Borrowed nodes are changed only by a scenario that writes to them anyway.
+                _ => (
+                    missing.key.clone(),
+                    self.node().is_managed() || missing.has_written,
+                ),
+            }
+        };
+        if let Some(key) = known
+            && self.finds(keys, call.with_key(&key)).await
+        {
+            return Some((self.clone(), key));
+        }
+        if !may_write {
+            return None;
+        }
+        let write = Call::Write {
+            key: PRESENT,
+            value: "1",
+        };
+        for node in iter::once(self.clone()).chain(self.managed_peers()) {
+            let written = timeout(WRITTEN_WITHIN, node.attempt(keys, write)).await;
+            if matches!(written, Ok(Ok(_))) && node.finds(keys, call.with_key(PRESENT)).await {
+                return Some((node, PRESENT.to_owned()));
+            }
+        }
+        None
+    }
+
+    async fn finds(&self, keys: &KeyRequests, call: Call<'_>) -> bool {
+        for _ in 0..CONTROLS_MAX {
+            if matches!(self.attempt(keys, call).await, Ok(Outcome::Value(value)) if !is_nothing(&value))
+            {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// Whether the result of a read, a poll or a dequeue has no value and no message.
+pub(super) fn is_nothing(result: &Value) -> bool {
+    result.is_null() || json::is_missing(result) || result.as_array().is_some_and(Vec::is_empty)
+}
+
+fn is_same(one: &str, other: &str) -> bool {
+    wording::words(one).eq(wording::words(other))
+}

@@ -1,0 +1,321 @@
+//! Operations by the requests and commands of a `[client]` table.
+
+use futures::future::BoxFuture;
+use serde_json::Value;
+use trellis_clock::Instant;
+
+use super::{
+    ANSWER_WITHIN, Call, KeyConnection, KeyError,
+    classify::{Class, Content, Doubt, Operation, Said, classify},
+    missing::{Message, is_nothing},
+    wording,
+};
+use crate::{
+    data::{filter::keys_in, template::Variables},
+    file::keys::KeyRequests,
+    node::client::{NodeClient, Purpose, Unfollowed, judge::is_unknown},
+    request::{
+        Request,
+        answer::Received,
+        error::RequestError,
+        error_body::{Fields, Sign, is_error_line},
+    },
+};
+
+/// What one request has given.
+pub(super) enum Outcome {
+    /// As [`Class::Value`] has it; `null` for a missing key.
+    Value(Value),
+    Message(Message),
+}
+
+/// An operation with its response.
+struct Exchange<'a> {
+    call: Call<'a>,
+    request: &'a Request,
+    operands: Variables,
+    received: Received,
+}
+
+impl NodeClient {
+    pub(super) async fn by_request(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'_>,
+    ) -> Result<Value, KeyError> {
+        match self.attempt(keys, call).await? {
+            Outcome::Value(value) => Ok(value),
+            Outcome::Message(message) => {
+                let result: BoxFuture<_> = Box::pin(self.interpret(keys, call, message));
+                result.await.inspect_err(|error| self.note_unknown(error))
+            }
+        }
+    }
+
+    /// Whether the node answers `call`. That needs no further request, so a message counts unless it is known to be an error.
+    pub(super) async fn probe_by_request(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'_>,
+    ) -> Result<(), KeyError> {
+        let Outcome::Message(message) = self.attempt(keys, call).await? else {
+            return Ok(());
+        };
+        let request = call.request(keys)?.text();
+        match self
+            .cluster
+            .missing_keys()
+            .recognises(request, call.key(), &message)
+        {
+            Some(false) => Err(message.error),
+            Some(true) | None => Ok(()),
+        }
+    }
+
+    /// Sends the request of `call` once.
+    pub(super) async fn attempt(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'_>,
+    ) -> Result<Outcome, KeyError> {
+        if let Call::Write { key, value } | Call::Swap { key, value, .. } = call
+            && (keys.signs.occur_in(value)
+                || value.trim_start().starts_with(['{', '[', '<'])
+                || is_error_line(value)
+                || matches!(value, "" | "null"))
+        {
+            self.cluster
+                .lookalikes()
+                .insert((key.to_owned(), value.to_owned()));
+        }
+        let sent: BoxFuture<_> = Box::pin(self.send_call(keys, call, call.request(keys)?));
+        let exchange = sent
+            .await
+            .map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))?;
+        let Exchange {
+            request, received, ..
+        } = &exchange;
+        let (content, problem) = match content(request, received).await {
+            Ok(content) => (content, String::new()),
+            Err(problem) => (Content::Nothing, format!("; its filter failed: {problem}")),
+        };
+        let said = Said::Node {
+            answer: &received.answer,
+            content,
+            signs: &keys.signs,
+            was_written: &|value| self.was_written(call, value),
+        };
+        let class = classify(call.operation(), said);
+        if let Some(message) = self.message(&exchange, &class) {
+            return Ok(Outcome::Message(message));
+        }
+        let value = match class {
+            Class::Value(value) => value,
+            Class::Missing => Value::Null,
+            class => {
+                let error = self.failure(keys, &exchange, class, &problem);
+                if matches!(error, KeyError::Other(_)) && is_unknown(self, &received.answer) {
+                    self.note_unknown(&error);
+                }
+                return Err(error);
+            }
+        };
+        self.note_success(&exchange, &value);
+        Ok(Outcome::Value(value))
+    }
+
+    async fn send_call<'a>(
+        &self,
+        keys: &KeyRequests,
+        call: Call<'a>,
+        request: &'a Request,
+    ) -> Result<Exchange<'a>, RequestError> {
+        let operands = self.operands_for(request, call);
+        let connection = self.connection.as_ref();
+        let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
+        let mut received = self.send_unfiltered(request, &operands, within).await?;
+        if keys.follows_redirects && !is_of_own_copy(call) {
+            received =
+                Box::pin(self.follow_redirects(request, &operands, within, received)).await?;
+        }
+        let purpose = if call.is_lookup() {
+            Purpose::Lookup
+        } else {
+            Purpose::Operation
+        };
+        self.judge(request, &mut received, purpose, ANSWER_WITHIN)
+            .await?;
+        let body = received.body();
+        let is_denied = self.guesses()
+            && request.filter.is_none()
+            && (is_error_line(body)
+                || call.operation() == Operation::Write && Sign::of(body) == Some(Sign::Flag));
+        if is_denied || received.is_broken() || received.answer.is_error_in_body() {
+            // A stored value may look like an error.
+            let is_stored = self.was_written(call, body) || self.was_written(call, body.trim_end());
+            received.answer.is_success = is_stored && received.answer.has_good_status();
+        }
+        Ok(Exchange {
+            call,
+            request,
+            operands,
+            received,
+        })
+    }
+
+    /// Whether `value`, which looks like an error or like no value, was written to the key of `call`.
+    fn was_written(&self, call: Call<'_>, value: &str) -> bool {
+        let entry = (call.key().to_owned(), value.to_owned());
+        self.cluster.lookalikes().contains(&entry)
+    }
+
+    /// The message that a lookup has got in place of a value, unless the file says what that means.
+    fn message(&self, exchange: &Exchange<'_>, class: &Class) -> Option<Message> {
+        let Exchange {
+            call,
+            request,
+            received,
+            ..
+        } = exchange;
+        let looks_like_error = match class {
+            _ if !call.is_lookup() || !received.answer.has_good_status() => return None,
+            Class::Unknown(Doubt::Unrecognised)
+                if !received.answer.is_success && !received.is_broken() =>
+            {
+                true
+            }
+            Class::Missing => false,
+            Class::Value(value) if is_nothing(value) => false,
+            _ => return None,
+        };
+        let wording = wording::of(received.body(), self.file.error.as_deref());
+        let mut advice =
+            "; a read of what was never written did not confirm that this means nothing is there"
+                .to_owned();
+        if !looks_like_error {
+            let fields = Fields::of(received.body());
+            let has_message = fields.names().next().is_some() && !wording.trim().is_empty();
+            let finds_key = keys_in(received.body()).iter().any(|it| request.reads(it));
+            if !has_message || finds_key || fields.reports_success() || !self.guesses() {
+                return None;
+            }
+            advice += ", so set `error` in the application file to say what an error looks like";
+        }
+        Some(Message {
+            wording,
+            looks_like_error,
+            error: KeyError::Other(self.describe(exchange, &advice)),
+        })
+    }
+
+    fn note_success(&self, exchange: &Exchange<'_>, result: &Value) {
+        let Exchange {
+            call,
+            request,
+            received,
+            ..
+        } = exchange;
+        self.cluster
+            .missing_keys()
+            .note(*call, request.text(), result);
+        match (call, result) {
+            (Call::Write { value, .. } | Call::Enqueue { value, .. }, _)
+                if self.guesses() && request.filter.is_none() =>
+            {
+                self.cluster
+                    .doubts()
+                    .note_write(call.key(), value, received.body());
+            }
+            (Call::Read { .. } | Call::Dequeue { .. }, Value::String(value)) => {
+                self.cluster.doubts().note_read(call.key(), value);
+            }
+            _ => {}
+        }
+    }
+
+    fn note_unknown(&self, error: &KeyError) {
+        if self.guesses() {
+            self.cluster.doubts().last_unknown = Some((Instant::now(), error.to_string()));
+        }
+    }
+
+    /// The error for a response without a result. `problem` is that of its filter.
+    fn failure(
+        &self,
+        keys: &KeyRequests,
+        exchange: &Exchange<'_>,
+        class: Class,
+        problem: &str,
+    ) -> KeyError {
+        let Exchange {
+            call,
+            request,
+            received,
+            ..
+        } = exchange;
+        let is_own_copy = is_of_own_copy(*call);
+        let text = |more: &str| self.describe(exchange, more);
+        match (class, self.unfollowed(request, received)) {
+            (Class::Refused, _) => KeyError::Refused(text("")),
+            (Class::Unknown(Doubt::NoQuorum), _) => KeyError::NoQuorum(text("")),
+            (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(&format!(
+                "; that may be the value that was written, or a missing key, so write another value{}",
+                if request.is_text {
+                    ""
+                } else {
+                    ", or give the read `text = true`"
+                }
+            ))),
+            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && is_own_copy => {
+                KeyError::Refused(text(&format!(
+                    "; it redirects to {node}, which cannot show this node's own copy; for keys, give [client] a `local_read`"
+                )))
+            }
+            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects => KeyError::Refused(text(
+                &format!("; its redirect to {node} cannot be followed"),
+            )),
+            (_, Some(Unfollowed::Node(node))) => KeyError::Other(text(&format!(
+                "; it redirects to {node}, so set `follow_redirects = true` in [client], or list the status in `refused`"
+            ))),
+            (_, Some(Unfollowed::Elsewhere(address))) => KeyError::Other(text(&format!(
+                "; it redirects to {address}, which is not this port of a node of the cluster"
+            ))),
+            _ if call.operation() == Operation::Swap && !received.answer.is_success => {
+                KeyError::Other(text(
+                    "; if that means another value, list its status or a text in `mismatch`",
+                ))
+            }
+            _ => KeyError::Other(text(problem)),
+        }
+    }
+
+    fn describe(&self, exchange: &Exchange<'_>, more: &str) -> String {
+        let request = self.rendered(exchange.request, &exchange.operands);
+        let value = exchange
+            .operands
+            .get("value")
+            .and_then(minijinja::Value::as_str);
+        let doubt = self.quoting_doubt(exchange.call.key(), value.unwrap_or_default());
+        let doubt = doubt.map(|it| format!("; {it}")).unwrap_or_default();
+        format!(
+            "{request} returned {}{more}{doubt}",
+            exchange.received.answer
+        )
+    }
+}
+
+/// Whether `call` asks for what no other node can show.
+fn is_of_own_copy(call: Call<'_>) -> bool {
+    matches!(call, Call::Read { is_local: true, .. })
+}
+
+/// The part of `received` that has the result of `request`, or the error of its filter.
+async fn content<'a>(request: &Request, received: &'a Received) -> Result<Content<'a>, String> {
+    let (body, form) = (received.body(), received.form_for(request));
+    Ok(match &request.filter {
+        _ if !received.answer.is_success => Content::Nothing,
+        Some(filter) => Content::Filtered(filter.apply(body, form, ANSWER_WITHIN).await?),
+        None if request.is_text => Content::Text(body),
+        None => Content::Plain(body),
+    })
+}

@@ -1,0 +1,70 @@
+//! How a cluster usually answers each request. A sign of an error that a request has always had is a part of its data.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use trellis_domain::KindName;
+
+use super::error_body::{Fields, Sign, is_data};
+
+/// An error may repeat a field or two of its request or its node, such as an id.
+const KEPT_FIELDS_MIN: usize = 3;
+
+/// By the text of the request.
+#[derive(Debug, Default)]
+pub(crate) struct UsualResponses(Mutex<BTreeMap<String, Vec<Usual>>>);
+
+/// The successes of one request on the nodes of one kind.
+#[derive(Debug, Clone)]
+pub(crate) struct Usual {
+    kind: Option<KindName>,
+    /// The sign that all of them had.
+    pub(crate) sign: Option<Sign>,
+    /// The fields with data of the first.
+    fields: Vec<String>,
+}
+
+impl UsualResponses {
+    pub(crate) fn of(&self, kind: Option<&KindName>, request: &str) -> Option<Usual> {
+        let all = self.all();
+        let mut kinds = all.get(request)?.iter();
+        kinds.find(|it| it.kind.as_ref() == kind).cloned()
+    }
+
+    /// Adds a success with this `body` and its `sign`.
+    pub(crate) fn learn(
+        &self,
+        kind: Option<&KindName>,
+        request: &str,
+        body: &str,
+        sign: Option<Sign>,
+    ) {
+        let mut all = self.all();
+        let mut kinds = all.get_mut(request).into_iter().flatten();
+        if let Some(usual) = kinds.find(|it| it.kind.as_ref() == kind) {
+            usual.sign = usual.sign.and(sign);
+            return;
+        }
+        let fields = Fields::of(body);
+        let names = fields.names().filter(|it| is_data(it));
+        all.entry(request.to_owned()).or_default().push(Usual {
+            kind: kind.cloned(),
+            sign,
+            fields: names.map(str::to_owned).collect(),
+        });
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Usual>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Usual {
+    /// Whether a response with these `fields` has most of the usual data.
+    pub(crate) fn is_mostly_in(&self, fields: &Fields) -> bool {
+        let kept = self.fields.iter().filter(|it| fields.has(it)).count();
+        kept >= KEPT_FIELDS_MIN && kept > self.fields.len() / 2
+    }
+}
