@@ -6,11 +6,7 @@ use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
 
 use super::{SHOWN_CHARS_MAX, wording};
-use crate::{
-    data::text::shortened,
-    node::cluster::ClusterState,
-    request::error_body::{Fields, Sign},
-};
+use crate::{data::text::shortened, node::cluster::ClusterState, request::error_body::Fields};
 
 /// The number of writes that are remembered for each form. The usual form is confirmed by the first read.
 const WRITES_MAX: usize = 10_000;
@@ -27,7 +23,6 @@ pub(crate) struct Doubts {
 
 struct Form {
     example: String,
-    has_sign: bool,
     /// Whether a read has found the value of a write with such a response.
     is_confirmed: bool,
     /// Until then, the keys and values of those writes.
@@ -40,7 +35,7 @@ pub fn doubt_of_write(node: &NodeHandle, key: &str, value: &str) -> Option<Strin
     let forms = &cluster.doubts().forms;
     let write = (key.to_owned(), value.to_owned());
     let form = forms.values().find(|it| it.writes.contains(&write))?;
-    (form.has_sign || forms.values().any(|it| it.is_confirmed)).then(|| {
+    forms.values().any(|it| it.is_confirmed).then(|| {
         format!(
             "the write of {value:?} was answered with {}, and no write with such a response was ever read back, so that may be an error; set `error` in the application file to say what an error looks like",
             readable::line(&form.example)
@@ -72,7 +67,6 @@ impl Doubts {
         let is_confirmed = words.is_empty();
         let form = self.forms.entry(words).or_insert_with(|| Form {
             example: shortened(body, SHOWN_CHARS_MAX),
-            has_sign: Sign::of(body).is_some(),
             is_confirmed,
             writes: BTreeSet::new(),
         });

@@ -120,6 +120,12 @@ impl NodeClient {
                 return Err(error);
             }
         };
+        if self.has_unread_error(&exchange) && !self.reads_back(keys, call).await {
+            let doubt = "; that may be an error, since a read did not show the change; set `error` in the application file to say what an error looks like";
+            let error = KeyError::Other(self.describe(&exchange, doubt));
+            self.note_unknown(&error);
+            return Err(error);
+        }
         self.note_success(&exchange, &value);
         Ok(Outcome::Value(value))
     }
@@ -160,6 +166,35 @@ impl NodeClient {
             request,
             operands,
             received,
+        })
+    }
+
+    /// Whether a write or a delete was accepted with a sign of an error, because no response to it has lacked one yet.
+    fn has_unread_error(&self, exchange: &Exchange<'_>) -> bool {
+        let body = exchange.received.body();
+        matches!(exchange.call, Call::Write { .. } | Call::Delete { .. })
+            && self.guesses()
+            && matches!(Sign::of(body), Some(Sign::Message | Sign::Flag))
+            && !self.was_written(exchange.call, body.trim_end())
+            && !Fields::of(body)
+                .names()
+                .any(|it| exchange.request.reads(it))
+    }
+
+    /// Whether a read shows the effect of a write or a delete.
+    fn reads_back<'a>(&'a self, keys: &'a KeyRequests, call: Call<'a>) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let read = Call::Read {
+                key: call.key(),
+                is_local: false,
+            };
+            match call {
+                // Learning about missing keys may itself wait for this write.
+                Call::Write { value, .. } => {
+                    matches!(self.attempt(keys, read).await, Ok(Outcome::Value(found)) if found == value)
+                }
+                _ => matches!(self.by_request(keys, read).await, Ok(Value::Null)),
+            }
         })
     }
 
