@@ -15,6 +15,7 @@ mod role;
 mod subject;
 mod table;
 mod topic;
+pub(crate) mod window;
 
 pub(crate) use amount::Amount;
 pub(crate) use arguments::{arguments, groups, phrase};

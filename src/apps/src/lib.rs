@@ -61,5 +61,5 @@ pub mod __private {
             doubts::{doubt_of_write, unknown_since},
         },
     };
-    pub use crate::watch::marks::Marks;
+    pub use crate::watch::{awaited::Awaited, guard::look_before_action, marks::Mark};
 }

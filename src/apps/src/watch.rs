@@ -4,9 +4,10 @@
 //! A result that rests on several nodes needs a `confirmation`. A [`Guard`] feeds the `invariant` monitor.
 //! Pollers and guards are tasks of a `host`.
 
+pub(crate) mod awaited;
 pub(crate) mod claim;
 mod confirmation;
-mod guard;
+pub(crate) mod guard;
 mod host;
 mod invariant;
 pub(crate) mod logs;
@@ -313,6 +314,10 @@ impl Following {
             timelines.record(sample);
         }
         now
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.feed.has_backlog()
     }
 
     fn ask_again(&self) {

@@ -8,6 +8,10 @@ use crate::{Instant, stalls};
 
 /// A stall up to this length is taken for a slow poll, as on any busy machine.
 const HARMLESS: Duration = Duration::from_secs(2);
+/// The same for a claim that something lasts, where a stall can lead to a wrong pass.
+const HARMLESS_WHILE_HOLDING: Duration = Duration::from_secs(1);
+/// One stall may take one of this many parts of a stated time.
+const PARTS: u32 = 10;
 
 /// A stall that leaves a result unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -66,7 +70,7 @@ impl Deadline {
         if now - self.since < self.within {
             return self.check_at(now);
         }
-        check_longest(self.since, self.within / 10)
+        check_longest(self.since, HARMLESS.max(self.within / PARTS))
     }
 }
 
@@ -75,12 +79,20 @@ impl Deadline {
 /// # Errors
 /// A stall of more than half of that time. All nodes are unseen at once, so it gets less than one of them.
 pub fn check_polling(since: Instant, silence_max: Duration) -> Result<(), Stalled> {
-    check_longest(since, silence_max / 2)
+    check_longest(since, HARMLESS.max(silence_max / 2))
+}
+
+/// The same for a claim that must hold for the `stated` time.
+///
+/// # Errors
+/// A stall of more than a tenth of that time.
+pub fn check_holding(since: Instant, stated: Duration) -> Result<(), Stalled> {
+    check_longest(since, HARMLESS_WHILE_HOLDING.max(stated / PARTS))
 }
 
 fn check_longest(since: Instant, limit: Duration) -> Result<(), Stalled> {
     match stalls::read(|it| it.longest_since(since)) {
-        length if length > limit.max(HARMLESS) => Err(Stalled {
+        length if length > limit => Err(Stalled {
             length,
             unknown: "it did not see what the nodes did meanwhile",
         }),

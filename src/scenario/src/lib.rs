@@ -85,6 +85,7 @@ pub use workloads::{
 #[doc(hidden)]
 pub mod __private {
     pub use crate::{
+        observations::checkpoint_for,
         undeclared_faults::UndeclaredFaults,
         workloads::{requests::kind_without_success, thread::keep_load_on_this_thread},
     };

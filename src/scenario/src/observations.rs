@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use trellis_apps::FileApp;
+use trellis_apps::{__private::Awaited, FileApp};
 use trellis_runtime::{__private::Excuses, Cluster};
 use trellis_sessions::__private::{fail_in_background, settle, settle_finality};
 use trellis_settings::RunSettings;
@@ -61,6 +61,24 @@ pub enum Upcoming {
     LastingFault,
     /// All nodes go down for good.
     Shutdown,
+}
+
+/// A [checkpoint](Observations::checkpoint) before a step that concerns only the `awaited` nodes.
+pub async fn checkpoint_for(observations: &Observations, upcoming: Upcoming, awaited: &Awaited) {
+    let values = &observations.values;
+    let awaited = match (upcoming, awaited) {
+        (Upcoming::Action, _) => awaited,
+        // Without a majority, the other nodes may never answer again.
+        (Upcoming::LastingFault, Awaited::Nodes(victims))
+            if values.cluster().running().len() > victims.len() + values.size() / 2 =>
+        {
+            awaited
+        }
+        _ => &Awaited::All,
+    };
+    observations
+        .settle(upcoming, upcoming == Upcoming::Shutdown, awaited)
+        .await;
 }
 
 impl Observations {
@@ -146,8 +164,12 @@ impl Observations {
 
     /// The same. If `is_last`, the chain gets the checks of the end.
     pub(crate) async fn settle_before(&self, upcoming: Upcoming, is_last: bool) {
+        self.settle(upcoming, is_last, &Awaited::All).await;
+    }
+
+    async fn settle(&self, upcoming: Upcoming, is_last: bool, awaited: &Awaited) {
         let settles = match upcoming {
-            Upcoming::Action => return self.values.check_invariants(false).await,
+            Upcoming::Action => return self.values.check_invariants(false, awaited).await,
             // Nodes may be taken down one after the other.
             Upcoming::LastingFault => {
                 Excuses(&self.values.cluster().timeline().view()).leave_majority()
@@ -163,7 +185,7 @@ impl Observations {
                 Some(chain) => settle_finality(chain).await,
                 None => {}
             }
-            self.values.check_invariants(settles).await;
+            self.values.check_invariants(settles, awaited).await;
         });
         if settles {
             self.checkpoints.hold(others).await;

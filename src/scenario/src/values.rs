@@ -9,6 +9,7 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use quick_async_trait::async_trait;
 use trellis_apps::{
+    __private::{Awaited, look_before_action},
     AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
     Watcher, nodes_variable,
 };
@@ -36,9 +37,11 @@ struct Invariants {
 }
 
 impl Invariants {
-    async fn check(&self, within: Duration) {
+    async fn check(&self, within: Duration, awaited: &Awaited) {
         let guards = self.guards().clone();
-        let checks = guards.iter().map(|(_, guard)| guard.prove(Duration::ZERO));
+        let checks = guards
+            .iter()
+            .map(|(_, guard)| look_before_action(guard, awaited));
         let _ = timeout(within, join_all(checks)).await;
     }
 
@@ -50,12 +53,13 @@ impl Invariants {
 #[async_trait]
 impl OperationHook for Invariants {
     /// Checks the invariants while the node can still show a breach. Their owners report it.
-    async fn before(&self, operation: Operation, _: &NodeName) -> Box<dyn Send> {
+    async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
         if matches!(
             operation,
             Operation::Stop | Operation::Kill | Operation::Pause
         ) {
-            self.check(LAST_CHECK_WITHIN).await;
+            let awaited = Awaited::Nodes(vec![node.clone()]);
+            self.check(LAST_CHECK_WITHIN, &awaited).await;
         }
         Box::new(())
     }
@@ -98,14 +102,14 @@ impl NodeValues {
         guard
     }
 
-    /// If this `is_last`, it waits for a silent node for as long as the invariants allow.
-    pub(crate) async fn check_invariants(&self, is_last: bool) {
+    /// If this `is_last`, it waits for a silent node that is `awaited` for as long as the invariants allow.
+    pub(crate) async fn check_invariants(&self, is_last: bool, awaited: &Awaited) {
         let within = if is_last {
             Duration::MAX
         } else {
             LAST_CHECK_WITHIN
         };
-        self.invariants.check(within).await;
+        self.invariants.check(within, awaited).await;
     }
 
     /// Removes the first invariant called `name`. It is checked until its last guard is dropped.

@@ -38,7 +38,7 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
+    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments, window::Windows},
     phrases::cluster::already_in_cluster,
     world::StepKey,
     world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
@@ -100,8 +100,7 @@ struct Planner<'a> {
     /// Whether a step has isolated a node.
     has_isolated: bool,
     open_faults: Vec<checkpoints::OpenFault>,
-    /// The requests and commands of the last step with any, unless a later step has acted or waited.
-    last_requests: Vec<StepKey>,
+    windows: Windows<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
     unread_damage: Vec<(Option<NodeName>, Step)>,
     /// Whether a step has named a kind.
@@ -147,7 +146,7 @@ pub(crate) fn plan(
         configured: Vec::new(),
         has_isolated: false,
         open_faults: Vec::new(),
-        last_requests: Vec::new(),
+        windows: Windows::default(),
         unread_damage: Vec::new(),
         uses_kinds: false,
         kinds: HashMap::new(),
@@ -165,6 +164,7 @@ pub(crate) fn plan(
     let mut defined = Vec::new();
     for (_, step) in target.steps() {
         planner.step_number += 1;
+        planner.windows.begin_step(step);
         if let Some(inner) = planner.plan_own_phrase(step, lookup) {
             defined.extend(inner.into_iter().map(|(it, step)| (it, Cow::Owned(step))));
             continue;
@@ -211,7 +211,7 @@ impl Planner<'_> {
         let effects = effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?)));
         if let Ok((effects, own_effect)) = &effects {
             self.follow_faults(effects, own_effect.as_ref(), step);
-            self.follow_requests(definition, own_effect.as_ref(), step);
+            self.plan_marks(definition, own_effect.as_ref(), &arguments);
         }
         if self.is_about_dependency(definition, values) {
             return Some(definition);
@@ -242,7 +242,7 @@ impl Planner<'_> {
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
-            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Rises(_) => {}
+            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::Injects(name) => self.check_declared(&name, false, step),

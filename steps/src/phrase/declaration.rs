@@ -148,7 +148,7 @@ impl Declaration {
         self
     }
 
-    /// It asserts nothing, and does not act on the system either.
+    /// It does not act on the system. If it is an assertion, it does not ask the nodes either.
     pub(crate) const fn passive(mut self) -> Self {
         self.is_passive = true;
         self

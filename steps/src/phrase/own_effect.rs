@@ -4,7 +4,7 @@ use trellis_domain::{KindName, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
-use super::parameters::NodeRef;
+use super::{parameters::NodeRef, window::EffectClaim};
 
 /// An action of a shipped step that the check follows.
 pub(crate) enum OwnEffect {
@@ -22,8 +22,8 @@ pub(crate) enum OwnEffect {
     ReadsAbsence(Absence),
     /// Injects random faults of these kinds.
     InjectsRandom(Vec<FaultKind>),
-    /// Claims that this value rises.
-    Rises(String),
+    /// Claims an effect of earlier steps.
+    Claims(EffectClaim),
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.
@@ -84,6 +84,15 @@ pub(crate) enum ChainEffect {
     DeclaresTransfers(Option<u64>),
     /// Runs the declared scenario, which adds the wallets of its load to the options.
     RunsDeclared,
+}
+
+impl OwnEffect {
+    pub(crate) fn claim(&self) -> Option<EffectClaim> {
+        match self {
+            Self::Claims(claim) => Some(claim.clone()),
+            _ => None,
+        }
+    }
 }
 
 impl From<KindEffect> for OwnEffect {

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::Value;
-use trellis_apps::{__private::Marks, Claim};
+use trellis_apps::Claim;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepResult};
 
@@ -19,6 +19,7 @@ pub(super) mod invariants;
 mod last_answer;
 pub(super) mod load;
 mod logs;
+pub(crate) mod marks;
 mod monitoring;
 mod names;
 mod parameters;
@@ -26,6 +27,7 @@ mod requests;
 mod watched;
 
 pub(crate) use effects::{recalls, visible};
+pub(crate) use parameters::NodesRef;
 
 /// The state of these phrases for the whole scenario.
 #[derive(Default)]
@@ -34,8 +36,6 @@ pub(crate) struct ValueState {
     headers: BTreeMap<String, String>,
     /// Recorded values, by name.
     recorded: BTreeMap<String, Value>,
-    /// The numbers from before a request, by the value whose rise is claimed after it.
-    marks: BTreeMap<String, Marks>,
 }
 
 impl Extension for ValueState {}

@@ -3,13 +3,13 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use tokio::sync::{OwnedSemaphorePermit, watch};
-use trellis_apps::LogMarks;
 use trellis_bootstrap::{Progress, RunLedger, Silent};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
 use trellis_scenario::__private::UndeclaredFaults;
 
 use super::{ScenarioPlan, serial::SerialGuard, snapshots::Snapshots};
+use crate::{phrase::window::Windows, phrases::values::marks::Marks};
 
 /// One run of a scenario.
 pub(crate) struct Attempt {
@@ -54,16 +54,10 @@ pub(crate) struct StepsSoFar {
     pub(crate) role_wait: watch::Sender<Duration>,
     /// The node of the last `I isolate`.
     pub(crate) isolated: Option<NodeName>,
-    /// Where the logs ended when the last `When` step began.
-    pub(crate) last_action: LogMarks,
-    /// The same for the previous step, if it was one that acts, with its number.
-    pub(crate) previous_action: Option<(u64, LogMarks)>,
+    /// The state of the nodes before each step, for claims about its effects.
+    pub(crate) windows: Windows<Marks>,
     /// The time of the last `nodes may be silent for`.
     pub(crate) silence_max: Option<Duration>,
-    /// The values that are claimed to rise after the current step.
-    pub(crate) rising: Vec<String>,
-    /// The number of the last step that has read them.
-    pub(crate) marked_in: u64,
 }
 
 impl Attempt {

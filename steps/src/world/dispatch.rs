@@ -2,14 +2,17 @@
 
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use cucumber::gherkin::{Step, StepType};
+use cucumber::gherkin::Step;
 use futures::FutureExt;
-use trellis_apps::LogMarks;
+use trellis_apps::__private::Awaited;
 use trellis_clock::Instant;
 use trellis_domain::VerdictKind;
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
-use trellis_scenario::{__private::UndeclaredFaults, Upcoming};
+use trellis_scenario::{
+    __private::{UndeclaredFaults, checkpoint_for},
+    Upcoming,
+};
 use trellis_sessions::{
     __private::{background_failure, error_of_panic, spread_probe},
     StepError, StepResult,
@@ -20,10 +23,15 @@ use super::{
     definitions::{Definition, Definitions, Found},
     stated_time,
 };
-use crate::phrase::{Absence, parsed_steps};
+use crate::{
+    phrase::{Absence, Effect, NodeRef, StepArguments, parsed_steps},
+    phrases::values::{filled, marks::Marks},
+};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
+/// A shorter wait before an action is not worth a note.
+const NOTED_DELAY_MIN: Duration = Duration::from_secs(1);
 
 /// Records the start of a step of a feature, unless background work has failed before.
 pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<RunningStep> {
@@ -34,9 +42,7 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<Ru
     world.attempt.journal.begin_step(text);
     world.attempt.steps.begun += 1;
     world.attempt.steps.begun_us = world.attempt.journal.elapsed_us();
-    if step.ty == StepType::When {
-        world.attempt.steps.last_action = world.log_marks();
-    }
+    world.attempt.steps.windows.begin_step(step);
     Ok(RunningStep::begin(world))
 }
 
@@ -50,6 +56,17 @@ fn definition_of(step: &Step) -> StepResult<(&'static Definition, Arc<Vec<String
         "{problem} step: {:?}",
         step.value
     )))
+}
+
+/// The nodes that `step` names.
+fn targets_of(definition: &Definition, step: &StepArguments) -> Vec<NodeRef> {
+    let effects = definition.effects_of(step).unwrap_or_default();
+    let targets = effects.into_iter().filter_map(|effect| match effect {
+        Effect::Does(_, node) | Effect::Mentions(node) | Effect::MentionsAny(node) => Some(node),
+        Effect::Starts(name) => Some(NodeRef::Named(name)),
+        _ => None,
+    });
+    targets.collect()
 }
 
 /// Records when a step begins, and when it ends in any way.
@@ -111,24 +128,8 @@ impl TrellisWorld {
     /// Calls the function of `step`.
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
         let (definition, arguments) = definition_of(step)?;
-        let acts =
-            !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
-        if acts {
-            self.checkpoint(step).await?;
-            let key = (self.attempt.steps.begun, step.value.clone());
-            self.attempt.steps.rising = self
-                .attempt
-                .plan
-                .rising
-                .get(&key)
-                .into_iter()
-                .flatten()
-                .cloned()
-                .collect();
-        }
-        // The lines of a step that takes its time are not its direct effect.
-        let is_brief = definition.parameters().all(|it| it != "duration");
-        let marks = (acts && is_brief && step.ty != StepType::Given).then(|| self.action_marks());
+        let values = &arguments;
+        let index = Box::pin(self.prepare(definition, &StepArguments { step, values })).await?;
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // The plan has the checkpoints of all other steps.
@@ -154,23 +155,39 @@ impl TrellisWorld {
             }
             error => error,
         });
-        self.attempt.steps.previous_action = marks;
+        self.attempt.steps.windows.end(index);
         stated_time::judged(definition, &arguments, begun, ran)?;
         Box::pin(self.confirm_restored()).await
     }
 
-    /// Where the logs ended before an action. Those that follow each other in one own phrase count as one.
-    fn action_marks(&self) -> (u64, LogMarks) {
-        let steps = &self.attempt.steps;
-        let earlier = steps
-            .previous_action
-            .clone()
-            .filter(|it| it.0 == steps.begun);
-        earlier.unwrap_or_else(|| (steps.begun, self.log_marks()))
+    /// Looks at the nodes before `step` changes them. Returns its index in the windows.
+    async fn prepare(
+        &mut self,
+        definition: &Definition,
+        step: &StepArguments<'_>,
+    ) -> StepResult<usize> {
+        let begun = Instant::now();
+        let acts =
+            !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
+        let mut targets = Vec::new();
+        if acts && self.cluster().is_ok() {
+            targets = targets_of(definition, step);
+            self.checkpoint(step, &targets).await?;
+        }
+        let marks = Marks::take(self, step, &targets).await?;
+        if begun.elapsed() >= NOTED_DELAY_MIN {
+            let seconds = begun.elapsed().as_secs_f64();
+            self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
+        }
+        let effect = definition.own_effect_of(step).ok().flatten();
+        let claim = effect.and_then(|it| it.claim());
+        let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
+        let windows = &mut self.attempt.steps.windows;
+        Ok(windows.begin(definition, &arguments, claim, marks))
     }
 
     /// Settles the background work before `step` acts on the system.
-    async fn checkpoint(&self, step: &Step) -> StepResult {
+    async fn checkpoint(&self, step: &Step, targets: &[NodeRef]) -> StepResult {
         let Ok(observations) = self.observations() else {
             return Ok(());
         };
@@ -181,9 +198,15 @@ impl TrellisWorld {
                 spread_probe(kv, *absence == Absence::OfDeletedKeys).await;
             }
             let upcoming = plan.lasting_faults.get(&key).copied();
-            observations
-                .checkpoint(upcoming.unwrap_or(Upcoming::Action))
-                .await;
+            let names: Vec<_> = targets.iter().filter_map(NodeRef::name).cloned().collect();
+            // Any node may have the role that a lasting fault is about to silence.
+            let awaited = if targets.is_empty() || upcoming.is_some() && names.len() < targets.len()
+            {
+                Awaited::All
+            } else {
+                Awaited::Nodes(names)
+            };
+            checkpoint_for(observations, upcoming.unwrap_or(Upcoming::Action), &awaited).await;
         });
         self.interruptible(settled).await
     }

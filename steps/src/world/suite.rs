@@ -47,8 +47,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) lasting_faults: BTreeMap<StepKey, Upcoming>,
     /// The steps with a fault that is open during a claim about missing keys.
     pub(crate) probes: BTreeMap<StepKey, Absence>,
-    /// The requests and commands after which these values are claimed to rise.
-    pub(crate) rising: BTreeMap<StepKey, BTreeSet<String>>,
+    /// The actions in the windows of these claims, and whether each is the first of its window.
+    pub(crate) rising: BTreeMap<StepKey, BTreeMap<crate::phrase::window::Rise, bool>>,
 }
 
 /// The number of a step of the feature, and its text or that of a step within it.

@@ -4,6 +4,7 @@
 
 mod evaluate;
 mod reported;
+mod rises;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -13,11 +14,11 @@ use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
+use self::rises::Rises;
 pub(crate) use self::{
     evaluate::{Finding, Reason, Truth},
     reported::Reported,
 };
-use super::marks::Marks;
 use crate::{
     data::{template::Variables, value::ValueRef},
     file::{AppFile, LEADER, kinds::leader_condition},
@@ -40,10 +41,10 @@ pub struct Claim {
     pub(crate) kinds: Option<Vec<Option<KindName>>>,
     excepted: Option<NodeName>,
     pub(crate) reported: Reported,
-    pub(super) marks: Marks,
+    pub(super) rises: Rises,
     /// The longest `watch_every` of its nodes; zero if they have none.
     pub(crate) watch_every: Duration,
-    /// The first or highest value of each node, with its incarnation, for comparisons over time.
+    /// The highest value of each node, with its incarnation, for a value that must never fall.
     baselines: BTreeMap<NodeName, (u32, BigDecimal)>,
 }
 
@@ -85,7 +86,7 @@ impl Claim {
             kinds: None,
             excepted: None,
             reported: Reported::default(),
-            marks: Marks::default(),
+            rises: Rises::default(),
             watch_every: Duration::ZERO,
             baselines: BTreeMap::new(),
         }

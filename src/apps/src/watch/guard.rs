@@ -3,12 +3,12 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tokio::sync::{mpsc, oneshot, watch};
-use trellis_clock::{Deadline, Instant, Stalled, check_polling, timeout};
+use trellis_clock::{__private::check_holding, Deadline, Instant, Stalled, check_polling, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
-    Following, Unmet, host::Task, invariant::Invariant, sampler::Sampler, timeline::Timelines,
-    timeline::UNMENTIONED_GAP_MAX,
+    Following, SILENCE_MAX, Unmet, awaited::Awaited, host::Task, invariant::Invariant,
+    sampler::Sampler, timeline::Timelines, timeline::UNMENTIONED_GAP_MAX,
 };
 use crate::watch::claim::Claim;
 
@@ -24,7 +24,7 @@ struct Monitor {
     begun: Instant,
     silence_max: Duration,
     failure: watch::Receiver<Option<Unmet>>,
-    checkpoints: mpsc::Sender<Reply>,
+    checkpoints: mpsc::Sender<(Awaited, Reply)>,
     _task: Task,
 }
 
@@ -89,14 +89,15 @@ impl Guard {
                 .map_err(|it| self.stalled(it, failure.seen.clone()))?;
             return Err(failure);
         }
-        let (reply, answer) = oneshot::channel();
-        // A monitor that has failed drops the reply.
-        let _ = self.0.checkpoints.send(reply).await;
-        let Ok(evidence) = answer.await else {
+        let Some(evidence) = self.checkpoint(Awaited::All).await else {
             return Err(self.failure().await);
         };
         // Only now, so that a breach after the stall is still found.
-        let polled = check_polling(self.0.begun, self.0.silence_max);
+        let mut polled = check_polling(self.0.begun, self.0.silence_max);
+        // A user who allows a longer silence accepts longer gaps.
+        if !duration.is_zero() && self.0.silence_max <= SILENCE_MAX {
+            polled = polled.and(check_holding(self.0.begun, duration));
+        }
         polled.map_err(|it| self.stalled(it, "no breach".to_owned()))?;
         Ok(evidence.map(|evidence| match self.0.begun.stalled() {
             stalled if stalled > UNMENTIONED_GAP_MAX => evidence.leaving_out(
@@ -105,6 +106,13 @@ impl Guard {
             ),
             _ => evidence,
         }))
+    }
+
+    /// Waits for fresh answers. `None` if the monitor has failed.
+    async fn checkpoint(&self, awaited: Awaited) -> Option<Result<Evidence, Unmet>> {
+        let (reply, answer) = oneshot::channel();
+        self.0.checkpoints.send((awaited, reply)).await.ok()?;
+        answer.await.ok()
     }
 
     fn stalled(&self, stalled: Stalled, seen: String) -> Unmet {
@@ -140,18 +148,23 @@ impl fmt::Display for Guard {
     }
 }
 
+/// Lets `guard` see the nodes before an action changes them. Its owner reports a breach.
+pub async fn look_before_action(guard: &Guard, awaited: &Awaited) {
+    guard.checkpoint(awaited.clone()).await;
+}
+
 /// Runs until the invariant fails.
 async fn monitor(
     mut invariant: Invariant<'_>,
     mut feed: Following,
-    mut requests: mpsc::Receiver<Reply>,
+    mut requests: mpsc::Receiver<(Awaited, Reply)>,
 ) -> Unmet {
-    let mut checkpoints: Vec<(Instant, Reply)> = Vec::new();
+    let mut checkpoints: Vec<(Instant, Awaited, Reply)> = Vec::new();
     loop {
         let now = tokio::select! {
             now = feed.advance(&mut invariant.timelines) => now,
-            Some(reply) = requests.recv() => {
-                checkpoints.push((Instant::now(), reply));
+            Some((awaited, reply)) = requests.recv() => {
+                checkpoints.push((Instant::now(), awaited, reply));
                 feed.ask_again();
                 continue;
             }
@@ -161,8 +174,13 @@ async fn monitor(
             Ok(false) => {}
             Err(problem) => return Unmet::of(problem, &invariant.timelines),
         }
-        let reached = checkpoints.extract_if(.., |(time, _)| invariant.is_covered_since(*time));
-        for (_, reply) in reached {
+        let reached = checkpoints.extract_if(.., |(time, awaited, reply)| {
+            let may_leave_out = *awaited != Awaited::All && !feed.has_backlog();
+            reply.is_closed()
+                || invariant.is_covered_since(*time)
+                || may_leave_out && invariant.lacks_only_others(awaited, *time)
+        });
+        for (_, _, reply) in reached {
             let evidence = invariant.evidence(now);
             let _ =
                 reply.send(evidence.map_err(|why| {

@@ -12,6 +12,7 @@ use trellis_domain::{Evidence, InvariantMonitor, Lapse, NodeName, Sighting, Verd
 
 use super::{
     Problem,
+    awaited::Awaited,
     confirmation::{Confirmation, Confirmed},
     members::Presence,
     timeline::{Observation, Timeline, Timelines},
@@ -72,6 +73,13 @@ impl<'c> Invariant<'c> {
             Sighting::Excused => self.timelines.all_asked_since(time),
             Sighting::False | Sighting::Unknown(_) => false,
         }
+    }
+
+    /// Whether no breach is suspected, and only nodes that hang and are not `awaited` have not answered since `time`.
+    pub(super) fn lacks_only_others(&self, awaited: &Awaited, time: Instant) -> bool {
+        let lacks = |node: &Timeline| !node.was_asked_since(time) || is_missing(node, |_| true);
+        self.timelines.latest() != Truth::False
+            && awaited.can_leave_out(lacks, &self.timelines, time)
     }
 
     /// The evidence so far.

@@ -1,53 +1,87 @@
-//! Marks: the numbers from before a request, so that a later claim counts the rise which the request has caused.
+//! Marks: the responses from before an action, so that a later claim counts the rise which the action has caused.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use bigdecimal::BigDecimal;
 use trellis_clock::{Instant, sleep, timeout};
-use trellis_domain::NodeName;
 
-use super::{Following, Watcher, claim::Claim, timeline::Timelines, view::ANSWER_WITHIN};
-use crate::data::value::decimal;
+use super::{
+    Following, Watcher,
+    awaited::Awaited,
+    claim::{Claim, Reported},
+    timeline::{Timeline, Timelines},
+    view::ValuesView,
+};
 
-/// A number that changes in this time rises by itself, and gets no mark: the request may be the one that stops it.
+/// A number that changes in this time rises by itself.
 const AT_REST_FOR: Duration = Duration::from_millis(500);
 
-/// The number of each node that was at rest.
-#[derive(Debug, Default)]
-pub struct Marks(pub(super) BTreeMap<NodeName, BigDecimal>);
+/// The responses of the running nodes. They are kept whole, since the name of a value may depend on the result of the action.
+#[derive(Debug)]
+pub struct Mark {
+    pub(super) view: ValuesView,
+    /// The responses of a moment earlier, if this is the first mark of a window.
+    pub(super) earlier: ValuesView,
+    reported: Reported,
+}
 
-impl Marks {
-    /// Reads the value of `claim` twice.
-    pub async fn take(watcher: &Watcher, claim: &mut Claim) -> Self {
-        let first = Self::look(watcher, claim).await;
-        sleep(AT_REST_FOR).await;
-        let mut second = Self::look(watcher, claim).await;
-        second
-            .0
-            .retain(|node, number| first.0.get(node) == Some(number));
-        second
-    }
-
-    /// `claim`, counting rises from these numbers.
-    pub fn applied_to(self, mut claim: Claim) -> Claim {
-        claim.marks = self;
-        claim
-    }
-
-    async fn look(watcher: &Watcher, claim: &mut Claim) -> Self {
+impl Mark {
+    /// Sends the request of `claim` to all nodes; twice if this `is_first`.
+    pub async fn take(
+        watcher: &Watcher,
+        mut claim: Claim,
+        awaited: &Awaited,
+        is_first: bool,
+    ) -> Self {
         let begun = Instant::now();
-        let mut feed = Following::new(watcher.sampler.subscribe(claim));
-        let mut timelines = Timelines::new(claim, begun);
-        let answered = async {
-            feed.advance(&mut timelines).await;
-            while !timelines.all_asked_since(begun) {
-                feed.advance(&mut timelines).await;
-            }
-        };
-        let _ = timeout(ANSWER_WITHIN, answered).await;
-        let view = timelines.view();
-        let number =
-            |node: &NodeName| Some((node.clone(), decimal(&claim.value_of(node, &view)?)?));
-        Self(view.nodes.keys().filter_map(number).collect())
+        let mut feed = Following::new(watcher.sampler.subscribe(&mut claim));
+        let mut timelines = Timelines::new(&mut claim, begun);
+        let mut view = look(&mut feed, &mut timelines, awaited, begun).await;
+        let mut earlier = ValuesView::default();
+        if is_first {
+            earlier = view;
+            sleep(AT_REST_FOR).await;
+            let asked = Instant::now();
+            feed.ask_again();
+            // A node that is late now keeps its earlier response.
+            view = look(
+                &mut feed,
+                &mut timelines,
+                &Awaited::Nodes(Vec::new()),
+                asked,
+            )
+            .await;
+        }
+        Self {
+            view,
+            earlier,
+            reported: claim.reported,
+        }
     }
+
+    /// Lets `claim` count rises from `marks`, which are in the order of their actions.
+    pub fn apply<'a>(marks: impl Iterator<Item = &'a Self>, claim: &mut Claim) {
+        for mark in marks {
+            claim.reported = mark.reported.clone();
+            claim.count_from(mark);
+        }
+    }
+}
+
+/// Waits for the results of the requests since `asked`.
+async fn look(
+    feed: &mut Following,
+    timelines: &mut Timelines<'_>,
+    awaited: &Awaited,
+    asked: Instant,
+) -> ValuesView {
+    let within = timelines.claim().readings()[0].answer_within;
+    let is_missing = |node: &Timeline| !node.was_asked_since(asked);
+    let answered = async {
+        feed.advance(timelines).await;
+        while feed.has_backlog() || !awaited.can_leave_out(is_missing, timelines, asked) {
+            feed.advance(timelines).await;
+        }
+    };
+    let _ = timeout(within, answered).await;
+    timelines.view()
 }

@@ -130,7 +130,7 @@ impl<'c> Timelines<'c> {
     /// Whether every node has answered, or failed to answer, a request that was sent at `time` or later.
     pub(super) fn all_asked_since(&self, time: Instant) -> bool {
         let mut nodes = self.asked();
-        nodes.all(|(_, node)| node.latest.as_ref().is_some_and(|it| it.asked >= time))
+        nodes.all(|(_, node)| node.was_asked_since(time))
     }
 
     /// The latest answers.
@@ -148,6 +148,8 @@ impl<'c> Timelines<'c> {
         for (name, node) in &self.nodes {
             if let Presence::Absent(reason) = &node.presence {
                 let _ = write!(text, "\n  {name}: left out, {reason}");
+            } else if let Some(origin) = self.claim.rises.describe(name) {
+                let _ = write!(text, "\n  {name}: {origin}");
             }
         }
         text
@@ -178,6 +180,9 @@ impl<'c> Timelines<'c> {
         let mut nodes = self.asked().filter(|(_, node)| counts(node));
         nodes.find_map(|(name, node)| match &node.latest.as_ref()?.finding {
             Finding::Incomparable(why) => Some(format!("on {name} {why}")),
+            Finding::Unmarked => Some(format!(
+                "{name} gave no number before the action, so its rise is unknown"
+            )),
             _ => None,
         })
     }
@@ -243,6 +248,11 @@ impl Timeline {
     /// The latest observation, if the claim can use it.
     pub(super) fn usable(&self) -> Option<&Observation> {
         self.latest.as_ref().filter(|it| it.finding.is_usable())
+    }
+
+    /// Whether it has answered, or failed to answer, a request that was sent at `time` or later.
+    pub(super) fn was_asked_since(&self, time: Instant) -> bool {
+        self.latest.as_ref().is_some_and(|it| it.asked >= time)
     }
 
     fn is_asked(&self) -> bool {

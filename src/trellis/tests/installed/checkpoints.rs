@@ -84,7 +84,11 @@ fn a_rise_counts_once_from_before_its_command() {
     let rises = "n rises by 1 on NODE_2 within 20 seconds";
     let rests = "n rises by 1 on exactly 0 nodes within 3 seconds";
     check(file, &[BREAK, rises, rests], "");
-    check(file, &[BREAK, rests], "to rise by 1");
+    check(
+        file,
+        &[BREAK, "I run 'true' on NODE_1", rests],
+        "to rise by 1",
+    );
 }
 
 #[test]

@@ -1,12 +1,12 @@
-//! Plans the checkpoints: finds the faults that no later step heals, those during which a key must be missing, and the requests that raise a value.
+//! Plans the checkpoints: finds the faults that no later step heals, those during which a key must be missing, and the actions that raise a value.
 
-use cucumber::gherkin::{Step, StepType};
+use cucumber::gherkin::Step;
 use trellis_domain::{NodeName, Operation};
 use trellis_scenario::Upcoming;
 
 use super::{Definition, Planner};
 use crate::{
-    phrase::{Effect, OwnEffect},
+    phrase::{Effect, OwnEffect, StepArguments, window::EffectClaim},
     world::StepKey,
 };
 
@@ -56,32 +56,24 @@ impl Planner<'_> {
         }
     }
 
-    pub(super) fn follow_requests(
+    pub(super) fn plan_marks(
         &mut self,
         definition: &Definition,
         own: Option<&OwnEffect>,
-        step: &Step,
+        step: &StepArguments,
     ) {
-        match own {
-            Some(OwnEffect::GetsAnswer) if step.ty != StepType::Given => {
-                // Those of one own phrase count as one.
-                self.last_requests.retain(|it| it.0 == self.step_number);
-                self.last_requests
-                    .push((self.step_number, step.value.clone()));
+        let claim = own.and_then(OwnEffect::claim);
+        let key = (self.step_number, step.value.clone());
+        let index = self
+            .windows
+            .begin(definition, step.values, claim.clone(), key);
+        if let Some(EffectClaim::Rises(rise) | EffectClaim::NeverRises(rise)) = claim {
+            for (position, action) in self.windows.actions().into_iter().enumerate() {
+                let rising = self.plan.rising.entry(action.clone()).or_default();
+                *rising.entry(rise.clone()).or_default() |= position == 0;
             }
-            Some(OwnEffect::Rises(value)) => {
-                for request in &self.last_requests {
-                    let rising = self.plan.rising.entry(request.clone()).or_default();
-                    rising.insert(value.clone());
-                }
-            }
-            // Only claims about the answer may lie between.
-            _ if definition.is_assertion
-                && !definition
-                    .parameters()
-                    .any(|it| ["duration", "nodes"].contains(&it)) => {}
-            _ => self.last_requests.clear(),
         }
+        self.windows.end(index);
     }
 
     /// Called when a cluster ends.

@@ -11,7 +11,6 @@ use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState, await_claim,
-    comparisons::mark_rising_values,
     effects::{awaitable, runs},
     exchanges::keep_exchange,
     last_answer::keep_answer,
@@ -59,7 +58,6 @@ async fn run_command(
     code: i32,
 ) -> StepResult {
     let name = world.resolve(node).await?;
-    Box::pin(mark_rising_values(world)).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
     let command = world.extension_mut::<ValueState>().template(command)?;

@@ -1,7 +1,7 @@
 //! Comparisons: phrases that compare a watched value between nodes, or over time.
 
 use cucumber::then;
-use trellis_apps::{__private::Marks, Claim, Comparison, Quantifier, ValueRef};
+use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier, ValueRef};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
@@ -9,11 +9,14 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     ValueState, await_claim,
     effects::{reads, reads_at, rises},
+    marks::Marks,
     parameters::{NodesRef, ValueText},
 };
 use crate::{
-    phrase::OwnEffect,
-    phrase::{Count, Topic, Within, declare},
+    phrase::{
+        Count, OwnEffect, StepArguments, Topic, Within, declare,
+        window::{EffectClaim, Rise},
+    },
     phrases::cluster::kinds::KindRef,
     world::{TrellisWorld, Verdict},
 };
@@ -25,8 +28,24 @@ declare! {
     "every node has a different {value} within {duration}" => effects(reads),
     "{value} differs by at most {count} between nodes within {duration}" => effects(reads),
     "{value} adds up to {count} over all nodes within {duration}" => effects(reads),
-    "{value} rises by {count} on {nodes} within {duration}" => effects(rises)
-        .also(|step| Ok(OwnEffect::Rises(step.get::<ValueText>(0)?.to_string()))),
+    "{value} rises by {count} on {nodes} within {duration}" => effects(rises).also(claims_rise),
+}
+
+fn claims_rise(step: &StepArguments) -> Result<OwnEffect, String> {
+    let nodes: NodesRef = step.get(2)?;
+    let rise = rise_of(&step.get(0)?, &nodes);
+    Ok(OwnEffect::Claims(if nodes.is_zero() {
+        EffectClaim::NeverRises(rise)
+    } else {
+        EffectClaim::Rises(rise)
+    }))
+}
+
+fn rise_of(value: &ValueText, nodes: &NodesRef) -> Rise {
+    Rise {
+        value: value.to_string(),
+        nodes: nodes.to_string(),
+    }
 }
 
 pub(super) fn claim(
@@ -95,7 +114,7 @@ async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: W
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is this much higher than when the step began. Directly after `When I send` or `When I run`, a value that was at rest counts from before that step. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
+/// Waits until the value is this much higher than [before the preceding `When` and its `And` steps](../explanation/effects.md). A counter that appears has risen from 0. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,
@@ -104,17 +123,16 @@ async fn rise(
     nodes: NodesRef,
     within: Within,
 ) -> Verdict {
+    let rise = rise_of(&value, &nodes);
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let (values, claim) = claim(world, &value, Comparison::RisesBy(*count, nodes.clone()))?;
     let size = match &kind {
         Some(kind) => world.nodes_of_kind(kind)?.len(),
         None => values.size(),
     };
-    let marks = world
-        .extension_mut::<ValueState>()
-        .marks
-        .remove(&value.to_string());
-    let mut claim = marks.unwrap_or_default().applied_to(claim.among(kind));
+    let mut claim = claim.among(kind);
+    let marks = Marks::of_window(world).filter_map(|it| it.values.get(&rise));
+    Mark::apply(marks, &mut claim);
     if !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
         return await_claim(world, &values, claim, *within).await;
     }
@@ -126,33 +144,4 @@ async fn rise(
         watcher.prove(&mut claim).await
     };
     world.passed(world.interruptible(proof).await??.evidence)
-}
-
-/// Reads the values whose rise is claimed after the current step, since that may be over before the claim begins.
-pub(super) async fn mark_rising_values(world: &mut TrellisWorld) -> StepResult {
-    let steps = &mut world.attempt.steps;
-    let is_same_phrase = std::mem::replace(&mut steps.marked_in, steps.begun) == steps.begun;
-    for text in std::mem::take(&mut steps.rising) {
-        if is_same_phrase
-            && world
-                .extension_mut::<ValueState>()
-                .marks
-                .contains_key(&text)
-        {
-            continue;
-        }
-        // The claim reports a value that is invalid.
-        if let Ok(value) = text.parse()
-            && let Ok((values, mut claim)) = claim(world, &value, Comparison::NeverFalls)
-        {
-            let marks = world
-                .interruptible(Marks::take(values.watcher(), &mut claim))
-                .await?;
-            world
-                .extension_mut::<ValueState>()
-                .marks
-                .insert(text, marks);
-        }
-    }
-    Ok(())
 }

@@ -14,11 +14,15 @@ use super::{
     effects::{
         awaitable, exact_takes_time, recalls, takes_time, text_and_nodes, visible, visible_for,
     },
+    marks::Marks,
     names,
     parameters::NodesRef,
 };
 use crate::{
-    phrase::{Amount, Effect, NodeRef, StepArguments, Topic, Within, declare, unescape},
+    phrase::{
+        Amount, Effect, NodeRef, OwnEffect, StepArguments, Topic, Within, declare, unescape,
+        window::EffectClaim,
+    },
     phrases::lifecycle::log_text,
     world::{TrellisWorld, Verdict},
 };
@@ -32,6 +36,9 @@ declare! {
         awaitable(step, 0)?;
         exact_takes_time(step, 0, 2)?;
         searches(step)
+    }).also(|step| {
+        let is_zero = step.get::<NodesRef>(0)?.is_zero();
+        Ok(OwnEffect::Claims(if is_zero { EffectClaim::LogsNowhere } else { EffectClaim::Logs }))
     }),
     "{nodes} has/have logged {string}" => effects(searches),
     "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
@@ -48,7 +55,7 @@ declare! {
         takes_time(step, 0)?;
         visible(&text)?;
         Ok(recalls(&text).collect())
-    }),
+    }).also(|_| Ok(OwnEffect::Claims(EffectClaim::NeverLogs))),
 }
 
 /// `{nodes}` at 0 and a text at 1.
@@ -61,6 +68,15 @@ fn searches(step: &StepArguments) -> Result<Vec<Effect>, String> {
 fn logging_among(world: &TrellisWorld, nodes: &NodesRef) -> StepResult<Vec<NodeName>> {
     let of_kind = nodes.kind().map(|kind| world.nodes_of_kind(&kind));
     of_kind.unwrap_or_else(|| Ok(world.logging_nodes()))
+}
+
+/// Where the logs ended when the window of the current step began, and the words for that in a message.
+fn window(world: &TrellisWorld) -> Option<(LogMarks, String)> {
+    let first = Marks::of_window(world).next()?;
+    Some((
+        first.logs.clone(),
+        format!("since the step `{}`, ", first.step),
+    ))
 }
 
 fn log_search(
@@ -102,7 +118,7 @@ fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
     )
 }
 
-/// Waits until this many nodes have logged the text since the last `When` step began. With `exactly`, it watches for the whole time, unless that is all nodes. For example `NODE_2 logs "became leader" within 10 seconds`.
+/// Waits until this many nodes have logged the text since [before the preceding `When` and its `And` steps](../explanation/effects.md). With `exactly`, it watches for the whole time, unless that is all nodes. For example `NODE_2 logs "became leader" within 10 seconds`.
 #[then(expr = "{nodes} log(s) {string} within {duration}")]
 async fn logs_within(
     world: &mut TrellisWorld,
@@ -112,7 +128,7 @@ async fn logs_within(
 ) -> Verdict {
     logging_among(world, &nodes)?;
     let quantifier = nodes.resolve(world).await?;
-    let since = world.attempt.steps.last_action.clone();
+    let (since, from) = window(world).unwrap_or_default();
     let mut search = log_search(world, &text, quantifier, since)?;
     let goal = format!("{} to log {:?}", search.nodes, search.text);
     let logging = || logging_among(world, &nodes).unwrap_or_default();
@@ -127,17 +143,13 @@ async fn logs_within(
         if world.interruptible(search.evaluate(&logging())).await? == Some(true) {
             return passed(world, &search);
         }
-        return Err(failure(
-            &search,
-            &logging(),
-            "since the last `When` step, expected",
-        ));
+        return Err(failure(&search, &logging(), &format!("{from}expected")));
     }
     let found = timeout(world.time_left(*within)?, search.until_true(logging));
     let found = world
         .watched(Needs::Nothing, &goal, *within, String::new, found)
         .await?;
-    let waited = format!("since the last `When` step, waited {within} for");
+    let waited = format!("{from}waited {within} for");
     found.map_err(|_| failure(&search, &logging(), &waited))?;
     passed(world, &search)
 }
@@ -191,20 +203,15 @@ fn pattern(text: &str) -> Result<Regex, String> {
     Regex::new(text).map_err(|error| format!("the pattern is not valid: {error}"))
 }
 
-/// Reads the logs for this long, and fails when a node logs the text. Directly after a step that acts and is no `Given`, the lines of that step count too. For example `for 5 seconds, no node logs "election"`.
+/// Reads the logs for this long, and fails when a node logs the text. Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md), unless a step has waited or asked the nodes since. For example `for 5 seconds, no node logs "election"`.
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
-    let since = world
-        .attempt
-        .steps
-        .previous_action
-        .take()
-        .map_or_else(|| world.log_marks(), |it| it.1);
+    let (since, from) = window(world).unwrap_or_else(|| (world.log_marks(), String::new()));
     let mut search = log_search(world, &text, Quantifier::No, since)?;
     let logging = || world.logging_nodes();
     let held = search.holds_for(*duration, logging);
     if world.interruptible(held).await? {
         return passed(world, &search);
     }
-    Err(failure(&search, &logging(), "expected"))
+    Err(failure(&search, &logging(), &format!("{from}expected")))
 }

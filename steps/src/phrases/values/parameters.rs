@@ -79,6 +79,19 @@ impl NodesRef {
         }
     }
 
+    /// Whether the two name different nodes, or different kinds.
+    pub(crate) fn names_others_than(&self, other: &Self) -> bool {
+        let nodes = self.node().zip(other.node());
+        let kinds = self.kind().zip(other.kind());
+        nodes.is_some_and(|(one, other)| one != other)
+            || kinds.is_some_and(|(one, other)| one != other)
+    }
+
+    /// Whether it is `exactly 0 nodes`.
+    pub(super) fn is_zero(&self) -> bool {
+        self.quantifier() == Ok(Quantifier::Exactly(0))
+    }
+
     /// The quantifier without its kind. A role is an error.
     pub(super) fn quantifier(&self) -> Result<Quantifier, String> {
         Quantifier::split_kind(&self.0).0.parse()

@@ -20,7 +20,7 @@ declare! {
     "{nodes} has/have {condition}" => effects(has),
     "{nodes} has/have {condition} within {duration}" => effects(has_within),
     "{nodes} has/have all of these within {duration}:" => effects(has_all_within).example("| status/term >= 1 |"),
-    "I record {value} of {node} as {string}" => effects(|step| {
+    "I record {value} of {node} as {string}" => passive().effects(|step| {
         let mentions = vec![Effect::Mentions(step.get(1)?)];
         Ok([reads(step)?, mentions, records(step, 2)?].concat())
     }),

@@ -49,6 +49,8 @@ pub(crate) enum Finding {
     NoNumber,
     /// Its value cannot be compared.
     Incomparable(Incomparable),
+    /// It has not been seen to rise, but its number from before the action is unknown.
+    Unmarked,
     /// It gave no readable answer.
     Silent,
 }
@@ -56,7 +58,7 @@ pub(crate) enum Finding {
 impl Finding {
     /// Whether the node gave an answer that the claim can use.
     pub(crate) fn is_usable(&self) -> bool {
-        !matches!(self, Self::Incomparable(_) | Self::Silent)
+        !matches!(self, Self::Incomparable(_) | Self::Unmarked | Self::Silent)
     }
 
     fn of(holds: bool) -> Self {
@@ -122,13 +124,17 @@ impl Claim {
         let Kind::Compares(comparison) = &self.kind else {
             unreachable!("only comparisons get here");
         };
+        if value.is_none() && matches!(comparison, Comparison::RisesBy(..)) {
+            self.rises.note_missing(name, incarnation);
+        }
         // Nodes that all lack a leader do not agree on one.
         let value = value.filter(|value| !value.is_null());
         let is_metric = matches!(self.readings[0].value, Some(ValueRef::Metric { .. }));
         // A metric starts again with its process.
-        let baseline = self.baselines.get(name).filter(|(since, _)| {
-            !is_metric || *since == incarnation || !matches!(comparison, Comparison::NeverFalls)
-        });
+        let baseline = self
+            .baselines
+            .get(name)
+            .filter(|(since, _)| !is_metric || *since == incarnation);
         let baseline = baseline.map(|(_, number)| number.clone());
         let Some(value) = value else {
             return match comparison {
@@ -143,12 +149,7 @@ impl Claim {
                 Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
             (Comparison::RisesBy(by, _), Some(number)) => {
-                // The request may also have reset it.
-                let mark = self.marks.0.get(name).filter(|it| **it < number);
-                let first = baseline.unwrap_or_else(|| mark.unwrap_or(&number).clone());
-                let has_risen = number - &first >= exact(*by);
-                self.baselines.insert(name.clone(), (incarnation, first));
-                Finding::of(has_risen)
+                self.rises.judge(name, incarnation, &number, &exact(*by))
             }
             (Comparison::NeverFalls, Some(number)) => {
                 if baseline.is_some_and(|highest| number < highest) {

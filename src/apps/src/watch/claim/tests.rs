@@ -133,7 +133,8 @@ fn a_missing_value_is_a_no_only_after_some_node_has_reported_it() {
     assert_eq!(has("every node", "/x = 1").evaluate(&missing), Some(false));
     let mut rises = compares(Comparison::RisesBy(1, Quantifier::Exactly(0)));
     assert_eq!(rises.evaluate(&missing), None);
-    assert_eq!(rises.evaluate(&view(&[Some(json!(1))])), Some(true));
+    assert_eq!(rises.evaluate(&view(&[Some(json!(0))])), Some(true));
+    assert_eq!(rises.evaluate(&view(&[Some(json!(1))])), Some(false));
     let mut claim = has("no node", "/x = 1");
     assert_eq!(claim.evaluate(&missing), None);
     let one = view(&[Some(Value::Null), Some(json!(2))]);
