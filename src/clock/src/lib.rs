@@ -21,3 +21,9 @@ pub use epoch::Epoch;
 pub use instant::Instant;
 pub use stalls::start_heartbeat;
 pub use timers::{Elapsed, sleep, sleep_until, timeout, timeout_at};
+
+/// For the other crates of Trellis; it may change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::deadline::check_holding;
+}
