@@ -53,6 +53,7 @@ struct Node {
     height: u32,
     is_halted: bool,
     latency: Duration,
+    order_due: Option<Instant>,
     hangs_until: Option<Instant>,
     leads_until: Option<Instant>,
 }
@@ -61,12 +62,15 @@ impl System for Shop {
     fn respond(&mut self, request: &Request) -> Response {
         let node = &mut self.0[request.node];
         let now = Instant::now();
+        node.orders += u32::from(node.order_due.take_if(|it| *it <= now).is_some());
         let delay = node.hangs_until.map_or(node.latency, |it| it - now);
         match request.path.as_str() {
             "/orders" => {
                 node.orders += 1;
                 request.log("sold");
             }
+            "/jump" => node.height += 200,
+            "/later" => node.order_due = Some(now + Duration::from_millis(300)),
             "/reset" => node.orders = 0,
             "/halt" => node.is_halted = true,
             "/slow" => node.latency = Duration::from_millis(900),
@@ -187,12 +191,43 @@ fn true_claims_of_earlier_releases_still_pass() {
 }
 
 #[test]
-fn a_restart_does_not_undo_a_rise() {
+fn a_rise_that_a_restart_or_a_pause_hides_is_unknown() {
+    check(Inconclusive, "When ORDER; And I restart NODE_1; Then ONCE
+        When ORDER; And I restart NODE_1; Then NEVER
+        And I send POST /later to NODE_1; And I pause NODE_1; And WAIT; When I resume NODE_1; Then ONCE");
+}
+
+#[test]
+fn an_effect_counts_on_a_value_that_was_changing() {
+    check(Pass, "When I send POST /jump to NODE_1; Then status/height rises by 200 on NODE_1 within 2 seconds
+        And I send POST /later to NODE_1; When ORDER; Then ONCE");
+    check(Violation, "When I send POST /jump to NODE_1; Then status/height rises by 200 on exactly 0 nodes within 2 seconds
+        And I send POST /later to NODE_1; When ORDER; Then NEVER");
+    check(
+        Inconclusive,
+        "When WAIT; And I send POST /halt to NODE_1; Then status/height RISES",
+    );
+}
+
+#[test]
+fn a_stop_does_not_undo_a_rise() {
     check(
         Pass,
-        "When ORDER; And I restart NODE_1; And ORDER; Then TWICE",
+        "When ORDER; And I stop NODE_1; Then metric orders rises by 1 on exactly 1 nodes within 2 seconds",
     );
-    check(Violation, "When ORDER; And I restart NODE_1; Then NEVER");
+    check(Violation, "When ORDER; And I stop NODE_1; Then NEVER");
+}
+
+#[test]
+fn several_claims_can_describe_one_rise() {
+    check(
+        Pass,
+        "When ORDER; Then ONCE; And metric orders rises by 1 on exactly 1 nodes within 2 seconds; And metric orders rises by 2 on exactly 0 nodes within 2 seconds",
+    );
+    check(
+        Violation,
+        "When ORDER; And ORDER; Then ONCE; And metric orders rises by 2 on exactly 0 nodes within 2 seconds",
+    );
 }
 
 #[test]

@@ -1,62 +1,120 @@
-//! The real cluster, timeline, clients, watcher, load and claims against seeded worlds, in paused time.
+//! Seeded worlds: each is a feature, an application file, and a system that knows which verdict is right.
 //!
-//! `world` draws a world from its seed, `nodes` answers for it and keeps the ground truth, `backend` runs those nodes, and `script` does what a feature would.
-//! `TRELLIS_TEST_WORLDS` sets the number of worlds, and `TRELLIS_TEST_WORLD` repeats one.
+//! | system | tests |
+//! | --- | --- |
+//! | `nodes`, with its `world`, `script` and `truth` | load, histories and invariants on a replicated store, under faults |
+//! | `register` | what a single response counts as |
+//! | `shop` | claims about the effects of steps |
+//!
+//! `TRELLIS_TEST_WORLDS` sets the number of worlds, and `TRELLIS_TEST_WORLD` repeats one, with its events.
 
-mod backend;
+mod bodies;
 mod nodes;
+mod register;
 mod script;
+mod shop;
+mod truth;
 mod world;
 
-use std::{collections::BTreeMap, env, iter, num::NonZeroUsize, ops::Range, sync::Mutex, thread};
-
-use tokio::runtime::Builder;
-use trellis_domain::VerdictKind;
-use trellis_runtime::Journal;
-
-use self::{
-    nodes::{Nodes, Truth},
-    world::{Bug, Subject, World},
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env, fmt, iter,
+    num::NonZeroUsize,
+    ops::Range,
+    sync::Mutex,
+    thread,
+    time::Duration,
 };
-use crate::StepResult;
+
+use fastrand::Rng;
+
+use crate::play::{Outcome, Scenario, Verdict};
 
 const WORLDS: u64 = 320;
 
-fn run(world: &World) -> (Nodes, Journal, StepResult) {
-    let runtime = Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .build()
-        .unwrap();
-    runtime.block_on(async {
-        let nodes = Nodes::new(world.clone());
-        let journal = Journal::default();
-        let verdict = Box::pin(script::play(world, &nodes, journal.clone())).await;
-        (nodes, journal, verdict)
-    })
+/// A world after its scenario.
+struct Played {
+    subject: String,
+    scenario: Scenario,
+    outcome: Outcome,
+    accepted: BTreeSet<Verdict>,
+    /// The habits of the system and what it has done, for a failure message.
+    facts: String,
+    requests: Vec<String>,
 }
 
-fn is_right(world: &World, truth: Truth, verdict: &StepResult) -> bool {
-    let Err(error) = verdict else {
-        return truth != Truth::False;
-    };
-    match error.kind() {
-        Some(VerdictKind::Violation) => matches!(truth, Truth::False | Truth::Either),
-        Some(VerdictKind::Environment) => world.has_long_stall(),
-        // A dequeue without an answer may have taken a missing message.
-        Some(VerdictKind::Inconclusive) if world.subject == Subject::Queues => {
-            matches!(truth, Truth::Either | Truth::Hidden)
+/// The verdicts that some worlds got.
+#[derive(Debug, Default)]
+struct Tally {
+    verdicts: BTreeMap<Verdict, u64>,
+    accepting_several: u64,
+}
+
+impl Played {
+    fn of(seed: u64) -> Self {
+        let random = &mut Rng::with_seed(seed);
+        let mut played = match seed % 4 {
+            0 => register::play(random),
+            1 => shop::play(random),
+            _ => nodes::play(random),
+        };
+        if stalled_share(&played.outcome).is_some() {
+            played.accepted.insert(Verdict::Environment);
         }
-        // Only these bugs keep the evidence from Trellis.
-        Some(VerdictKind::Inconclusive) => {
-            truth != Truth::True
-                && matches!(
-                    world.bug,
-                    Some(Bug::HiddenLeader | Bug::RefusesAfterRestart)
-                )
-        }
-        _ => false,
+        played
     }
+}
+
+impl fmt::Display for Played {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            subject,
+            scenario,
+            accepted,
+            facts,
+            ..
+        } = self;
+        let Outcome {
+            verdict, message, ..
+        } = &self.outcome;
+        writeln!(
+            f,
+            "{subject} accepts {accepted:?}, and got {verdict:?}: {message}"
+        )?;
+        writeln!(f, "\n{scenario}\n\n{facts}")
+    }
+}
+
+/// The largest share that a stall of a second or more took of a time that a step states. `None` if it overlaps none.
+fn stalled_share(outcome: &Outcome) -> Option<f64> {
+    let stall = outcome.stall.as_ref()?;
+    let length = stall.end - stall.start;
+    let (_, last) = outcome.steps.last()?;
+    let shares = outcome.steps.iter().filter_map(|(step, time)| {
+        let end = if step.starts_with("from now on") || step.ends_with("times a second") {
+            // They last beyond the steps, until the checks at the end are over.
+            last.end.max(stall.end)
+        } else if step.starts_with("for ") || step.contains(" within ") {
+            time.end
+        } else {
+            return None;
+        };
+        (time.start..end)
+            .contains(&stall.start)
+            .then(|| length.div_duration_f64(end - time.start))
+    });
+    shares.reduce(f64::max).filter(|_| length.as_secs() > 0)
+}
+
+fn pick<T: Clone>(random: &mut Rng, all: &[T]) -> T {
+    all[random.usize(..all.len())].clone()
+}
+
+/// The length of a stall, for half of the worlds.
+fn draw_stall(random: &mut Rng) -> Option<Duration> {
+    random
+        .bool()
+        .then(|| Duration::from_millis(pick(random, &[150, 150, 2_300, 20_000])))
 }
 
 /// Each world has a runtime and a clock of its own, so worlds can run side by side.
@@ -73,44 +131,72 @@ fn on_all_cores(seeds: Range<u64>, check: impl Fn(u64) + Sync) {
 #[test]
 fn each_world_gets_its_verdict() {
     let number = |name| env::var(name).ok().map(|it| it.parse::<u64>().unwrap());
-    let first = number("TRELLIS_TEST_WORLD");
-    let count = number("TRELLIS_TEST_WORLDS").unwrap_or(first.map_or(WORLDS, |_| 1));
-    let first = first.or(number("TRELLIS_TEST_SEED")).unwrap_or(0);
-    let seen = Mutex::new(BTreeMap::<_, u64>::new());
-    let wrong = Mutex::new(Vec::new());
+    let only = number("TRELLIS_TEST_WORLD");
+    let count = number("TRELLIS_TEST_WORLDS").unwrap_or(only.map_or(WORLDS, |_| 1));
+    let first = only.or(number("TRELLIS_TEST_SEED")).unwrap_or(0);
+    let tallies = Mutex::new(BTreeMap::<String, Tally>::new());
+    let wrong = Mutex::new(BTreeSet::new());
     on_all_cores(first..first + count, |seed| {
-        let world = World::of(seed);
-        let (nodes, _, verdict) = run(&world);
-        let truth = nodes.truth();
-        if !is_right(&world, truth, &verdict) {
-            println!(
-                "TRELLIS_TEST_WORLD={seed}: the claim is {truth:?}, and the verdict {verdict:?}\n{world:?}"
-            );
-            wrong.lock().unwrap().push(seed);
+        let played = Played::of(seed);
+        let verdict = played.outcome.verdict;
+        if count == 1 {
+            println!("{}", played.outcome.events.join("\n"));
         }
-        let mut seen = seen.lock().unwrap();
-        *seen.entry((world.subject, truth)).or_default() += 1;
+        if !played.accepted.contains(&verdict) {
+            println!("TRELLIS_TEST_WORLD={seed}: {played}");
+            wrong.lock().unwrap().insert(seed);
+        }
+        let mut tallies = tallies.lock().unwrap();
+        let tally = tallies.entry(played.subject).or_default();
+        *tally.verdicts.entry(verdict).or_default() += 1;
+        tally.accepting_several += u64::from(played.accepted.len() > 1);
     });
-    let seen = seen.into_inner().unwrap();
+    let tallies = tallies.into_inner().unwrap();
     let wrong = wrong.into_inner().unwrap();
-    println!("{seen:?}");
-    assert_eq!(seen.values().sum::<u64>(), count);
+    for (subject, tally) in &tallies {
+        println!("{subject}: {tally:?}");
+    }
     assert!(wrong.is_empty(), "wrong verdicts in the worlds {wrong:?}");
+    // With a few worlds or a fresh seed, the shares would depend on luck.
+    if first == 0 && count >= WORLDS {
+        let several: u64 = tallies.values().map(|it| it.accepting_several).sum();
+        assert!(
+            several <= count / 10,
+            "{several} of {count} worlds accept several verdicts"
+        );
+        for (verdict, percent_min) in [
+            (Verdict::Pass, 40),
+            (Verdict::Violation, 10),
+            (Verdict::Inconclusive, 3),
+        ] {
+            let got: u64 = tallies
+                .values()
+                .filter_map(|it| it.verdicts.get(&verdict))
+                .sum();
+            assert!(
+                100 * got >= percent_min * count,
+                "only {got} of {count} worlds got {verdict:?}"
+            );
+        }
+    }
 }
 
 #[test]
 fn a_seed_replays_the_same_events() {
-    for world in (0..10).map(World::of) {
+    for seed in 0..15 {
         let [one, other] = [(); 2].map(|()| {
-            let (nodes, journal, verdict) = run(&world);
-            let events = journal.entries().iter().map(ToString::to_string).collect();
-            [nodes.requests(), events, vec![format!("{verdict:?}")]].concat()
+            let Played {
+                requests, outcome, ..
+            } = Played::of(seed);
+            [
+                requests,
+                outcome.events,
+                vec![format!("{:?}: {}", outcome.verdict, outcome.message)],
+            ]
+            .concat()
         });
-        assert_eq!(
-            one.iter().zip(&other).find(|(one, other)| one != other),
-            None,
-            "{world:?}"
-        );
-        assert_eq!(one.len(), other.len());
+        let difference = one.iter().zip(&other).find(|(one, other)| one != other);
+        assert_eq!(difference, None, "in the world {seed}");
+        assert_eq!(one.len(), other.len(), "in the world {seed}");
     }
 }

@@ -1,60 +1,36 @@
-//! The nodes of a world: a store with a leader, which is correct apart from its bug. They note what is true, without any rule of Trellis.
+//! The nodes of a replicated store with a leader, which is correct apart from its bug. They note what is true, without any rule of Trellis.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use fastrand::Rng;
-use reqwest::{
-    StatusCode,
-    header::{HeaderMap, LOCATION},
-};
 use serde_json::{Value, json};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep},
-};
-use trellis_apps::{__private::Transport, RequestError};
+use tokio::time::Instant;
+use trellis_network::NetworkState;
 
-use super::world::{Bug, DECLARED_FAILOVER, Followers, Subject, World};
+use super::{
+    Played, script,
+    truth::Facts,
+    world::{Bug, DECLARED_FAILOVER, Followers, Subject, World},
+};
+use crate::{
+    backend::name,
+    system::{Process, Request, Response, System},
+};
 
 /// For how long the copy of a follower lacks a write.
 const LAG: Duration = Duration::from_secs(2);
 
-/// Whether the claim of a world holds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Truth {
-    True,
-    False,
-    /// The bug has shown, but too little to refute the claim for certain.
-    Either,
-    /// It holds, but a queue that drops messages would have given the same answers.
-    Hidden,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Process {
-    Down,
-    Paused,
-    /// It answers, but is no part of the majority.
-    CutOff,
-    Running,
-}
-
-/// Cheap to clone; clones share the nodes.
-#[derive(Clone)]
-pub(super) struct Nodes {
-    state: Arc<Mutex<State>>,
-    changes: watch::Sender<()>,
-}
-
-struct State {
+struct Nodes {
     world: World,
     random: Rng,
-    began: Instant,
+    began: Option<Instant>,
+    /// The text of the current step.
+    step: String,
     nodes: Vec<Node>,
     leader: usize,
     leaderless_since: Option<Instant>,
@@ -63,6 +39,8 @@ struct State {
     near_cut: Option<usize>,
     /// The values of each key, list or log, with the times of their writes.
     data: BTreeMap<String, Vec<(String, Instant)>>,
+    /// The acknowledged messages that wait in queues.
+    waiting: BTreeSet<String>,
     requests: Vec<String>,
     facts: Facts,
 }
@@ -70,221 +48,185 @@ struct State {
 #[derive(Clone)]
 struct Node {
     process: Process,
+    /// It responds, but is no part of the majority.
+    is_cut_off: bool,
     starts: u32,
-    ready_at: Instant,
+    ready_at: Option<Instant>,
 }
 
-#[derive(Default)]
-struct Facts {
-    has_bug_shown: bool,
-    is_refuted: bool,
-    /// The writes of clients that were applied and answered with a success.
-    acknowledged: u64,
-    served: u64,
-    /// The requests that a running majority has failed long after any failover.
-    failed_late: u64,
-    /// The acknowledged messages that wait in queues, and those that a bug has taken from there.
-    waiting: BTreeSet<String>,
-    dropped: usize,
-    /// The dequeues whose clients got neither a result nor a refusal.
-    unanswered: usize,
-    /// The messages that those have taken.
-    swallowed: usize,
+pub(super) fn play(random: &mut Rng) -> Played {
+    let world = World::draw(random);
+    let scenario = script::scenario(&world);
+    let nodes = Arc::new(Mutex::new(Nodes::new(world.clone(), random.fork())));
+    let outcome = scenario.play_on(nodes.clone());
+    let Nodes {
+        facts, requests, ..
+    } = &mut *nodes.lock().unwrap();
+    let accepted = facts.verdicts(&world, &outcome);
+    Played {
+        subject: format!("{:?}", world.subject),
+        scenario,
+        outcome,
+        accepted,
+        facts: format!("{world:?}\n{facts:?}"),
+        requests: std::mem::take(requests),
+    }
+}
+
+impl System for Nodes {
+    fn respond(&mut self, request: &Request) -> Response {
+        let Request { node, path, .. } = request;
+        self.elect();
+        self.requests
+            .push(format!("{:?} {node} {path}", self.age()));
+        self.handle(request).after(self.travel(request))
+    }
+
+    fn on_sent(&mut self, request: &Request) -> Duration {
+        self.facts.unanswered += usize::from(request.path.starts_with("/dequeue"));
+        self.travel(request)
+    }
+
+    fn on_received(&mut self, request: &Request, response: &Response) {
+        let is_error = || {
+            let error = self.world.dialect.error();
+            response.status == error.status && response.body == error.body
+        };
+        if request.path.starts_with("/dequeue") && !is_error() {
+            self.facts.unanswered -= 1;
+            self.facts
+                .swallowed
+                .retain(|message| !response.body.contains(&format!("{message:?}")));
+        }
+    }
+
+    fn on_process(&mut self, index: usize, process: Process) {
+        if self.step == script::STOP_ALL {
+            return;
+        }
+        let node = &mut self.nodes[index];
+        if node.process == Process::Down && process == Process::Running {
+            node.starts += 1;
+            node.ready_at = Some(Instant::now() + self.world.start_takes);
+            self.facts.has_restarted |= node.starts > 1;
+        }
+        self.change(|nodes| nodes[index].process = process);
+        if self.nodes.iter().all(|it| it.process == Process::Down) && self.shows(Bug::Volatile) {
+            self.data.clear();
+            self.facts.is_refuted |= self.facts.acknowledged > 0;
+            self.facts.dropped += std::mem::take(&mut self.waiting).len();
+        }
+    }
+
+    fn on_network(&mut self, network: &NetworkState) {
+        let all = 0..self.nodes.len();
+        let is_cut = |from, to| from != to && network.rule(&name(from), &name(to)).is_cut;
+        let is_one_way = |from, to| is_cut(from, to) && !is_cut(to, from);
+        self.near_cut = all
+            .clone()
+            .find(|from| all.clone().any(|to| is_one_way(*from, to)));
+        self.change(|nodes| {
+            for (to, node) in nodes.iter_mut().enumerate() {
+                let is_isolated = all.clone().all(|from| from == to || is_cut(from, to));
+                node.is_cut_off = is_isolated || all.clone().any(|from| is_one_way(from, to));
+            }
+        });
+    }
+
+    fn on_step(&mut self, step: &str) {
+        self.began.get_or_insert_with(Instant::now);
+        step.clone_into(&mut self.step);
+        if matches!(self.world.bug, Some(Bug::SecondLeader | Bug::HiddenLeader)) {
+            self.add_second_leader(Duration::from_secs(3)..Duration::from_secs(13));
+        }
+    }
+
+    fn on_stall(&mut self, length: Duration) {
+        if self.world.freezes_nodes {
+            self.freeze(length);
+        } else if self.world.bug == Some(Bug::UnseenLeader) && length.as_secs() > 0 {
+            self.add_second_leader(Duration::ZERO..length);
+        }
+    }
+}
+
+impl Node {
+    fn is_healthy(&self) -> bool {
+        self.process == Process::Running && !self.is_cut_off
+    }
 }
 
 impl Nodes {
-    pub(super) fn new(world: World) -> Self {
-        let began = Instant::now();
-        let state = State {
-            random: Rng::with_seed(!world.seed),
-            began,
-            nodes: vec![
-                Node {
-                    process: Process::Down,
-                    starts: 0,
-                    ready_at: began
-                };
-                world.nodes
-            ],
+    fn new(world: World, random: Rng) -> Self {
+        let node = Node {
+            process: Process::Down,
+            is_cut_off: false,
+            starts: 0,
+            ready_at: None,
+        };
+        Self {
+            nodes: vec![node; world.nodes],
             world,
+            random,
+            began: None,
+            step: String::new(),
             leader: 0,
             leaderless_since: None,
             second_leader: None,
             near_cut: None,
             data: BTreeMap::new(),
+            waiting: BTreeSet::new(),
             requests: Vec::new(),
             facts: Facts::default(),
-        };
-        Self {
-            state: Arc::new(Mutex::new(state)),
-            changes: watch::Sender::default(),
         }
     }
 
-    pub(super) fn transport(&self) -> Transport {
-        let nodes = self.clone();
-        Arc::new(move |request| {
-            let node = usize::from(request.url().port().unwrap()) - 1;
-            let body = request.body().and_then(reqwest::Body::as_bytes);
-            let body = serde_json::from_slice(body.unwrap_or_default()).unwrap_or_default();
-            Box::pin(
-                nodes
-                    .clone()
-                    .answer(node, request.url().path().to_owned(), body),
-            )
-        })
+    fn age(&self) -> Duration {
+        self.began.unwrap().elapsed()
     }
 
-    pub(super) fn set(&self, node: usize, process: Process) {
-        self.state().set(node, process);
-        self.changes.send_replace(());
-    }
-
-    pub(super) fn set_near_cut(&self, node: Option<usize>) {
-        self.state().near_cut = node;
+    fn travel(&mut self, request: &Request) -> Duration {
+        // Load looks after its requests every millisecond, and clients never rest.
+        let longest_ms = match (request.path.as_str(), self.world.subject) {
+            ("/work", _) => 3,
+            ("/status", _) | (_, Subject::Writer) => 450,
+            _ => 300,
+        };
+        Duration::from_millis(self.random.u64(1..longest_ms))
     }
 
     /// Lets the time of the nodes stand still for the next `length`.
-    pub(super) fn freeze(&self, length: Duration) {
-        let state = &mut *self.state();
-        let starts = state.nodes.iter_mut().map(|it| &mut it.ready_at);
-        let second = state
+    fn freeze(&mut self, length: Duration) {
+        let starts = self.nodes.iter_mut().flat_map(|it| &mut it.ready_at);
+        let second = self
             .second_leader
             .iter_mut()
             .flat_map(|it| [&mut it.start, &mut it.end]);
-        let writes = state.data.values_mut().flatten().map(|(_, at)| at);
+        let writes = self.data.values_mut().flatten().map(|(_, at)| at);
         for instant in starts
             .chain(second)
             .chain(writes)
-            .chain(&mut state.leaderless_since)
+            .chain(&mut self.leaderless_since)
         {
             *instant += length;
         }
     }
 
-    /// Lets a second node lead soon, if that is the bug.
-    pub(super) fn begin_last_phase(&self) {
-        let mut state = self.state();
-        if matches!(state.world.bug, Some(Bug::SecondLeader | Bug::HiddenLeader))
-            && state.nodes.len() > 1
-        {
+    /// Lets a second node lead during this time from now, if the last claim has begun.
+    fn add_second_leader(&mut self, time: Range<Duration>) {
+        if self.step == script::LAST_PHASE && self.nodes.len() > 1 {
             let now = Instant::now();
-            state.second_leader = Some(now + Duration::from_secs(3)..now + Duration::from_secs(13));
-            state.facts.is_refuted = true;
+            self.second_leader = Some(now + time.start..now + time.end);
+            self.facts.is_refuted = true;
         }
     }
 
-    /// Notes what holds in the end, before any last stop of all nodes.
-    pub(super) fn end(&self) {
-        let mut state = self.state();
-        let has_restarted = state.nodes.iter().any(|it| it.starts > 1);
-        let world = &state.world;
-        state.facts.is_refuted |= match world.bug {
-            Some(Bug::BrokenAfterRestart) => has_restarted,
-            Some(Bug::NoFailover) => {
-                state.leaderless_since.is_some()
-                    || world.subject == Subject::Load
-                        && state.facts.failed_late > state.facts.served + 10
-            }
-            // A node that sheds load may never have served all reads.
-            Some(Bug::RefusesAfterRestart) => {
-                has_restarted
-                    && world.followers != Followers::Refuse
-                    && world.rough_percent == 0
-                    && world.last_kill.is_none()
-            }
-            Some(Bug::NoReplication) => world.nodes > 1,
-            _ => false,
-        };
-    }
-
-    pub(super) fn truth(&self) -> Truth {
-        match self.state().facts {
-            Facts {
-                is_refuted: true, ..
-            } => Truth::False,
-            Facts {
-                dropped,
-                unanswered,
-                ..
-            } if dropped > unanswered => Truth::False,
-            Facts {
-                has_bug_shown: true,
-                ..
-            } => Truth::Either,
-            Facts { swallowed: 2.., .. } => Truth::Hidden,
-            _ => Truth::True,
-        }
-    }
-
-    pub(super) fn requests(&self) -> Vec<String> {
-        self.state().requests.clone()
-    }
-
-    async fn answer(
-        self,
-        node: usize,
-        path: String,
-        body: Value,
-    ) -> Result<(StatusCode, HeaderMap, Vec<u8>), RequestError> {
-        // Load looks after its requests every millisecond, and clients never rest.
-        let longest_ms = if path == "/work" { 4 } else { 200 };
-        let [there, back] =
-            [(); 2].map(|()| Duration::from_millis(self.state().random.u64(1..longest_ms)));
-        let dequeues = usize::from(path.starts_with("/dequeue"));
-        self.state().facts.unanswered += dequeues;
-        sleep(there).await;
-        let mut changes = self.changes.subscribe();
-        while self.state().nodes[node].process == Process::Paused {
-            changes.changed().await.unwrap();
-        }
-        let (status, value) = self
-            .state()
-            .handle(node, &path, &body)
-            .ok_or_else(|| RequestError::Driver("connection refused".to_owned()))?;
-        sleep(back).await;
-        if status != 500 {
-            let facts = &mut self.state().facts;
-            facts.unanswered -= dequeues;
-            facts.swallowed -= dequeues * usize::from(value.is_string());
-        }
-        let location = (status == 307).then(|| {
-            (
-                LOCATION,
-                format!("http://node.invalid:{value}{path}")
-                    .parse()
-                    .unwrap(),
-            )
-        });
-        Ok((
-            StatusCode::from_u16(status).unwrap(),
-            location.into_iter().collect(),
-            value.to_string().into(),
-        ))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap()
-    }
-}
-
-impl State {
-    fn set(&mut self, index: usize, process: Process) {
+    fn change(&mut self, change: impl FnOnce(&mut [Node])) {
         self.elect();
-        let node = &mut self.nodes[index];
-        if node.process == Process::Down && process == Process::Running {
-            node.starts += 1;
-            node.ready_at = Instant::now() + self.world.start_takes;
-        }
-        node.process = process;
-        if index == self.leader {
-            self.leaderless_since = (process != Process::Running).then(Instant::now);
-        }
-        if self.nodes.iter().all(|it| it.process == Process::Down) && self.shows(Bug::Volatile) {
-            self.data.clear();
-            self.facts.is_refuted |= self.facts.acknowledged > 0;
-            self.facts.dropped += std::mem::take(&mut self.facts.waiting).len();
-        }
+        change(&mut self.nodes);
+        self.facts.is_leaderless = !self.nodes[self.leader].is_healthy();
+        let since = self.leaderless_since.unwrap_or_else(Instant::now);
+        self.leaderless_since = self.facts.is_leaderless.then_some(since);
     }
 
     fn elect(&mut self) {
@@ -294,22 +236,14 @@ impl State {
             && self.has_quorum()
             && !self.shows(Bug::NoFailover)
         {
-            self.leader = self
-                .nodes
-                .iter()
-                .position(|it| it.process == Process::Running)
-                .unwrap();
+            self.leader = self.nodes.iter().position(Node::is_healthy).unwrap();
             self.leaderless_since = None;
+            self.facts.is_leaderless = false;
         }
     }
 
     fn has_quorum(&self) -> bool {
-        2 * self
-            .nodes
-            .iter()
-            .filter(|it| it.process == Process::Running)
-            .count()
-            > self.nodes.len()
+        2 * self.nodes.iter().filter(|it| it.is_healthy()).count() > self.nodes.len()
     }
 
     fn shows(&mut self, bug: Bug) -> bool {
@@ -322,52 +256,54 @@ impl State {
         self.random.u8(..100) < self.world.rough_percent
     }
 
-    fn handle(&mut self, node: usize, path: &str, body: &Value) -> Option<(u16, Value)> {
-        self.elect();
-        self.requests
-            .push(format!("{:?} {node} {path}", self.began.elapsed()));
+    fn handle(&mut self, request: &Request) -> Response {
+        let &Request { node, ref path, .. } = request;
         let Node {
-            process,
+            is_cut_off,
             starts,
             ready_at,
+            ..
         } = self.nodes[node];
         let words: Vec<&str> = path[1..].split('/').collect();
-        let error = |status| (status, Value::Null);
+        let refusal = Response::new(503, "");
         let followers = if node == self.leader || path == "/work" {
             Followers::Forward
         } else {
             self.world.followers
         };
-        Some(match words[..] {
-            _ if process == Process::Down => return None,
-            _ if Instant::now() < ready_at => error(503),
-            ["ready"] => (200, Value::Null),
-            ["status"] => (200, self.status(node)),
-            _ if starts > 1 && self.shows(Bug::BrokenAfterRestart) => error(500),
-            _ if starts > 1 && self.shows(Bug::RefusesAfterRestart) || self.is_rough() => {
-                error(503)
-            }
-            ["copy", key] => (200, self.copy(node, key)),
-            _ if process == Process::CutOff || !self.has_quorum() => error(500),
+        match words[..] {
+            _ if Some(Instant::now()) < ready_at => refusal,
+            ["ready"] => Response::ok(""),
+            ["status"] => self.status(node),
+            _ if self.facts.served > 2 && self.shows(Bug::BreaksDown) => self.world.dialect.error(),
+            _ if starts > 1 && self.shows(Bug::BrokenAfterRestart) => self.world.dialect.error(),
+            _ if starts > 1 && self.shows(Bug::RefusesAfterRestart) || self.is_rough() => refusal,
+            ["copy", key] => self.copy(node, key),
+            _ if is_cut_off || !self.has_quorum() => self.world.dialect.error(),
             _ if self.leaderless_since.is_some() => {
                 if self.near_cut != Some(node) {
                     self.count_leaderless();
                 }
-                error(500)
+                self.world.dialect.error()
             }
-            _ if followers == Followers::Refuse => error(503),
-            _ if followers == Followers::Redirect => (307, json!(self.leader + 1)),
+            _ if followers == Followers::Refuse => refusal,
+            _ if followers == Followers::Redirect => {
+                let location = format!("http://node.invalid:{}{path}", self.leader + 1);
+                Response::new(307, "").with_header("location", location)
+            }
             _ => {
                 let is_answered = !self.is_rough();
-                let result = self.apply(&words, body, is_answered);
+                let result = self.apply(&words, &request.body, is_answered);
                 self.facts.served += u64::from(is_answered);
-                if is_answered {
-                    (200, result)
-                } else {
-                    error(500)
+                let dialect = &self.world.dialect;
+                match words[..] {
+                    _ if !is_answered => dialect.error(),
+                    ["work"] => dialect.report(json!({"done": 1})),
+                    ["get", key] => dialect.read(key, result.as_str()),
+                    _ => dialect.result(result),
                 }
             }
-        })
+        }
     }
 
     fn count_leaderless(&mut self) {
@@ -380,35 +316,36 @@ impl State {
             u64::from(self.leaderless_since.unwrap().elapsed() > promised + Duration::from_secs(1));
     }
 
-    fn status(&self, node: usize) -> Value {
+    fn status(&self, node: usize) -> Response {
         let is_second = node == (self.leader + 1) % self.nodes.len()
             && self
                 .second_leader
                 .as_ref()
                 .is_some_and(|it| it.contains(&Instant::now()));
         if is_second && self.world.bug == Some(Bug::HiddenLeader) {
-            json!({"jsonrpc": "2.0", "error": {"code": 1}})
+            self.world.dialect.error()
         } else if is_second || node == self.leader {
-            json!({"jsonrpc": "2.0", "result": {"role": "leader"}})
+            self.world
+                .dialect
+                .report(json!({"term": 1, "role": "leader"}))
         } else {
-            json!({"jsonrpc": "2.0", "result": {}})
+            self.world.dialect.report(json!({"term": 1}))
         }
     }
 
-    fn copy(&mut self, node: usize, key: &str) -> Value {
+    fn copy(&mut self, node: usize, key: &str) -> Response {
         let leads = node == self.leader;
         if !leads && self.shows(Bug::NoReplication) {
-            return Value::Null;
+            return self.world.dialect.read(key, None);
         }
         let mut writes = self.data.get(key).into_iter().flatten();
-        json!(
-            writes
-                .rfind(|(_, at)| leads || at.elapsed() >= LAG)
-                .map(|(value, _)| value)
-        )
+        let last = writes.rfind(|(_, at)| leads || at.elapsed() >= LAG);
+        self.world
+            .dialect
+            .read(key, last.map(|(value, _)| value.as_str()))
     }
 
-    fn apply(&mut self, words: &[&str], body: &Value, is_answered: bool) -> Value {
+    fn apply(&mut self, words: &[&str], body: &str, is_answered: bool) -> Value {
         match *words {
             ["get", key] => json!(self.values(key).last()),
             ["cas", key, old, _] if self.values(key).last() != Some(&old) => json!(false),
@@ -431,27 +368,31 @@ impl State {
                 }
             }
             ["enqueue", queue, value] => {
-                if self.began.elapsed().as_secs() < 8
-                    && self.random.u8(..5) == 0
-                    && self.shows(Bug::DropsMessages)
+                // A queue that loses the message of the preflight gets no clients.
+                let has_clients = self.step.starts_with("the cluster runs");
+                let is_at_risk = has_clients && self.random.u8(..5) == 0;
+                let is_first = self.facts.dropped == 0;
+                if is_at_risk
+                    && (self.shows(Bug::DropsMessages)
+                        || is_first && self.shows(Bug::DropsOneMessage))
                 {
                     self.facts.dropped += usize::from(is_answered);
                 } else {
                     self.append(queue, value, false);
-                    self.facts
-                        .waiting
-                        .extend(is_answered.then(|| value.to_owned()));
+                    // The claim about losses is over by then.
+                    let is_claimed = is_answered && self.step != script::NO_DOUBLES;
+                    self.waiting.extend(is_claimed.then(|| value.to_owned()));
                 }
                 json!(true)
             }
             ["dequeue", queue] if !self.is_rough() => {
                 let taken = self.data.get_mut(queue).and_then(Vec::pop);
-                self.facts.swallowed += usize::from(taken.is_some());
-                json!(
-                    taken
-                        .map(|it| it.0)
-                        .inspect(|it| _ = self.facts.waiting.remove(it))
-                )
+                let message = taken.map(|(message, _)| message);
+                // It counts as swallowed until its client has received it.
+                self.facts
+                    .swallowed
+                    .extend(message.as_ref().and_then(|it| self.waiting.take(it)));
+                json!(message)
             }
             ["poll", ..] if self.is_rough() => json!([]),
             ["poll", log, after] => {
@@ -463,8 +404,7 @@ impl State {
                         .collect::<Vec<_>>()
                 )
             }
-            ["transact"] => body
-                .as_array()
+            ["transact"] => serde_json::from_str::<Vec<Value>>(body)
                 .unwrap()
                 .iter()
                 .map(|op| {

@@ -1,17 +1,19 @@
-//! A world: what is claimed, the habits of its nodes, its faults and stalls, and at most one bug.
+//! A world with a replicated store: what is claimed, the habits of its nodes, its faults and stalls, and at most one bug.
 
 use std::time::Duration;
 
 use fastrand::Rng;
+
+use super::{bodies::Dialect, draw_stall, pick};
 
 /// The failover that a slow system declares.
 pub(super) const DECLARED_FAILOVER: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone)]
 pub(super) struct World {
-    pub(super) seed: u64,
     pub(super) subject: Subject,
     pub(super) bug: Option<Bug>,
+    pub(super) dialect: Dialect,
     pub(super) nodes: usize,
     pub(super) followers: Followers,
     /// The share of the operations that are refused, and of those that fail although they take effect.
@@ -50,16 +52,22 @@ pub(super) enum Bug {
     Volatile,
     /// No node takes over from the leader.
     NoFailover,
+    /// After its first successes, it responds only with errors.
+    BreaksDown,
     BrokenAfterRestart,
     RefusesAfterRestart,
     /// Some messages that are acknowledged without an offset are dropped.
     DropsMessages,
+    /// One acknowledged message is dropped.
+    DropsOneMessage,
     /// Followers keep no copy.
     NoReplication,
     /// For some seconds, a second node leads.
     SecondLeader,
-    /// That one answers with an error of JSON-RPC meanwhile.
+    /// That one answers with an error meanwhile.
     HiddenLeader,
+    /// A second node leads only while Trellis stalls.
+    UnseenLeader,
 }
 
 /// What the followers do with an operation of a client.
@@ -89,9 +97,8 @@ pub(super) struct Fault {
 }
 
 impl World {
-    pub(super) fn of(seed: u64) -> Self {
+    pub(super) fn draw(random: &mut Rng) -> Self {
         use Subject::{Copies, Keys, Load, Logs, OneLeader, Queues, Transactions, Writer};
-        let random = &mut Rng::with_seed(seed);
         let subject = pick(
             random,
             &[
@@ -107,13 +114,14 @@ impl World {
             ],
         );
         let bugs: &[Bug] = match subject {
-            Load => &[Bug::NoFailover, Bug::BrokenAfterRestart],
+            Load => &[Bug::NoFailover, Bug::BreaksDown, Bug::BrokenAfterRestart],
             Writer => &[Bug::NoFailover],
             Keys => &[Bug::Volatile, Bug::RefusesAfterRestart],
             Copies => &[Bug::Volatile, Bug::NoReplication],
             Transactions => &[Bug::Volatile],
-            Logs | Queues => &[Bug::Volatile, Bug::DropsMessages],
-            OneLeader => &[Bug::SecondLeader, Bug::HiddenLeader],
+            Logs => &[Bug::Volatile, Bug::DropsMessages],
+            Queues => &[Bug::Volatile, Bug::DropsMessages, Bug::DropsOneMessage],
+            OneLeader => &[Bug::SecondLeader, Bug::HiddenLeader, Bug::UnseenLeader],
         };
         let nodes = pick(random, &[1, 3, 3]);
         // Clients make many operations a second.
@@ -122,8 +130,8 @@ impl World {
         } else {
             50
         };
-        Self {
-            seed,
+        let mut world = Self {
+            dialect: Dialect::draw(random),
             subject,
             nodes,
             bug: random.bool().then(|| pick(random, bugs)),
@@ -137,18 +145,39 @@ impl World {
             faults: (0..pick(random, &[0, 1, 1, 2]))
                 .map(|_| Fault::draw(random, nodes, longest_s))
                 .collect(),
-            stall: pick(random, &[None, None, Some(150), Some(20_000)])
-                .map(|ms| (up_to(random, 2), Duration::from_millis(ms))),
+            stall: draw_stall(random).map(|length| (up_to(random, 2), length)),
             last_kill: (nodes > 1 && random.u8(..3) == 0).then(|| random.usize(..nodes)),
             stops_all: random.bool(),
             stalls_early: random.u8(..4) == 0,
             freezes_nodes: random.bool(),
             has_delay: nodes > 1 && random.u8(..4) == 0,
+        };
+        if random.u8(..3) > 0 {
+            world.provoke_bug(random);
         }
+        world
     }
 
-    pub(super) fn has_long_stall(&self) -> bool {
-        self.stall.is_some_and(|(_, length)| length.as_secs() > 0)
+    /// Random faults seldom bring out these bugs.
+    fn provoke_bug(&mut self, random: &mut Rng) {
+        match self.bug {
+            Some(Bug::Volatile | Bug::BrokenAfterRestart | Bug::RefusesAfterRestart) => {
+                self.faults.pop();
+                self.faults.push(Fault {
+                    harm: Harm::Kill,
+                    nodes: (0..self.nodes).collect(),
+                    lasts: up_to(random, 2),
+                    rest: up_to(random, 3),
+                });
+            }
+            Some(Bug::NoFailover) if self.nodes > 1 => self.last_kill = Some(0),
+            Some(Bug::UnseenLeader) => {
+                self.stall = Some((up_to(random, 2), Duration::from_millis(2_300)));
+                self.stalls_early = false;
+                self.freezes_nodes = false;
+            }
+            _ => {}
+        }
     }
 
     pub(super) fn declares_failover(&self) -> bool {
@@ -182,10 +211,6 @@ impl Fault {
     }
 }
 
-fn pick<T: Copy>(random: &mut Rng, all: &[T]) -> T {
-    all[random.usize(..all.len())]
-}
-
 fn up_to(random: &mut Rng, seconds: u64) -> Duration {
-    Duration::from_millis(random.u64(..seconds * 1_000))
+    Duration::from_millis(random.u64(1..seconds * 1_000))
 }

@@ -1,0 +1,13 @@
+//! Features against simulated nodes, in paused time, through the real check, dispatcher and phrases.
+//!
+//! `play` runs a scenario against a `system`, which `backend` presents as a cluster.
+//! `worlds` draws scenarios and systems from seeds. The other modules test one rule each with chosen ones.
+
+mod backend;
+mod play;
+mod responses;
+mod spelling;
+mod stores;
+mod system;
+mod windows;
+mod worlds;

@@ -1,0 +1,260 @@
+//! Stores that report both missing keys and errors with status 200.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+
+use serde_json::json;
+
+use crate::{
+    play::{
+        Verdict::{self, Inconclusive, Pass, Violation},
+        play,
+    },
+    system::{Request, Response},
+};
+
+const CLIENT: &str = r#"
+redelivery_within = "1s"
+[client]
+write = "POST /write/{{ key }}/{{ value }}"
+read = "GET /read/{{ key }} | .value"
+delete = "POST /delete/{{ key }}"
+queue = { enqueue = "POST /push/{{ queue }}/{{ value }}", dequeue = "POST /pop/{{ queue }} | .value" }
+log = { send = "POST /push/{{ log }}/{{ value }} | .length", poll = "GET /poll/{{ log }}/{{ after or 0 }} | .messages" }
+"#;
+/// How stores report a missing key, each with one of its errors. `#` stands for a number that changes.
+const DIALECTS: [[&str; 2]; 5] = [
+    [
+        r#"{"error": "no such user"}"#,
+        r#"{"error": "master key not found"}"#,
+    ],
+    [
+        r#"{"ok": false, "msg": "KEY fehlt seit t#"}"#,
+        r#"{"ok": false, "msg": "später"}"#,
+    ],
+    [
+        r#"{"error": {"code": 2, "span": #}}"#,
+        r#"{"error": {"code": 5}, "key": "KEY"}"#,
+    ],
+    [r#"{"detail": "Not found"}"#, r#"{"detail": "Timeout"}"#],
+    [
+        r#"{"revision": #}"#,
+        r#"{"value": "", "err": "timeout", "key": "KEY"}"#,
+    ],
+];
+const WRITTEN: &str = "When I write 'a' to key 'user'";
+const READS: &str = "Then key 'user' reads 'a' on NODE_1";
+
+/// `POST /fail/N` makes it decline each Nth request, and `POST /wipe` loses its data. After `POST /drop`, it loses each written key, or the next message.
+#[derive(Default)]
+struct Store {
+    missing: &'static str,
+    error: &'static str,
+    fails_every: usize,
+    drops: bool,
+    requests: usize,
+    data: BTreeMap<String, VecDeque<String>>,
+}
+
+impl Store {
+    fn respond(&mut self, request: &Request) -> String {
+        let mut parts = request.path.split('/').skip(1);
+        let [operation, key, value] = [(); 3].map(|()| parts.next().unwrap_or_default());
+        request.log(&request.path);
+        self.requests += 1;
+        let filled = |text: &str| {
+            text.replace("KEY", key)
+                .replace('#', &self.requests.to_string())
+        };
+        let found = |value: Option<String>| {
+            value.map_or(filled(self.missing), |it| json!({"value": it}).to_string())
+        };
+        let values = self.data.entry(key.to_owned()).or_default();
+        match operation {
+            "ready" => {}
+            "fail" => self.fails_every = key.parse().unwrap(),
+            "drop" => self.drops = true,
+            "write" if self.drops => values.clear(),
+            "push" if std::mem::take(&mut self.drops) => {
+                return json!({"length": values.len() + 1}).to_string();
+            }
+            "wipe" => self.data.clear(),
+            _ if self.requests.is_multiple_of(self.fails_every) => return filled(self.error),
+            "write" => *values = [value.to_owned()].into(),
+            "delete" => values.clear(),
+            "read" => return found(values.front().cloned()),
+            "pop" => return found(values.pop_front()),
+            "push" => {
+                values.push_back(value.to_owned());
+                return json!({"length": values.len()}).to_string();
+            }
+            _ => {
+                let messages: Vec<_> = (1..).zip(values).skip(value.parse().unwrap()).collect();
+                if messages.is_empty() {
+                    return found(None);
+                }
+                return json!({"messages": messages}).to_string();
+            }
+        }
+        r#"{"put": {"stored": true}}"#.to_owned()
+    }
+}
+
+#[track_caller]
+fn check(app: &str, [missing, error]: [&'static str; 2], steps: &[&str], expected: Verdict) {
+    let mut store = Store {
+        missing,
+        error,
+        ..Store::default()
+    };
+    let steps = format!("Given a cluster of 1 node\n{}", steps.join("\n"));
+    let outcome = play(&steps, &format!("{app}{CLIENT}"), move |request| {
+        // Clients never rest, so quick responses would make long histories.
+        Response::ok(store.respond(request)).after(Duration::from_millis(50))
+    });
+    let case = format!("{app}\n{missing} {error}\n{steps}\n{}", outcome.message);
+    assert_eq!(outcome.verdict, expected, "{case}");
+    let names_key = outcome.message.contains("`error` in the application file");
+    assert!(expected != Inconclusive || names_key, "{case}");
+}
+
+fn post(path: &str) -> String {
+    format!("When I send POST /{path} to NODE_1")
+}
+
+#[test]
+fn a_missing_key_is_known_in_any_words() {
+    let deleted = "And I delete key 'user' on NODE_1";
+    let absent = "Then key 'user' reads nothing on NODE_1";
+    for dialect in DIALECTS {
+        check("", dialect, &[absent], Pass);
+        check("", dialect, &[WRITTEN, deleted, absent], Pass);
+        check("", dialect, &[WRITTEN, absent], Violation);
+        check("", dialect, &[WRITTEN, &post("wipe"), READS], Violation);
+    }
+}
+
+#[test]
+fn an_error_is_no_missing_key_before_or_after_one_was_seen() {
+    let absent = "Then key 'other' reads nothing on NODE_1";
+    for dialect in DIALECTS {
+        for first in [READS, absent] {
+            for claim in [READS, absent] {
+                check(
+                    "",
+                    dialect,
+                    &[WRITTEN, first, &post("fail/1"), claim],
+                    Inconclusive,
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn one_message_for_everything_shows_a_loss_only_while_reads_work() {
+    let dialect = [r#"{"error": "unexpected"}"#; 2];
+    let absent = "Then key 'other' reads nothing on NODE_1";
+    for (path, expected) in [("wipe", Violation), ("fail/1", Inconclusive)] {
+        check(
+            "",
+            dialect,
+            &[WRITTEN, absent, &post(path), READS],
+            expected,
+        );
+    }
+}
+
+#[test]
+fn a_missing_key_is_learned_among_the_errors_that_the_file_defines() {
+    let dialect = [r#"{"rc": 2}"#, r#"{"rc": 5}"#];
+    for (path, expected) in [("wipe", Violation), ("fail/1", Inconclusive)] {
+        check(
+            "error = '.rc'",
+            dialect,
+            &[WRITTEN, &post(path), READS],
+            expected,
+        );
+    }
+}
+
+#[test]
+fn a_store_without_messages_gets_no_further_request() {
+    let absent = "Then key 'other' reads nothing on NODE_1";
+    let steps = [
+        WRITTEN,
+        READS,
+        absent,
+        "And no node has logged 'never-written'",
+    ];
+    check("", DIALECTS[4], &steps, Pass);
+    check("", DIALECTS[0], &steps, Violation);
+}
+
+#[test]
+fn clients_of_each_kind_tell_an_error_from_nothing() {
+    let work = "And 40 more operations succeed within 30 seconds";
+    let kept = "Then no acknowledged write is lost";
+    for clients in [
+        "And 2 clients keep reading and writing 2 keys",
+        "And 2 clients keep sending to and polling 1 log",
+        "And 2 clients keep enqueuing to and dequeuing from 1 queue",
+    ] {
+        check(
+            "",
+            DIALECTS[1],
+            &[&post("fail/17"), clients, work, kept],
+            Pass,
+        );
+        check(
+            "",
+            DIALECTS[1],
+            &[clients, &post("drop"), work, kept],
+            Violation,
+        );
+    }
+}
+
+#[test]
+fn a_declined_write_is_not_lost() {
+    let declined = [
+        WRITTEN,
+        &post("fail/1"),
+        "And I write 'b' to key 'user'",
+        &post("fail/0"),
+        "Then key 'user' reads 'b' on NODE_1",
+    ];
+    for error in [
+        r#"{"error": "busy", "shard": 1}"#,
+        r#"{"wait": 5}"#,
+        r#"{"put": {"stored": false}}"#,
+        "BUSY",
+    ] {
+        check("", ["{}", error], &declined, Inconclusive);
+        check("error = 'false'", ["{}", error], &declined, Violation);
+    }
+    check(
+        "",
+        ["{}", r#"{"put": {"stored": true}}"#],
+        &declined,
+        Violation,
+    );
+}
+
+#[test]
+fn a_first_write_with_a_sign_of_an_error_counts_only_if_it_is_read_back() {
+    const WARNING: &str = r#"{"error": "a replica is down", "shard": 1}"#;
+    for (read, expected) in [(r#"{"value": "a"}"#, Pass), ("{}", Inconclusive)] {
+        let steps = format!("Given a cluster of 1 node\n{WRITTEN} on NODE_1");
+        let outcome = play(&steps, CLIENT, move |request| {
+            Response::ok(if request.method == "GET" {
+                read
+            } else {
+                WARNING
+            })
+        });
+        assert_eq!(outcome.verdict, expected, "{outcome:?}");
+    }
+}
