@@ -1,6 +1,7 @@
 //! The check of queues: each acknowledged message is dequeued in the end, and none that was not enqueued. No order is required.
 //!
 //! A final read is a dequeue that found a queue drained. A dequeue with an unknown outcome may have taken one message, so a loss is certain only beyond their number.
+//! A pass needs more: a fault must explain why that dequeue failed. Otherwise frequent errors would hide a rare loss.
 //!
 //! Where it is open whether nodes share a queue, a verdict must hold both ways: see `Verdict`.
 
@@ -11,6 +12,7 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     fmt,
+    ops::Range,
 };
 
 use self::sharing::Sharing;
@@ -18,8 +20,6 @@ use crate::{Action, Anomaly, Gap, History, Operation, Outcome, Violation, lost::
 
 /// A pass leaves at most one in so many messages in doubt.
 const DOUBTFUL_PARTS: usize = 4;
-/// The same beyond those that dequeues during faults may have taken.
-const UNEXCUSED_PARTS: usize = 100;
 
 /// What the drained queues have not delivered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -65,10 +65,9 @@ struct Drained<'a> {
     missing: Vec<Missing<'a>>,
     /// A node that has accepted a message of a client, and whose group was not drained.
     undrained: Option<&'a str>,
-    /// For each unknown dequeue before it was first empty, until when that may well have taken a message.
+    /// For each dequeue that a fault made unknown before the queue was first empty, until when it may have taken a message.
     taking_until_us: Vec<u64>,
-    /// The unknown dequeues during faults, and in all.
-    unknown_in_faults: usize,
+    /// All dequeues with an unknown outcome.
     unknown: usize,
 }
 
@@ -80,7 +79,6 @@ impl<'a> Drained<'a> {
             missing: Vec::new(),
             undrained: None,
             taking_until_us: Vec::new(),
-            unknown_in_faults: 0,
             unknown: 0,
         }
     }
@@ -93,6 +91,37 @@ impl<'a> Drained<'a> {
             .iter()
             .rev()
             .all(|it| takers.pop() >= Some(it.enqueue.begin_us))
+    }
+}
+
+/// When the successful operations of each node began, in ascending order.
+struct Successes<'a>(HashMap<&'a str, Vec<u64>>);
+
+impl<'a> Successes<'a> {
+    fn of(history: &'a History) -> Self {
+        let mut nodes: HashMap<&str, Vec<u64>> = HashMap::new();
+        for it in history
+            .of_logs
+            .iter()
+            .filter(|it| it.outcome == Outcome::Ok)
+        {
+            nodes.entry(&it.node).or_default().push(it.begin_us);
+        }
+        for times in nodes.values_mut() {
+            times.sort_unstable();
+        }
+        Self(nodes)
+    }
+
+    /// The time from the last success of its node before `failed` to the first one after it.
+    ///
+    /// The time of the operation alone can miss its fault: a crash is noticed late, and a node needs time to recover.
+    fn outage_around(&self, failed: &Operation) -> Range<u64> {
+        let times = self.0.get(&*failed.node).map_or(&[][..], Vec::as_slice);
+        let end_us = failed.end_us.unwrap_or(u64::MAX);
+        let before = times[..times.partition_point(|it| *it < failed.begin_us)].last();
+        let after = times.get(times.partition_point(|it| *it <= end_us));
+        before.copied().unwrap_or(failed.begin_us)..after.copied().unwrap_or(u64::MAX)
     }
 }
 
@@ -158,10 +187,7 @@ impl History {
         // Otherwise a long wait at a node with errors would explain any loss.
         let is_unexplained = queues.iter().any(|it| !it.is_explained());
         let sum = |count: fn(&Drained) -> usize| queues.iter().map(count).sum::<usize>();
-        let acknowledged = sum(|it| it.acknowledged);
-        let excused = sum(|it| it.unknown_in_faults.min(it.missing.len()));
-        let doubtful_max =
-            (excused + acknowledged.div_ceil(UNEXCUSED_PARTS)).min(acknowledged / DOUBTFUL_PARTS);
+        let doubtful_max = sum(|it| it.acknowledged) / DOUBTFUL_PARTS;
         let is_much = sum(|it| it.missing.len()) > doubtful_max;
         (is_unexplained || is_much).then(|| Gap::Undelivered(self.undelivered()))
     }
@@ -215,6 +241,7 @@ impl History {
                 drained.insert(sharing.group(it));
             }
         }
+        let successes = Successes::of(self);
         let mut queues = BTreeMap::new();
         for it in &self.of_logs {
             let own = lasts.get(&(&it.key, Some(&it.node)));
@@ -242,23 +269,32 @@ impl History {
                 }
                 (Action::Dequeue { .. }, Outcome::Unknown) => {
                     queue.unknown += 1;
-                    let end_us = it.end_us.unwrap_or(u64::MAX);
-                    let is_in_fault = self.faults.iter().any(|fault| {
-                        fault.begin_us <= end_us
-                            && fault.end_us.is_none_or(|end_us| it.begin_us <= end_us)
-                    });
-                    queue.unknown_in_faults += usize::from(is_in_fault);
                     if it.begin_us <= last.begin_us {
-                        // A fault can hold a request back.
                         queue
                             .taking_until_us
-                            .push(if is_in_fault { u64::MAX } else { end_us });
+                            .extend(self.taking_until_us(it, &successes));
                     }
                 }
                 _ => {}
             }
         }
         queues.into_values().collect()
+    }
+
+    /// Until when an unknown `dequeue` may have taken a message. `None` if no fault explains its failure.
+    fn taking_until_us(&self, dequeue: &Operation, successes: &Successes) -> Option<u64> {
+        let outage = successes.outage_around(dequeue);
+        let faults = self
+            .faults
+            .iter()
+            .filter(|fault| fault.begin_us <= outage.end);
+        let arrivals = faults.filter_map(|fault| {
+            let end_us = fault.end_us.unwrap_or(u64::MAX);
+            // A fault can hold a request back. TCP doubles its pauses, so the request can take as long again to arrive.
+            let arrival_us = end_us.saturating_add(end_us.saturating_sub(fault.begin_us));
+            (outage.start <= end_us).then_some(arrival_us)
+        });
+        Some(arrivals.max()?.max(dequeue.end_us.unwrap_or(u64::MAX)))
     }
 
     fn enqueues(&self) -> impl Iterator<Item = &Operation> {

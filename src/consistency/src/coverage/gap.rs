@@ -45,7 +45,7 @@ pub enum Gap {
     UncheckedKey(String),
     /// No client dequeued a message after the last fault.
     NoDelivery,
-    /// Too many messages may be lost, or taken by dequeues with an unknown outcome.
+    /// Messages are lost, or dequeues with an unknown outcome have taken more than faults explain.
     Undelivered(Undelivered),
     /// This node may still have messages of a queue.
     UndrainedNode(String),
@@ -120,7 +120,7 @@ impl fmt::Display for Gap {
             }
             Self::Undelivered(it) => write!(
                 f,
-                "messages are lost, or dequeues without an answer have taken them ({it}); if the errors of those mean that nothing was taken, list them in `refused`"
+                "messages are lost, or dequeues without an answer have taken them ({it}); if the errors of these dequeues mean that nothing was taken, list them in `refused`"
             ),
             Self::UndrainedNode(node) => write!(
                 f,

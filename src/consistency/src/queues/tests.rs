@@ -4,10 +4,15 @@ use fastrand::Rng;
 
 use crate::{Action, Anomaly, Gap, History, Operation, Outcome};
 
-/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A capital in front sends it to that node instead of A. It has been stored and read again.
+/// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A capital in front sends it to that node instead of A. A fault lasts from `(` to `)`. It has been stored and read again.
 fn history(text: &str) -> History {
     let mut history = History::default();
     for (word, at) in format!("+1 +2 +3 -3 -1 -2 {text}").split(' ').zip(0..) {
+        if matches!(word, "(" | ")") {
+            let fault = (word == "(").then(|| "a kill".to_owned());
+            history.set_faults(fault.as_slice(), 2 * at);
+            continue;
+        }
         let (node, word) = match word.split_at(1) {
             ("+" | "-" | ".", _) => ("A", word),
             both => both,
@@ -40,12 +45,13 @@ fn a_loss_is_certain_only_beyond_the_unknown_dequeues() {
     for (text, lost, may_pass) in [
         ("+a? +b! .", 0, true),
         ("+a . -a", 0, true),
-        ("+a -? .", 0, true),
+        ("+a -? .", 0, false),
+        ("+a ( -? .", 0, true),
         ("+a -! .", 1, false),
         ("+a +b +c -? .", 2, false),
-        ("+a . -?", 0, false),
+        ("+a ( . -?", 0, false),
         ("-? +a .", 0, false),
-        ("+a +b -? -? .", 0, false),
+        ("+a +b ( -? -? .", 0, false),
     ] {
         let history = history(text);
         assert_eq!(history.losses().map_or(0, |it| it.lost), lost, "{text}");
@@ -73,11 +79,27 @@ fn each_anomaly_is_named() {
 }
 
 #[test]
-fn many_missing_messages_pass_only_if_the_dequeues_failed_during_a_fault() {
-    let mut history = history("+4 +5 +6 -4 -5 -6 +a +b -? -? .");
-    assert!(history.gap_of_drains().is_some());
-    history.set_faults(&["a kill".to_owned()], 0);
-    assert!(history.gap_of_drains().is_none());
+fn a_missing_message_passes_only_if_a_fault_explains_the_failed_dequeue() {
+    let enough: Vec<_> = (10..300).map(|it| format!("+{it} -{it}")).collect();
+    for (text, may_pass) in [
+        ("-? -? .", true),
+        ("+a -? -? .", false),
+        ("+a +b ( -? -? ) .", true),
+        ("+a +b ( -? ) - -? .", false),
+        // The crash is noticed late.
+        ("+a -? -! ( ) .", true),
+        ("+a -? - ( ) .", false),
+        // The node has not recovered yet.
+        ("+a ( ) B- -? .", true),
+        ("+a ( ) - -? .", false),
+        // The fault has held the dequeue back.
+        ("( -? ) +a .", true),
+        ("( -? ) - - +a .", false),
+    ] {
+        let history = history(&format!("{} {text}", enough.join(" ")));
+        assert!(history.losses().is_none(), "{text}");
+        assert_eq!(history.gap_of_drains().is_none(), may_pass, "{text}");
+    }
 }
 
 #[test]
@@ -227,7 +249,7 @@ fn verdicts_are_true_however_the_nodes_share_the_queue() {
     let (mut passes, mut losses) = (0, 0);
     for seed in 0..500 {
         let (text, stores) = simulate(&mut Rng::with_seed(seed));
-        let history = history(&text);
+        let history = history(&format!("( {text}"));
         let lost = history.losses().map_or(0, |it| it.lost);
         assert!(
             lost <= stores.iter().map(|it| it.dropped).sum(),

@@ -48,12 +48,6 @@ fn each_habit_gets_its_verdict() {
         ("doubles", kept, 0, "1 passed"),
         ("doubles", "no message is doubled", 1, "delivered twice"),
         ("invents", kept, 1, "a phantom value of queue"),
-        (
-            "swallows",
-            kept,
-            0,
-            "may have taken them (undelivered messages: 1,",
-        ),
         ("peeks", kept, 1, "and then nothing or null"),
     ] {
         assert_steps(
@@ -63,6 +57,41 @@ fn each_habit_gets_its_verdict() {
             &[expected],
         );
     }
+}
+
+#[test]
+fn a_failed_dequeue_explains_a_missing_message_only_during_a_fault() {
+    let trellis = with_habit("swallows");
+    let kept = "Then every node has every acknowledged write within 2 seconds\nAnd no acknowledged write is lost";
+    let advice = "list them in `refused`";
+    assert_steps(
+        &trellis,
+        &format!("{CLIENTS}\n{kept}"),
+        1,
+        &[advice, "kind: inconclusive"],
+    );
+
+    // The fault lasts until the message is swallowed.
+    trellis.write(
+        "queue.sh",
+        &QUEUE.replace(
+            r#"[ "$2.$value" != swallows.5 ]"#,
+            r#"{ [ -z "$value" ] || [ ! -p taken ] || { echo >taken; rm taken; false; }; }"#,
+        ),
+    );
+    trellis.write("take.sh", "cd \"$1\"; mkfifo taken; cat taken");
+    trellis.write(
+        "apps/faulty.toml",
+        "extends = 'mine.toml'\nfaults.glitch.inject = 'run sh take.sh {{ node.data }}'",
+    );
+    let steps =
+        format!("{CLIENTS}\nAnd I inject glitch on NODE_1\nThen no acknowledged write is lost");
+    assert_steps(
+        &trellis,
+        &steps,
+        0,
+        &["may have taken them (undelivered messages: 1,"],
+    );
 }
 
 #[test]
@@ -78,9 +107,19 @@ fn the_history_of_a_scenario_file_can_be_checked_again() {
     let text =
         std::fs::read_to_string(trellis.path("target/trellis/latest/history.ndjson")).unwrap();
     let lossy = text.replace(r#""dequeue","value":"5""#, r#""dequeue","value":null"#);
+    let unanswered = |line: &str| {
+        if line.contains(r#""dequeue","value":"5""#) {
+            line.replace(r#""value":"5""#, r#""value":null"#)
+                .replace(r#""ok""#, r#""unknown""#)
+        } else {
+            line.to_owned()
+        }
+    };
+    let doubtful: Vec<_> = text.lines().map(unanswered).collect();
     for (text, code, expected) in [
         (text, 0, "is consistent"),
         (lossy, 1, "messages are lost; NODE_1"),
+        (doubtful.join("\n"), 1, "list them in `refused`"),
     ] {
         trellis.write("a.ndjson", &text);
         trellis
