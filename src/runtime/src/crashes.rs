@@ -22,23 +22,6 @@ impl Cluster {
             .is_some()
     }
 
-    /// Damage does not explain the crash of a `node` that has just started with it for the second time, and has never ended by itself.
-    pub(crate) async fn end_excuse_of_damage(&self, node: &NodeHandle) {
-        let name = node.name();
-        let ends = self.journal().excused_ends();
-        let has_ended = ends
-            .iter()
-            .any(|it| matches!(it, ClusterEvent::NodeEnded { node, .. } if node == name));
-        if self.count_damaged_start(name) > 1
-            && self.may_refuse(name)
-            && !has_ended
-            && !self.may_crash(name)
-        {
-            self.journal().excuse_ends(name, node.incarnation - 1);
-            self.inner.logs.excuse(name, false).await;
-        }
-    }
-
     /// Sets whether `node` may end by itself and log alarms. Taking that back applies from its next start, so it must be down then.
     pub(crate) async fn expect_crashes(&self, node: &NodeHandle, are_expected: bool) {
         let name = node.name();

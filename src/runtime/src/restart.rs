@@ -64,7 +64,6 @@ impl Cluster {
         let how = match ready {
             Ok(node) => {
                 self.timeline().set(FaultKind::Removal, name, false);
-                self.end_excuse_of_damage(&node).await;
                 return Ok(node);
             }
             Err(error) if !self.may_refuse(name) => {

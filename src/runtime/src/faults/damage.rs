@@ -1,7 +1,7 @@
 //! Damage to the files of a node.
 
 use std::{
-    collections::BTreeMap,
+    collections::BTreeSet,
     fmt,
     sync::{MutexGuard, PoisonError},
 };
@@ -24,8 +24,7 @@ pub struct DamagedFiles {
 /// The damage in a cluster so far.
 #[derive(Default)]
 pub(crate) struct Damaged {
-    /// With the number of times that each has become ready since.
-    nodes: BTreeMap<NodeName, u32>,
+    nodes: BTreeSet<NodeName>,
     count: u64,
 }
 
@@ -89,7 +88,7 @@ impl Cluster {
         if is_wipe && self.is_removed(name) {
             damaged.nodes.remove(name);
         } else {
-            damaged.nodes.insert(name.clone(), 0);
+            damaged.nodes.insert(name.clone());
             self.timeline()
                 .explain_downtime(name, if is_wipe { "wipe" } else { "damage" });
         }
@@ -101,15 +100,7 @@ impl Cluster {
     /// Whether the node has damaged data, and the scenario [allows](crate::Journal::allow_refusals) it to stay down for that.
     #[doc(hidden)]
     pub fn may_refuse(&self, name: &NodeName) -> bool {
-        self.journal().allows_refusals() && self.damaged().nodes.contains_key(name)
-    }
-
-    /// Counts that a node is ready. Returns how often it was since its last damage, or 0 without any.
-    pub(crate) fn count_damaged_start(&self, name: &NodeName) -> u32 {
-        self.damaged().nodes.get_mut(name).map_or(0, |starts| {
-            *starts += 1;
-            *starts
-        })
+        self.journal().allows_refusals() && self.damaged().nodes.contains(name)
     }
 
     fn damaged(&self) -> MutexGuard<'_, Damaged> {

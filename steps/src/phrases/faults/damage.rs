@@ -64,7 +64,7 @@ async fn wipe(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::Wipe).await
 }
 
-/// From now on, a start of a damaged node also passes if the node exits or does not become ready; it then stays down. It may also end or panic later, until its second good start. Claims about all running nodes leave it out.
+/// From now on, a start of a damaged node also passes if the node exits or does not become ready; it then stays down. It may also end or panic later. Claims about all running nodes leave it out.
 #[given(expr = "damaged nodes may refuse to start")]
 fn may_refuse(world: &mut TrellisWorld) {
     world.attempt.journal.allow_refusals();
