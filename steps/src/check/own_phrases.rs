@@ -3,7 +3,11 @@
 mod arguments;
 mod trie;
 
-use std::sync::Arc;
+use std::{
+    collections::{HashMap, HashSet},
+    slice,
+    sync::Arc,
+};
 
 use cucumber::gherkin::{Step, StepType};
 use regex::Regex;
@@ -23,8 +27,6 @@ use crate::{
 
 /// The most steps that one phrase stands for.
 const STEPS_MAX: usize = 1_000;
-/// The most phrases inside each other.
-const DEPTH_MAX: usize = 64;
 /// The most mistakes that are reported for one application.
 const MISTAKES_MAX: usize = 20;
 
@@ -45,6 +47,19 @@ pub(crate) struct OwnPhrase {
     steps: Vec<Step>,
 }
 
+/// A use of a phrase whose steps are being added.
+struct Call<'a> {
+    phrase: &'a OwnPhrase,
+    step: Step,
+    arguments: Vec<Argument<'a>>,
+    remaining: slice::Iter<'a, Step>,
+    /// The number of steps before its first one.
+    begin: usize,
+}
+
+/// The texts of steps whose phrases had no mistake, each with the number of steps that it stands for.
+type Tried = HashMap<String, usize>;
+
 impl OwnPhrases {
     /// Those of `file` that can be read, and the mistakes of all.
     pub(crate) fn of(file: &AppFile) -> (Self, Vec<Problem>) {
@@ -64,9 +79,10 @@ impl OwnPhrases {
                 Err(message) => unread.push((written, message)),
             }
         }
+        let mut known = Tried::new();
         let tried = phrases
             .all()
-            .filter_map(|it| Some((&it.written, phrases.try_example(it).err()?)));
+            .filter_map(|it| Some((&it.written, phrases.try_example(it, &mut known).err()?)));
         let problems = unread
             .into_iter()
             .chain(tried)
@@ -112,8 +128,7 @@ impl OwnPhrases {
     /// # Errors
     /// A step without a phrase, a loop, or a `Then` that asserts nothing.
     pub(crate) fn expand(&self, phrase: &OwnPhrase, step: &Step) -> Result<Expansion, String> {
-        let mut steps = Vec::new();
-        self.add_steps(phrase, step, &mut Vec::new(), &mut steps)?;
+        let steps = self.steps_of(phrase, step, None)?;
         if step.ty == StepType::Then && !steps.iter().any(|(it, _)| it.is_assertion) {
             return Err("asserts nothing, so it cannot follow `Then`; write `When`, or add a step that asserts".to_owned());
         }
@@ -128,69 +143,75 @@ impl OwnPhrases {
         })
     }
 
-    /// `outer` has the phrases that lead to this one.
-    fn add_steps<'a>(
-        &'a self,
-        phrase: &'a OwnPhrase,
+    /// Keeps its own stack, so that phrases can be nested to any depth.
+    ///
+    /// The steps of phrases that were `tried` are only counted. Otherwise the check of a long chain of phrases would take quadratic time.
+    fn steps_of(
+        &self,
+        phrase: &OwnPhrase,
         step: &Step,
-        outer: &mut Vec<&'a str>,
-        steps: &mut Vec<(&'static Definition, InnerStep)>,
-    ) -> Result<(), String> {
-        let is_loop = outer.contains(&&*phrase.written.expression);
-        outer.push(&phrase.written.expression);
-        if is_loop {
-            return Err(format!("never ends: {}", outer.join(" -> ")));
-        }
-        if outer.len() > DEPTH_MAX {
-            return Err(format!(
-                "has phrases that are nested more than {DEPTH_MAX} deep; write some of their steps out"
-            ));
-        }
-        if has_data(step) && !phrase.steps.iter().any(lacks_data) {
-            return Err("takes no table or doc string".to_owned());
-        }
-        let values = arguments(&phrase.regex, &step.value);
-        let values = phrase.parameters.iter().zip(values);
-        let values: Vec<Argument<'_>> = values.map(Argument::from).collect();
-        for template in &phrase.steps {
-            let placed = |it: Step| Step {
-                ty: step.ty,
-                position: step.position,
-                ..it
+        mut tried: Option<&mut Tried>,
+    ) -> Result<Vec<(&'static Definition, InnerStep)>, String> {
+        let placed = |it: Step| Step {
+            ty: step.ty,
+            position: step.position,
+            ..it
+        };
+        let mut calls = vec![Call::new(phrase, step.clone(), 0)?];
+        let mut open = HashSet::from([&phrase.written.expression]);
+        let mut steps = Vec::new();
+        let mut skipped = 0;
+        while let Some(call) = calls.last_mut() {
+            let count = steps.len() + skipped;
+            if count > STEPS_MAX {
+                return Err(format!("stands for more than {STEPS_MAX} steps"));
+            }
+            let Some(template) = call.remaining.next() else {
+                if let Some(tried) = &mut tried {
+                    tried.insert(call.step.value.clone(), count - call.begin);
+                }
+                open.remove(&call.phrase.written.expression);
+                calls.pop();
+                continue;
             };
-            let inline = placed(with_data_of(step, filled(template, &values, 0).0));
+            let inline = with_data_of(&call.step, filled(template, &call.arguments, 0).0);
             let shown = inline.value.clone();
-            if let Some((definition, by_name, named)) = with_most_named(template, step, &values) {
-                steps.push((
-                    definition,
-                    InnerStep {
-                        step: placed(by_name),
-                        arguments: named,
-                        shown,
-                    },
-                ));
+            let known = tried.as_ref().and_then(|it| it.get(&shown));
+            if let Some(length) = known.filter(|_| !has_data(&inline)) {
+                skipped += length;
+                continue;
+            }
+            let named = with_most_named(template, &call.step, &call.arguments);
+            let (definition, step, arguments) = if let Some(named) = named {
+                named
             } else if let Some(inner) = self
                 .find(&shown)
                 .map_err(|it| format!("is ambiguous: {it}"))?
             {
-                self.add_steps(inner, &inline, outer, steps)?;
+                let name = &inner.written.expression;
+                if !open.insert(name) {
+                    let outer: Vec<_> = calls
+                        .iter()
+                        .map(|it| &*it.phrase.written.expression)
+                        .collect();
+                    return Err(format!("never ends: {} -> {name}", outer.join(" -> ")));
+                }
+                calls.push(Call::new(inner, inline, count)?);
+                continue;
             } else {
-                let definition = self.definition_of(&shown)?;
-                steps.push((
-                    definition,
-                    InnerStep {
-                        step: inline,
-                        arguments: Vec::new(),
-                        shown,
-                    },
-                ));
-            }
-            if steps.len() > STEPS_MAX {
-                return Err(format!("stands for more than {STEPS_MAX} steps"));
-            }
+                (self.definition_of(&shown)?, inline, Vec::new())
+            };
+            let step = placed(step);
+            steps.push((
+                definition,
+                InnerStep {
+                    step,
+                    arguments,
+                    shown,
+                },
+            ));
         }
-        outer.pop();
-        Ok(())
+        Ok(steps)
     }
 
     fn definition_of(&self, text: &str) -> Result<&'static Definition, String> {
@@ -214,7 +235,7 @@ impl OwnPhrases {
     }
 
     /// Uses `phrase` with sample arguments, so that its mistakes show even if no feature has it.
-    fn try_example(&self, phrase: &OwnPhrase) -> Result<(), String> {
+    fn try_example(&self, phrase: &OwnPhrase, tried: &mut Tried) -> Result<(), String> {
         let Some(value) = phrase.example() else {
             return Ok(());
         };
@@ -227,7 +248,24 @@ impl OwnPhrases {
             docstring,
             ..phrase.steps[0].clone()
         };
-        self.expand(phrase, &step).map(drop)
+        self.steps_of(phrase, &step, Some(tried)).map(drop)
+    }
+}
+
+impl<'a> Call<'a> {
+    fn new(phrase: &'a OwnPhrase, step: Step, begin: usize) -> Result<Self, String> {
+        if has_data(&step) && !phrase.steps.iter().any(lacks_data) {
+            return Err("takes no table or doc string".to_owned());
+        }
+        let values = arguments(&phrase.regex, &step.value);
+        let values = phrase.parameters.iter().zip(values);
+        Ok(Self {
+            phrase,
+            arguments: values.map(Argument::from).collect(),
+            step,
+            remaining: phrase.steps.iter(),
+            begin,
+        })
     }
 }
 

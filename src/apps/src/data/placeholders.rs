@@ -132,6 +132,8 @@ fn fill_literal(text: &str, operator: &str) -> String {
         _ if has_string => Value::from(word).to_string(),
         json::INFINITY | json::NEGATIVE_INFINITY | json::NAN => json::number(&word).to_string(),
         _ if json::check_syntax(&word).is_ok() => word,
+        // The condition compares a number such as `007` with a string by its digits.
+        _ if matches!(operator, "=" | "!=") && is_placeholder(text) => word,
         _ if operator != "containing" && is_placeholder(text) => fill_json(text),
         _ => Value::from(word).to_string(),
     }

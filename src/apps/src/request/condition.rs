@@ -9,7 +9,7 @@ use regex::Regex;
 use serde_json::Value;
 
 use crate::data::{
-    json::{json_text, number_text},
+    json::{check_syntax, json_text, number_text, written_number},
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
 };
 
@@ -107,7 +107,22 @@ impl Condition {
     }
 }
 
+/// The literal after `=` or `!=`.
+fn operand(text: &str) -> Result<Value, String> {
+    numeric_word(text).map_or_else(|| literal(text), Ok)
+}
+
+/// The value of a word such as `007`, which is no number in JSON. It stands for that number, and for that string.
+fn numeric_word(text: &str) -> Option<Value> {
+    written_number(text).filter(|_| check_syntax(text).is_err())
+}
+
 fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
+    if let Some((found, word)) = found.as_str().zip(number_text(value))
+        && numeric_word(word).is_some()
+    {
+        return Ok(found == word);
+    }
     if found.is_null() || value.is_null() || kind(found) == kind(value) {
         return Ok(is_same(found, value));
     }
@@ -163,8 +178,8 @@ impl FromStr for Condition {
         let test =
             match operator {
                 "" => Test::Exists,
-                "=" => Test::Equals(literal(wanted)?),
-                "!=" => Test::Differs(literal(wanted)?),
+                "=" => Test::Equals(operand(wanted)?),
+                "!=" => Test::Differs(operand(wanted)?),
                 "<" => ordered(&[Ordering::Less])?,
                 "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
                 ">" => ordered(&[Ordering::Greater])?,
@@ -224,6 +239,9 @@ mod tests {
             ("/a = 3", json!(3), true),
             ("/a = 3", json!("3"), false),
             ("/a = \"3\"", json!("3"), true),
+            ("/a = 007", json!("007"), true),
+            ("/a = 007", json!(7), true),
+            ("/a != 007", json!("7"), true),
             ("/a != 3", json!(4), true),
             ("/a != 3", json!(null), true),
             ("/a = ok", json!("ok"), true),

@@ -336,15 +336,18 @@ fn a_table_goes_to_the_steps_that_lack_one() {
 }
 
 #[test]
-fn nesting_has_a_limit() {
-    for (depth, code, expected) in [(64, 0, "1 passed"), (65, 2, "nested more than 64 deep")] {
-        let phrases: Vec<_> = (1..depth)
+fn phrases_can_be_nested_to_any_depth_but_not_in_a_loop() {
+    for (innermost, code, expected) in [
+        ("a cluster of 1 node", 0, "1 passed"),
+        ("job 99", 2, "never ends"),
+    ] {
+        let phrases: Vec<_> = (1..100)
             .map(|it| format!("'job {it}' = ['job {}']\n", it - 1))
             .collect();
         let trellis = with_file(&format!(
-            "{SLEEPER}[phrases]\n'job 0' = ['a cluster of 1 node']\n{}",
+            "{SLEEPER}[phrases]\n'job 0' = ['{innermost}']\n{}",
             phrases.concat()
         ));
-        assert_steps(&trellis, "Given job 63", code, &[expected]);
+        assert_steps(&trellis, "Given job 99", code, &[expected]);
     }
 }
