@@ -97,11 +97,6 @@ pub(crate) fn read(text: &str) -> Result<Value, JsonError> {
     parse(&(exact + &text[copied..])).map_err(invalid)
 }
 
-/// Whether [`read`] may refuse it for its depth or its size.
-pub(crate) fn exceeds_limits(text: &str) -> bool {
-    text.len() > DEPTH_MAX && scan(text).is_err()
-}
-
 /// Checks the grammar without building a value, at any depth.
 pub(crate) fn check_syntax(text: &str) -> serde_json::Result<()> {
     serde_json::from_str::<&RawValue>(text).map(drop)

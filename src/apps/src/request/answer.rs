@@ -171,11 +171,9 @@ impl Received {
         self.answer.is_success && request.filter.is_none() && !self.is_broken()
     }
 
-    /// Whether it is JSON that is damaged, cut off, or beyond the limits.
+    /// Whether it is JSON that is damaged or cut off.
     pub(crate) fn is_broken(&self) -> bool {
-        self.problem.is_some()
-            || json::exceeds_limits(self.body())
-            || self.is_declared_json && is_broken_json(self.body())
+        self.problem.is_some() || self.is_declared_json && is_broken_json(self.body())
     }
 
     /// Parses or filters the text. An error status is an answer even if that fails.

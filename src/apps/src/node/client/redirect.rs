@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The number of redirects of one request, within a node or between nodes. Two nodes may take each other for the leader.
-pub(super) const REDIRECTS_MAX: usize = 5;
+pub(super) const REDIRECTS_MAX: usize = 10;
 
 /// Where a redirect points that was not followed.
 pub(crate) enum Unfollowed {

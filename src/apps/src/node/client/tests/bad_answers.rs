@@ -86,8 +86,8 @@ async fn no_reader_takes_an_error_for_a_value() {
     let all = "ready poll step load write read role fault swap transaction send messages";
     for (case, router, expected) in [
         ("a good answer", json(200, "{}"), all),
-        ("five redirects", redirecting(5), all),
-        ("six redirects", redirecting(6), ""),
+        ("ten redirects", redirecting(10), all),
+        ("eleven redirects", redirecting(11), ""),
         ("an error status", json(500, "{}"), ""),
         (
             "JSON-RPC 2",
@@ -135,7 +135,7 @@ async fn no_reader_takes_an_error_for_a_value() {
         (
             "deep JSON",
             json(200, &("[".repeat(200) + &"]".repeat(200))),
-            "",
+            "load write",
         ),
         (
             "only pages",
