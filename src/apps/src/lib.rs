@@ -54,12 +54,13 @@ pub mod __private {
         client::{
             Transport, failure_of_load,
             judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
-            misspelling,
+            misspelling, misspelling_of_load,
         },
         keys::{
             answerers::with_answerers,
             doubts::{doubt_of_write, unknown_since},
         },
+        replica::implied::ImpliedKeys,
     };
     pub use crate::watch::{awaited::Awaited, guard::look_before_action, marks::Mark};
 }

@@ -24,6 +24,20 @@ pub enum ReplicaField {
     Voters,
 }
 
+impl ReplicaField {
+    /// Its key in a file.
+    pub(crate) fn key(self) -> &'static str {
+        match self {
+            Self::Id => "replica.id",
+            Self::Leader => "replica.leader",
+            Self::Term => "replica.term",
+            Self::Applied => "replica.applied",
+            Self::Digest => "replica.digest",
+            Self::Voters => "replica.voters",
+        }
+    }
+}
+
 impl AppFile {
     /// Whether `[replica]` has this key.
     pub fn reports(&self, field: ReplicaField) -> bool {

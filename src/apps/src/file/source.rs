@@ -22,6 +22,8 @@ pub(super) struct Source {
     pub(super) raw: RawFile,
     /// The same fields as they are written, which shows whether one is empty or absent.
     pub(super) written: Table,
+    /// The same if each field replaced the inherited one as a whole.
+    pub(super) unmerged: Table,
     /// A note for each file whose checks are not all inherited.
     pub(super) dropped_checks: Vec<String>,
 }
@@ -32,11 +34,13 @@ impl Source {
     }
 
     pub(super) fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
+        let written: Table = text.parse().unwrap_or_default();
         let mut source = Self {
             text: text.to_owned(),
             parts: vec![(file.to_owned(), 0..text.len())],
             raw: parsed(file, text)?,
-            written: text.parse().unwrap_or_default(),
+            unmerged: written.clone(),
+            written,
             dropped_checks: Vec::new(),
         };
         while let Some(name) = source.raw.extends.clone() {
@@ -106,6 +110,9 @@ impl Source {
             &fields,
         ));
         self.written = fields;
+        for (key, value) in inherited {
+            self.unmerged.entry(key).or_insert(value);
+        }
         Ok(())
     }
 }

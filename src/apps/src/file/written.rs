@@ -1,37 +1,63 @@
-//! The fields of a file or a kind as they are written, for finding those that have no effect.
+//! The fields of a file or a kind as they are written, for finding those that have no effect, or that it only inherits.
 
-use std::{fmt, sync::LazyLock};
+use std::{collections::BTreeSet, fmt, sync::LazyLock};
 
 use regex::Regex;
 use toml::{Table, Value};
 use trellis_domain::KindName;
 
-use super::inheritance::Heir;
+use super::{AppFile, inheritance::Heir, source::Source};
 
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
-pub(super) struct Written(pub(super) Table);
+pub(super) struct Written {
+    pub(super) fields: Table,
+    /// The checks that it has left out where it wrote a table again, such as `replica.digest`.
+    implied: BTreeSet<String>,
+}
+
+impl AppFile {
+    /// Whether it inherits the `key` of `identity` or `replica`, although it writes that table again without it.
+    ///
+    /// The author may have saved the repetition, or meant a version of the system that lacks the value. Only the nodes can tell.
+    pub(crate) fn implies(&self, key: &str) -> bool {
+        self.written.implied.contains(key)
+    }
+}
 
 impl Written {
-    /// Those of `kind` in `file`, with the inherited ones.
-    pub(super) fn of(file: &Table, kind: Option<&KindName>) -> Self {
-        let mut fields = file.clone();
+    /// Those of `kind` in `source`, with the inherited ones.
+    pub(super) fn of(source: &Source, kind: Option<&KindName>) -> Self {
+        let mut fields = source.written.clone();
         let kinds = fields.remove("kinds");
         let own = kind.and_then(|kind| kinds.as_ref()?.get(kind.as_str())?.as_table());
         Heir::Kind.merge(&mut fields, own.cloned().unwrap_or_default());
         fields.remove("after");
         fields.remove("install");
-        Self(fields)
+        let implied = implied_keys(&fields, &source.unmerged, kind);
+        Self { fields, implied }
+    }
+
+    /// A note on the keys that `heir` implies, apart from those of its `file`.
+    pub(super) fn note(&self, heir: &str, file: &Self) -> Option<String> {
+        let keys: Vec<_> = self
+            .implied
+            .difference(&file.implied)
+            .map(|key| format!("`{key}`"))
+            .collect();
+        (!keys.is_empty()).then(|| {
+            format!("{heir} inherits {} only as far as its nodes report the values; repeat each key that is required", keys.join(", "))
+        })
     }
 
     /// Whether a node would be the same with either. A template may ask for the kind.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.0 == other.0 && !self.mentions("kind")
+        self.fields == other.fields && !self.mentions("kind")
     }
 
     /// Whether a template contains `word`.
     pub(super) fn mentions(&self, word: &str) -> bool {
-        has_template(&self.0, &|text| text.contains(word))
+        has_template(&self.fields, &|text| text.contains(word))
     }
 
     /// Whether a template names `values.NAME`, or uses the table as a whole.
@@ -39,7 +65,7 @@ impl Written {
         static USE: LazyLock<Regex> = LazyLock::new(|| {
             Regex::new(r"\bvalues(?:\.(\w+)(\()?|\s*[\[|}%)])").expect("the expression is valid")
         });
-        has_template(&self.0, &|text| {
+        has_template(&self.fields, &|text| {
             USE.captures_iter(text).any(|found| {
                 let member = found.get(1).filter(|_| found.get(2).is_none());
                 member.is_none_or(|member| member.as_str() == name)
@@ -53,6 +79,22 @@ impl fmt::Debug for Written {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Written").finish_non_exhaustive()
     }
+}
+
+/// The keys of `identity` and `replica` that are in the `merged` fields of `kind`, and not in the `unmerged` file.
+fn implied_keys(merged: &Table, unmerged: &Table, kind: Option<&KindName>) -> BTreeSet<String> {
+    let own = kind.and_then(|kind| unmerged.get("kinds")?.get(kind.as_str()));
+    let mut implied = BTreeSet::new();
+    for name in ["identity", "replica"] {
+        let stated = own.and_then(|it| it.get(name)).or(unmerged.get(name));
+        let table = merged.get(name).and_then(Value::as_table);
+        for (key, value) in table.into_iter().flatten() {
+            if stated.and_then(|it| it.get(key)) != Some(value) {
+                implied.insert(format!("{name}.{key}"));
+            }
+        }
+    }
+    implied
 }
 
 /// Whether `test` holds for a template among the keys and values of `table`.

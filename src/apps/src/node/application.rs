@@ -1,6 +1,6 @@
 //! The [`Application`] that an application file describes.
 
-mod administration;
+pub(super) mod administration;
 mod files;
 mod provision;
 #[cfg(test)]
@@ -37,6 +37,7 @@ use crate::{
     node::{
         client::{NodeClient, Transport},
         cluster::{ClusterState, needed_variable, node_variable},
+        replica::implied::is_telling,
     },
 };
 
@@ -210,16 +211,27 @@ impl FileApp {
         tls.map_or(Ok(Vec::new()), |tls| tls.files_of(node))
     }
 
-    async fn value_of(&self, node: &NodeHandle, value: &ValueRef) -> Result<String, DynError> {
+    /// The `value` of the `key` of the file. `None` if the file only implies that key, and the node lacks the value.
+    async fn value_of(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        value: &ValueRef,
+    ) -> Result<Option<String>, DynError> {
         let client = self.client(node);
         let request = client.file.request_for(value)?;
-        let answer = client
+        let outcome = client
             .send(&request, &Variables::new(), ANSWER_WITHIN)
-            .await?;
-        match client.read_value(&request, value, &answer)? {
-            Some(serde_json::Value::String(text)) => Ok(text),
-            Some(other) => Ok(json_text(&other)),
-            None => Err(format!("{} returned no {value}: {answer}", request.text()).into()),
+            .await;
+        let may_lack = client.file.implies(key) && is_telling(&outcome);
+        let found = outcome.map_err(DynError::from).and_then(|answer| {
+            let found = client.read_value(&request, value, &answer)?;
+            found.ok_or_else(|| format!("{} returned no {value}: {answer}", request.text()).into())
+        });
+        match found {
+            Ok(serde_json::Value::Null) | Err(_) if may_lack => Ok(None),
+            Ok(serde_json::Value::String(text)) => Ok(Some(text)),
+            other => Ok(Some(json_text(&other?))),
         }
     }
 }
@@ -330,15 +342,15 @@ impl Application for FileApp {
         let file = self.file.of_kind(node.kind.as_ref());
         self.learn_member_id(node).await?;
         let network = match &file.network_identity {
-            Some(value) => Some(self.value_of(node, value).await?),
+            Some(value) => self.value_of(node, "identity.network", value).await?,
             None => None,
         };
         let peer_id = match &file.node_identity {
             // A node id is unique only within its network.
             Some(value) => {
-                let id = self.value_of(node, value).await?;
+                let id = self.value_of(node, "identity.node", value).await?;
                 let network = network.iter().map(|network| format!("{network}/"));
-                Some(PeerId::new(network.collect::<String>() + &id))
+                id.map(|id| PeerId::new(network.collect::<String>() + &id))
             }
             None => None,
         };

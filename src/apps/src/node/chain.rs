@@ -157,19 +157,28 @@ impl ChainClient {
             return Ok(None);
         };
         let mut parts = Vec::new();
-        for value in file.network_identity.iter().chain([node]) {
+        let network = file
+            .network_identity
+            .iter()
+            .map(|it| ("identity.network", it));
+        for (key, value) in network.chain([("identity.node", node)]) {
             let request = file.request_for(value).map_err(ChainError::Unexpected)?;
-            match self.fact(&request).await {
+            let result = self.fact(&request).await;
+            let found = result.map(|result| value.find(&result).filter(|it| !it.is_null()));
+            match found {
                 // A peer is known by one port.
                 Err(ChainError::Request(error)) if error.verdict_kind() == VerdictKind::Mistake => {
                     return Ok(None);
                 }
-                result => parts.push(as_text(
-                    value
-                        .find(&result?)
-                        .filter(|it| !it.is_null())
-                        .ok_or_else(nothing)?,
-                )),
+                Ok(None)
+                | Err(ChainError::Refused {
+                    status: NOT_FOUND, ..
+                }) if file.implies(key) => {
+                    if value == node {
+                        return Ok(None);
+                    }
+                }
+                found => parts.push(as_text(found?.ok_or_else(nothing)?)),
             }
         }
         Ok(Some(parts.join("/")))

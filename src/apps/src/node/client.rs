@@ -73,7 +73,7 @@ pub struct NodeClient {
     pub(crate) connection: Option<KeyConnection>,
 }
 
-/// Why the part at `pointer` of the answers to a `request` of a step or of load is unknown, if its filter may have a misspelt key.
+/// Why the part at `pointer` of the answers to a `request` of a step is unknown, if its filter may have a misspelt key.
 pub fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
     let value = ValueRef::Watched {
         watch: None,
@@ -81,6 +81,15 @@ pub fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Opt
     };
     let spelling = &client.cluster.reader.spelling;
     spelling.doubt(&request.key(), &value, "the request")
+}
+
+/// The same for load, which only asks whether the filter gives a value other than `false` or `null`.
+pub fn misspelling_of_load(client: &NodeClient, request: &Request) -> Option<String> {
+    let filter = client.own(request).ok().and_then(|it| it.filter.as_ref());
+    if filter.is_some_and(|it| it.keys.are_only_collected) {
+        return None;
+    }
+    misspelling(client, request, "")
 }
 
 impl NodeClient {

@@ -10,6 +10,7 @@ use opaque::Opaque;
 use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
 use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
 
+use super::application::administration::Look;
 use crate::{
     data::template::Variables,
     file::{
@@ -58,6 +59,8 @@ pub(crate) struct NodeState {
     pub(crate) traits: Traits,
     /// Its plan and the variables with which its files were last rendered; its command uses the same.
     pub(crate) configured: Option<(NodePlan, Variables)>,
+    /// What the `confirm` of each declared fault gave before it was last injected.
+    pub(crate) before_faults: BTreeMap<String, Look>,
 }
 
 impl ClusterState {

@@ -1,21 +1,28 @@
 //! The replication state of a node, by `roles.leader` and the `[replica]` table of an application file.
 
+pub(crate) mod implied;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use futures::future::try_join_all;
+use futures::future::join_all;
 use serde_json::Value;
+use trellis_domain::KindName;
 
+use self::implied::is_telling;
 use crate::{
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::NodeClient,
-    request::{Request, answer::Answer},
+    request::{Request, answer::Answer, error::RequestError},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// The outcomes of requests, by their keys.
+type Outcomes = BTreeMap<String, Result<Answer, RequestError>>;
 
 /// The answers of one node. Values that the file does not define are `None`.
 #[derive(Debug, Clone, Default)]
@@ -37,6 +44,42 @@ pub struct ReplicaState {
     pub voters: Option<BTreeSet<String>>,
     /// The values that nodes may omit while there is no leader, and whether this node reported each.
     pub optional: BTreeMap<String, bool>,
+    kind: Option<KindName>,
+    /// Whether it has reported each value that its file only implies.
+    implied: BTreeMap<ReplicaField, Result<(), String>>,
+}
+
+impl ReplicaState {
+    /// Sets `field` to what was `found` at `value`.
+    fn set(&mut self, field: ReplicaField, value: &ValueRef, found: &Value) -> Result<(), String> {
+        let invalid = |expected: &str| match found {
+            Value::Null => format!("{value} is missing"),
+            found => format!("{value} is {}, not {expected}", json::shown(found)),
+        };
+        let text = as_text(found.clone()).ok_or_else(|| invalid("a value"));
+        let number = || text.clone()?.parse().map_err(|_| invalid("a whole number"));
+        match field {
+            ReplicaField::Id => self.id = text?,
+            ReplicaField::Leader => {
+                self.optional.insert(value.to_string(), text.is_ok());
+                self.leader = text.ok();
+            }
+            ReplicaField::Term => self.term = Some(number()?),
+            ReplicaField::Applied => self.applied = Some(number()?),
+            // A filter gives null for a misspelt field, on all nodes alike.
+            ReplicaField::Digest if has_null(found) => {
+                return Err(invalid("a digest without null"));
+            }
+            ReplicaField::Digest => self.digest = Some(text?),
+            ReplicaField::Voters => {
+                let ids = found
+                    .as_array()
+                    .and_then(|ids| ids.iter().cloned().map(as_text).collect());
+                self.voters = Some(ids.ok_or_else(|| invalid("a list of ids"))?);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl NodeClient {
@@ -56,10 +99,14 @@ impl NodeClient {
         let answers = self.answers(values.collect()).await?;
         let find = |value: &ValueRef| {
             let request = self.file.request_for(value)?;
-            self.read_value(&request, value, &answers[&request.key()])
+            match &answers[&request.key()] {
+                Ok(answer) => self.read_value(&request, value, answer),
+                Err(error) => Err(readable::in_one_line(error)),
+            }
         };
         let mut state = ReplicaState {
             id: name.to_string(),
+            kind: self.node().kind.clone(),
             ..ReplicaState::default()
         };
         if let Some(role) = &role {
@@ -71,33 +118,16 @@ impl NodeClient {
             let is_reported = found.is_some() && (state.leads || !is_suspect());
             state.optional.insert(role.value.to_string(), is_reported);
         }
-        for (field, value) in &self.file.replica {
-            let found = find(value)?.unwrap_or_default();
-            let invalid = |expected: &str| match &found {
-                Value::Null => format!("{value} is missing"),
-                found => format!("{value} is {}, not {expected}", json::shown(found)),
-            };
-            let text = as_text(found.clone()).ok_or_else(|| invalid("a value"));
-            let number = || text.clone()?.parse().map_err(|_| invalid("a whole number"));
-            match field {
-                ReplicaField::Id => state.id = text?,
-                ReplicaField::Leader => {
-                    state.optional.insert(value.to_string(), text.is_ok());
-                    state.leader = text.ok();
-                }
-                ReplicaField::Term => state.term = Some(number()?),
-                ReplicaField::Applied => state.applied = Some(number()?),
-                // A filter gives null for a misspelt field, on all nodes alike.
-                ReplicaField::Digest if has_null(&found) => {
-                    return Err(invalid("a digest without null"));
-                }
-                ReplicaField::Digest => state.digest = Some(text?),
-                ReplicaField::Voters => {
-                    let ids = found
-                        .as_array()
-                        .and_then(|ids| ids.iter().cloned().map(as_text).collect());
-                    state.voters = Some(ids.ok_or_else(|| invalid("a list of ids"))?);
-                }
+        for (&field, value) in &self.file.replica {
+            if self.file.implies(field.key())
+                && is_telling(&answers[&self.file.request_for(value)?.key()])
+            {
+                let found =
+                    find(value).and_then(|it| it.ok_or_else(|| format!("{value} is missing")));
+                let read = found.and_then(|found| state.set(field, value, &found));
+                state.implied.insert(field, read);
+            } else {
+                state.set(field, value, &find(value)?.unwrap_or_default())?;
             }
         }
         Ok(state)
@@ -119,8 +149,8 @@ impl NodeClient {
         })
     }
 
-    /// The answers that contain `values`, by the keys of their requests. Each request is sent once.
-    async fn answers(&self, values: Vec<&ValueRef>) -> Result<BTreeMap<String, Answer>, String> {
+    /// The answers that contain `values`. Each request is sent once.
+    async fn answers(&self, values: Vec<&ValueRef>) -> Result<Outcomes, String> {
         let mut requests = BTreeMap::new();
         for value in values {
             let request = self.file.request_for(value)?;
@@ -129,12 +159,9 @@ impl NodeClient {
         let answers = requests.into_iter().map(|(key, request)| async move {
             let (variables, spelling) = (Variables::new(), &self.cluster.reader.spelling);
             let polled = self.poll(&request, &variables, ANSWER_WITHIN, spelling);
-            match polled.await {
-                Ok(answer) => Ok((key, answer)),
-                Err(error) => Err(readable::in_one_line(&error)),
-            }
+            (key, polled.await)
         });
-        Ok(try_join_all(answers).await?.into_iter().collect())
+        Ok(join_all(answers).await.into_iter().collect())
     }
 }
 

@@ -13,7 +13,7 @@ use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
-    __private::{always_looks_like_error, check_functions, misspelling},
+    __private::{always_looks_like_error, check_functions, misspelling_of_load},
     AppFile, RepeatedRequest, Request,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -164,7 +164,7 @@ impl Requests {
         };
         if let Some(doubt) = any_client
             .as_ref()
-            .and_then(|it| misspelling(it, &request, ""))
+            .and_then(|it| misspelling_of_load(it, &request))
         {
             return Err(StepError::inconclusive(doubt));
         }

@@ -9,7 +9,10 @@ use std::{
 
 use futures::future::join_all;
 use quick_async_trait::async_trait;
-use trellis_apps::{FileApp, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState};
+use trellis_apps::{
+    __private::ImpliedKeys, FileApp, KeyConnection, KeyError, NodeClient, ReplicaField,
+    ReplicaState,
+};
 use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
@@ -36,6 +39,7 @@ struct Seen {
     values: BTreeSet<String>,
     /// The names of nodes by their ids, also of nodes that are down now.
     names: BTreeMap<String, NodeName>,
+    implied: ImpliedKeys,
 }
 
 impl FileKv {
@@ -65,8 +69,9 @@ impl FileKv {
     fn view_of(&self, mut states: States) -> ReplicaView {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.update(&mut states);
-        let shows_followers = self.app.file().reports(ReplicaField::Leader);
-        let leader = if shows_followers && self.app.file().reports(ReplicaField::Voters) {
+        let reports = |field| self.app.file().reports(field) && !seen.implied.is_dropped(field);
+        let shows_followers = reports(ReplicaField::Leader);
+        let leader = if shows_followers && reports(ReplicaField::Voters) {
             quorum_leader(&states)
         } else {
             only_leader(&states)
@@ -115,6 +120,8 @@ impl ReplicatedKv for FileKv {
 
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         let file = self.app.file();
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let reports = |field| file.reports(field) && !seen.implied.is_dropped(field);
         let (has, needed) = match feature {
             KvFeature::Keys if file.has_client() => (
                 file.serves(ClientKind::Keys),
@@ -141,15 +148,15 @@ impl ReplicatedKv for FileKv {
             ),
             KvFeature::Leader => (file.has_leader(), "`roles.leader` in its file"),
             KvFeature::Followers => (
-                file.reports(ReplicaField::Leader),
+                reports(ReplicaField::Leader),
                 "`replica.leader` in its file",
             ),
             KvFeature::Progress => (
-                file.reports(ReplicaField::Applied) || file.reports(ReplicaField::Digest),
+                reports(ReplicaField::Applied) || reports(ReplicaField::Digest),
                 "`replica.applied` or `replica.digest` in its file",
             ),
             KvFeature::Voters => (
-                file.reports(ReplicaField::Voters),
+                reports(ReplicaField::Voters),
                 "`replica.voters` in its file",
             ),
             KvFeature::Membership => (file.has_membership(), "a [membership] table in its file"),
@@ -313,6 +320,7 @@ impl ReplicatedKv for FileKv {
 impl Seen {
     /// Learns from a poll, and turns states that prove nothing into errors.
     fn update(&mut self, states: &mut States) {
+        self.implied.apply(states);
         for (name, state) in answered(states) {
             self.names.insert(state.id.clone(), name.clone());
             let reported = state

@@ -133,7 +133,8 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ver
                 && member.term == view.term
         })
     };
-    wait_for(world, Needs::node(&name), &goal, within, &follows).await
+    let needs = Needs::node(&name);
+    wait_with(world, KvFeature::Followers, needs, &goal, within, &follows).await
 }
 
 /// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up. With an application file it compares only `replica.digest` and `replica.applied`, as far as the file has them.
@@ -143,7 +144,8 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> V
     let within = Within::of(world.time_left(*within)?);
     let goal = format!("{name} to have the same keys as the leader");
     let same = |view: &ReplicaView| same_as_leader(view, &name);
-    wait_for(world, Needs::node(&name), &goal, within, &same).await
+    let needs = Needs::node(&name);
+    wait_with(world, KvFeature::Progress, needs, &goal, within, &same).await
 }
 
 /// Waits until all running nodes know the same set of this many voters. Voters that are down count.
@@ -160,7 +162,15 @@ async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdi
         view.has_answers_of(&nodes)
             && first.is_some_and(|first| first.len() == *count && sets.all(|set| set == first))
     };
-    wait_for(world, Needs::AnyNode, &goal, within, &known).await
+    wait_with(
+        world,
+        KvFeature::Voters,
+        Needs::AnyNode,
+        &goal,
+        within,
+        &known,
+    )
+    .await
 }
 
 async fn wait_for(
@@ -171,6 +181,25 @@ async fn wait_for(
     predicate: &(dyn Fn(&ReplicaView) -> bool + Sync),
 ) -> Verdict {
     world.passed(world.kv()?.confirm(needs, goal, *within, predicate).await?)
+}
+
+/// The same for a claim that rests on `feature`. If the file only inherits its key, the nodes may turn out to lack it.
+async fn wait_with(
+    world: &TrellisWorld,
+    feature: KvFeature,
+    needs: Needs,
+    goal: &str,
+    within: Within,
+    predicate: &(dyn Fn(&ReplicaView) -> bool + Sync),
+) -> Verdict {
+    let kv = world.kv()?;
+    let holds = |view: &ReplicaView| kv.has(feature) && predicate(view);
+    match wait_for(world, needs, goal, within, &holds).await {
+        Err(error) if !kv.has(feature) => Err(StepError::inconclusive(format!(
+            "the nodes do not report the inherited value of [replica] that this step needs: {error}"
+        ))),
+        verdict => verdict,
+    }
 }
 
 /// The names of the nodes that run now.

@@ -18,7 +18,11 @@ pub(super) const MET: &str = "the probe has met its object";
 
 /// The keys for which a filter has no default.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Keys(Vec<Key>);
+pub(crate) struct Keys {
+    all: Vec<Key>,
+    /// Whether they only fill an object or a list, so that the result is never `false` or `null`.
+    pub(crate) are_only_collected: bool,
+}
 
 /// One use of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,11 +63,18 @@ impl Keys {
         let mut keys = Self::default();
         let tokens = Lexer::new(code).lex().unwrap_or_default();
         keys.add(code, &tokens, Context::default());
+        keys.are_only_collected = match &tokens[..] {
+            [Token(block, _)] => block.starts_with(['{', '[']),
+            [path @ .., Token("|", _), Token(block, _)] => {
+                path.iter().all(is_step) && block.starts_with(['{', '['])
+            }
+            _ => false,
+        };
         keys
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Key> {
-        self.0.iter()
+        self.all.iter()
     }
 
     /// Whether one of the `present` keys is not read, and resembles `key`.
@@ -162,7 +173,7 @@ impl Keys {
     }
 
     fn push(&mut self, name: &str, context: Context, needed_at: Option<Place>) {
-        self.0.push(Key {
+        self.all.push(Key {
             name: name.to_owned(),
             field: context.field.map(str::to_owned),
             needed_at,

@@ -51,8 +51,11 @@ impl Checker<'_> {
             needs: self.needed_outlines(raw)?,
         };
         let mut app = self.check(raw, None, &neighbours)?;
-        app.written = Written::of(written, None);
+        app.written = Written::of(self.source, None);
         app.dropped_checks.clone_from(&self.source.dropped_checks);
+        let heir = self.source.file().display().to_string();
+        app.dropped_checks
+            .extend(app.written.note(&heir, &Written::default()));
         app.phrases = WrittenPhrase::all(self.source);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
@@ -60,12 +63,12 @@ impl Checker<'_> {
             file.after = self.after(kind, &kinds)?;
             let own = raw.kinds[kind.as_str()].get_ref();
             file.inherits = (own.program.is_none(), own.image.is_none());
-            file.written = Written::of(written, Some(kind));
-            app.dropped_checks.extend(dropped_checks(
-                &format!("the kind {kind}"),
-                written,
-                &file.written.0,
-            ));
+            file.written = Written::of(self.source, Some(kind));
+            let heir = format!("the kind {kind}");
+            app.dropped_checks
+                .extend(dropped_checks(&heir, written, &file.written.fields));
+            app.dropped_checks
+                .extend(file.written.note(&heir, &app.written));
             files.insert(kind.clone(), file);
         }
         self.check_roles(raw, &kinds)?;

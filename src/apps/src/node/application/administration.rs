@@ -12,7 +12,7 @@ use crate::{
     data::text::TextForm,
     file::{AppFile, replica::ReplicaField},
     node::{client::NodeClient, cluster::node_variable},
-    request::{Request, answer::Answer},
+    request::{Request, error::RequestError},
 };
 
 /// The pause before a request is repeated.
@@ -20,6 +20,18 @@ const REPEAT_AFTER: Duration = Duration::from_millis(250);
 
 /// The time for `confirm` before its fault. It may wait for the effect.
 const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(5);
+
+/// What the `confirm` of a fault has given.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Look {
+    Holds,
+    Denies,
+    /// An error status, or an exit code, in place of the value for its filter.
+    Error(i32),
+    /// A success on which its filter fails.
+    Unreadable,
+    NoAnswer,
+}
 
 /// A change of the membership of one node, and what its attempts have shown.
 struct Change<'a> {
@@ -51,9 +63,10 @@ impl FileApp {
         let client = self.client(node);
         if client.file.membership.is_some() {
             let id = match client.file.replica.get(&ReplicaField::Id) {
-                Some(value) => self.value_of(node, value).await?,
-                None => node.name().to_string(),
+                Some(value) => self.value_of(node, ReplicaField::Id.key(), value).await?,
+                None => None,
             };
+            let id = id.unwrap_or_else(|| node.name().to_string());
             (client.cluster).with_node(node.name(), |node| node.traits.id = Some(id));
         }
         Ok(())
@@ -74,14 +87,20 @@ impl FileApp {
             .zip(client.file.admin_request(request));
         let (fault, sent) = declared.ok_or("the file has no such request for this kind of node")?;
         let is_injected = matches!(request, AdminRequest::Inject(_));
-        if is_injected
-            && let Some(confirm) = &fault.confirm
-            && is_vacuous(&client, confirm, fault.heal.is_some()).await
+        if is_injected && let Some(confirm) = &fault.confirm
+    // After a fault that does not last, it may still hold from an earlier time.
+    && (fault.heal.is_some() || holds_for_nothing(confirm).await)
         {
-            return Err(format!(
-                "its `confirm` holds before the fault, so it would show nothing; check `{}`",
-                confirm.text()
-            ));
+            let (before, _) = look(&client, confirm, FIRST_LOOK_WITHIN).await;
+            if before == Look::Holds {
+                return Err(format!(
+                    "its `confirm` holds before the fault, so it would show nothing; check `{}`",
+                    confirm.text()
+                ));
+            }
+            (client.cluster).with_node(node.name(), |it| {
+                it.before_faults.insert(name.to_owned(), before)
+            });
         }
         let deadline = Instant::now() + fault.within;
         client
@@ -90,12 +109,23 @@ impl FileApp {
         let Some(confirm) = &fault.confirm else {
             return Ok(());
         };
+        let before =
+            (client.cluster).with_node(node.name(), |it| it.before_faults.get(name).copied());
+        let within = match before {
+            Some(Look::NoAnswer) if !is_injected => FIRST_LOOK_WITHIN,
+            _ => fault.within,
+        };
         loop {
-            let seen = match client.send(confirm, &variables, fault.within).await {
-                Ok(answer) if shows_fault(confirm, &answer) == Some(is_injected) => return Ok(()),
-                Ok(answer) => format!(" returned {answer}"),
-                Err(error) => format!(": {}", readable::in_one_line(&error)),
+            let (now, seen) = look(&client, confirm, within).await;
+            let has_effect = if is_injected {
+                now == Look::Holds
+            } else {
+                // An error shows the end of the fault only if the node gave it before the fault too.
+                now == Look::Denies || Some(now) == before
             };
+            if has_effect {
+                return Ok(());
+            }
             if Instant::now() >= deadline {
                 let shown = client.rendered(confirm, &variables);
                 return Err(format!(
@@ -192,7 +222,9 @@ impl Change<'_> {
             return Ok(self.is_accepted);
         };
         let state = client.replica_state().await?;
-        let voters = state.voters.unwrap_or_default();
+        let Some(voters) = state.voters else {
+            return Ok(self.is_accepted);
+        };
         let is_voter = voters.contains(id);
         self.was_voter |= is_voter;
         Ok(match self.request {
@@ -206,28 +238,31 @@ impl Change<'_> {
     }
 }
 
-/// Whether `answer` shows the fault, if it tells. Without a filter, the status is all that it has to say.
-fn shows_fault(confirm: &Request, answer: &Answer) -> Option<bool> {
-    let tells = answer.is_success || answer.status == 404 || confirm.filter.is_none();
-    tells.then(|| confirm.confirms(answer))
+/// Sends `confirm` once. Also returns the outcome as the end of a message.
+async fn look(client: &NodeClient, confirm: &Request, within: Duration) -> (Look, String) {
+    let outcome = client.send(confirm, &Variables::new(), within).await;
+    let look = match &outcome {
+        Ok(answer) if confirm.confirms(answer) => Look::Holds,
+        // Without a filter, the status is all that it has to say.
+        Ok(answer) if answer.is_success || answer.status == 404 || confirm.filter.is_none() => {
+            Look::Denies
+        }
+        Ok(answer) => Look::Error(answer.status),
+        Err(RequestError::Filter { .. }) => Look::Unreadable,
+        Err(_) => Look::NoAnswer,
+    };
+    let seen = match outcome {
+        Ok(answer) => format!(" returned {answer}"),
+        Err(error) => format!(": {}", readable::in_one_line(&error)),
+    };
+    (look, seen)
 }
 
-/// Whether `confirm` holds without its fault.
-///
-/// After a fault that does not last, it may still hold from an earlier time. But it must not hold for an empty answer, as a misspelt filter does.
-async fn is_vacuous(client: &NodeClient, confirm: &Request, is_lasting: bool) -> bool {
-    let holds_for_nothing = match &confirm.filter {
-        Some(filter) => {
-            filter
-                .apply("{}", TextForm::String, FIRST_LOOK_WITHIN)
-                .await
-                == Ok(true.into())
-        }
-        None => false,
+/// Whether `confirm` holds for an empty answer, as a misspelt filter does.
+async fn holds_for_nothing(confirm: &Request) -> bool {
+    let Some(filter) = &confirm.filter else {
+        return false;
     };
-    (is_lasting || holds_for_nothing)
-        && client
-            .send_confirmed(confirm, &Variables::new(), FIRST_LOOK_WITHIN)
-            .await
-            .is_ok()
+    let result = filter.apply("{}", TextForm::String, FIRST_LOOK_WITHIN);
+    result.await == Ok(true.into())
 }
