@@ -47,6 +47,7 @@ struct Entry<T> {
     /// The value or the condition that it names.
     value: Option<String>,
     nodes: Option<NodesRef>,
+    count: Option<usize>,
     data: T,
 }
 
@@ -109,6 +110,7 @@ impl<T> Windows<T> {
             claim,
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),
+            count: argument("count").and_then(|it| it.parse().ok()),
             data,
         });
         self.entries.len() - 1
@@ -167,7 +169,15 @@ impl<T> Entry<T> {
             Role::Waits => claim.denies(),
             Role::Asks if self.denies() => false,
             // One action may raise one counter, and must leave another alone.
-            Role::Asks if self.is_rise() && claim.is_rise() => self.has_seen(claim),
+            Role::Asks if self.is_rise() && claim.is_rise() => {
+                // "But not by 2" and "on no other node" describe the same rise further.
+                let is_again = if claim.denies() {
+                    claim.count <= self.count
+                } else {
+                    claim.nodes == self.nodes
+                };
+                is_again && self.has_seen(claim)
+            }
             Role::Asks => claim.denies() || self.has_seen(claim),
         }
     }

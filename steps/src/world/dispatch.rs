@@ -174,8 +174,9 @@ impl TrellisWorld {
             targets = targets_of(definition, step);
             self.checkpoint(step, &targets).await?;
         }
+        let settled = begun.elapsed();
         let marks = Marks::take(self, step, &targets).await?;
-        if begun.elapsed() >= NOTED_DELAY_MIN {
+        if settled + marks.waited() >= NOTED_DELAY_MIN {
             let seconds = begun.elapsed().as_secs_f64();
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
         }

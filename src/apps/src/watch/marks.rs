@@ -12,8 +12,10 @@ use super::{
     view::ValuesView,
 };
 
-/// A number that changes in this time rises by itself.
-const AT_REST_FOR: Duration = Duration::from_millis(500);
+/// A number that stays the same for this long is at rest.
+pub(super) const AT_REST_FOR: Duration = Duration::from_millis(500);
+/// How many such times Trellis waits for a second change. A single one may be the late effect of an earlier step.
+const RESTS_MAX: usize = 4;
 
 /// The responses of the running nodes. They are kept whole, since the name of a value may depend on the result of the action.
 #[derive(Debug)]
@@ -21,11 +23,14 @@ pub struct Mark {
     pub(super) view: ValuesView,
     /// The responses of a moment earlier, if this is the first mark of a window.
     pub(super) earlier: ValuesView,
+    pub(super) taken: Instant,
+    /// How long the nodes took to respond.
+    pub waited: Duration,
     reported: Reported,
 }
 
 impl Mark {
-    /// Sends the request of `claim` to all nodes; twice if this `is_first`.
+    /// Sends the request of `claim` to all nodes; if this `is_first`, until it is clear whether the value is at rest.
     pub async fn take(
         watcher: &Watcher,
         mut claim: Claim,
@@ -37,7 +42,10 @@ impl Mark {
         let mut timelines = Timelines::new(&mut claim, begun);
         let mut view = look(&mut feed, &mut timelines, awaited, begun).await;
         let mut earlier = ValuesView::default();
-        if is_first {
+        let waited = begun.elapsed();
+        let rests = if is_first { RESTS_MAX } else { 0 };
+        let mut changes = 0;
+        for _ in 0..rests {
             earlier = view;
             sleep(AT_REST_FOR).await;
             let asked = Instant::now();
@@ -50,8 +58,19 @@ impl Mark {
                 asked,
             )
             .await;
+            let value = |node, view| timelines.claim().value_of(node, view);
+            changes += usize::from(
+                view.nodes
+                    .keys()
+                    .any(|node| value(node, &view) != value(node, &earlier)),
+            );
+            if changes != 1 {
+                break;
+            }
         }
         Self {
+            taken: Instant::now(),
+            waited,
             view,
             earlier,
             reported: claim.reported,

@@ -119,6 +119,11 @@ impl<'c> Timelines<'c> {
             let latest = node.latest.as_ref().filter(|it| counts(name, it));
             latest.map_or(&Finding::Silent, |it| &it.finding)
         });
+        let stopped = self
+            .nodes
+            .iter()
+            .filter(|(name, node)| !node.is_asked() && self.claim.counts_stopped(name));
+        let findings = findings.chain(stopped.map(|_| &Finding::Yes));
         self.claim.judge(&findings.collect::<Vec<_>>())
     }
 
@@ -147,7 +152,12 @@ impl<'c> Timelines<'c> {
         let mut text = self.view().describe(self.claim.readings());
         for (name, node) in &self.nodes {
             if let Presence::Absent(reason) = &node.presence {
-                let _ = write!(text, "\n  {name}: left out, {reason}");
+                let state = if self.claim.counts_stopped(name) {
+                    "has risen"
+                } else {
+                    "left out"
+                };
+                let _ = write!(text, "\n  {name}: {state}, {reason}");
             } else if let Some(origin) = self.claim.rises.describe(name) {
                 let _ = write!(text, "\n  {name}: {origin}");
             }
@@ -180,9 +190,7 @@ impl<'c> Timelines<'c> {
         let mut nodes = self.asked().filter(|(_, node)| counts(node));
         nodes.find_map(|(name, node)| match &node.latest.as_ref()?.finding {
             Finding::Incomparable(why) => Some(format!("on {name} {why}")),
-            Finding::Unmarked => Some(format!(
-                "{name} gave no number before the action, so its rise is unknown"
-            )),
+            Finding::Unmarked => Some(format!("cannot tell how far the value has risen on {name}")),
             _ => None,
         })
     }

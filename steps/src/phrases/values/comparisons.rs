@@ -114,7 +114,7 @@ async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: W
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is this much higher than [before the preceding `When` and its `And` steps](../explanation/effects.md). A counter that appears has risen from 0. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
+/// Waits until the value is this much higher than it was [before the preceding `When` and its `And` steps](../explanation/effects.md). A counter that appears has risen from 0. After a wait, `on exactly 0 nodes` counts from its own beginning. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,
@@ -136,6 +136,7 @@ async fn rise(
     if !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
         return await_claim(world, &values, claim, *within).await;
     }
+    Marks::note_window(world);
     // The other nodes may still follow, so the number is final only when the time is over.
     let (watcher, end) = (values.watcher(), Instant::now() + *within);
     let proof = async {

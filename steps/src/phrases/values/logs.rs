@@ -206,6 +206,7 @@ fn pattern(text: &str) -> Result<Regex, String> {
 /// Reads the logs for this long, and fails when a node logs the text. Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md), unless a step has waited or asked the nodes since. For example `for 5 seconds, no node logs "election"`.
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
+    Marks::note_window(world);
     let (since, from) = window(world).unwrap_or_else(|| (world.log_marks(), String::new()));
     let mut search = log_search(world, &text, Quantifier::No, since)?;
     let logging = || world.logging_nodes();

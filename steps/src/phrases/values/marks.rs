@@ -1,6 +1,6 @@
 //! Marks: the state of the nodes before a step, from which later claims count its effects.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
@@ -59,6 +59,23 @@ impl Marks {
             logs: world.log_marks(),
             values,
         })
+    }
+
+    /// How long the nodes took to respond.
+    pub(crate) fn waited(&self) -> Duration {
+        self.values
+            .values()
+            .map(|it| it.waited)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Says from where a claim that nothing happens counts, since its pass does not show that.
+    pub(super) fn note_window(world: &TrellisWorld) {
+        world.journal().note(match Self::of_window(world).next() {
+            Some(first) => format!("counting from before the step `{}`", first.step),
+            None => "counting from now, without the effects of earlier steps".to_owned(),
+        });
     }
 
     /// The marks in the window of the current step, in their order.

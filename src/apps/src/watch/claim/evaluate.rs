@@ -49,7 +49,7 @@ pub(crate) enum Finding {
     NoNumber,
     /// Its value cannot be compared.
     Incomparable(Incomparable),
-    /// It has not been seen to rise, but its number from before the action is unknown.
+    /// Its marks neither show the rise nor rule it out.
     Unmarked,
     /// It gave no readable answer.
     Silent,
@@ -148,8 +148,9 @@ impl Claim {
             _ if !is_comparable(&value) => {
                 Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
-            (Comparison::RisesBy(by, _), Some(number)) => {
-                self.rises.judge(name, incarnation, &number, &exact(*by))
+            (Comparison::RisesBy(by, nodes), Some(number)) => {
+                self.rises
+                    .judge(name, incarnation, &number, &exact(*by), nodes)
             }
             (Comparison::NeverFalls, Some(number)) => {
                 if baseline.is_some_and(|highest| number < highest) {
@@ -254,7 +255,7 @@ fn all(findings: impl Iterator<Item = Finding>) -> Finding {
     })
 }
 
-fn exact(count: usize) -> BigDecimal {
+pub(super) fn exact(count: usize) -> BigDecimal {
     BigDecimal::from(count as u64)
 }
 

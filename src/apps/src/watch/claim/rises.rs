@@ -1,16 +1,22 @@
 //! Rises: the number from which each node counts for `rises by`.
 //!
 //! That is the lowest of its marks and of the first number that the claim sees, since an action may reset a counter.
+//! Where that number is uncertain, a rise has a lower and an upper bound, and is unknown between them.
 
 use std::collections::BTreeMap;
 
 use bigdecimal::BigDecimal;
+use trellis_clock::Instant;
 use trellis_domain::NodeName;
 
-use super::{Claim, Finding};
+use super::{Claim, Comparison, Finding, Kind};
 use crate::{
     data::value::decimal,
-    watch::{marks::Mark, view::NodeAnswers},
+    watch::{
+        marks::{AT_REST_FOR, Mark},
+        quantifier::Quantifier,
+        view::NodeAnswers,
+    },
 };
 
 /// The rises of all nodes.
@@ -26,45 +32,63 @@ struct Rise {
     from: Option<BigDecimal>,
     /// The number at the last mark, and the incarnation that gave it.
     last: Option<(BigDecimal, u32)>,
-    /// How far it had risen before a restart reset it.
-    carried: BigDecimal,
-    /// Whether the claim has seen a number, after which `from` is final.
-    is_seen: bool,
+    /// How far it had risen before a restart reset it. A counter has still risen, but a size has not.
+    lost: BigDecimal,
+    /// The first number that the claim has seen, after which `from` is final.
+    first: Option<BigDecimal>,
 }
 
-/// What a node did at its first mark.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+/// What a node did before the first action.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
 enum Start {
-    /// It has no mark, because it was not running or there was no action.
+    /// It was not running, or there was no action.
     #[default]
     Absent,
-    AtRest,
-    /// Its marks do not count: the action may be the one that stops it.
-    Moving,
-    /// It gave no number, so it may have risen by more than Trellis has seen.
+    Known,
+    /// It changed by `pace` in [`AT_REST_FOR`], so a small rise may be from before an action that has stopped it.
+    Moving {
+        pace: BigDecimal,
+        at: Instant,
+    },
+    /// It gave no number.
     Unknown,
 }
 
 impl Claim {
     pub(in crate::watch) fn count_from(&mut self, mark: &Mark) {
-        self.rises.has_marks = true;
+        let is_first = !std::mem::replace(&mut self.rises.has_marks, true);
         for (name, node) in &mark.view.nodes {
             let earlier = mark.earlier.nodes.get(name).and_then(|it| self.marked(it));
             let number = self.marked(node).or_else(|| earlier.clone());
-            let start = match (&earlier, &number) {
-                (_, None) => Start::Unknown,
-                (Some(earlier), Some(number)) if earlier != number => Start::Moving,
-                _ => Start::AtRest,
-            };
-            let new = || Rise {
-                start,
-                ..Rise::default()
-            };
-            let rise = self.rises.nodes.entry(name.clone()).or_insert_with(new);
-            if let Some(number) = number.filter(|_| rise.start != Start::Moving) {
+            let rise = self.rises.nodes.entry(name.clone()).or_default();
+            if is_first {
+                rise.start = match (&earlier, &number) {
+                    (_, None) => Start::Unknown,
+                    (Some(earlier), Some(number)) if earlier != number => Start::Moving {
+                        pace: (number - earlier).abs(),
+                        at: mark.taken,
+                    },
+                    _ => Start::Known,
+                };
+            }
+            if let Some(number) = number {
                 rise.mark(number, node.incarnation);
             }
         }
+    }
+
+    /// Whether `node`, which is down, counts for an exact number because its marks show the rise.
+    pub(crate) fn counts_stopped(&self, node: &NodeName) -> bool {
+        let Kind::Compares(Comparison::RisesBy(by, Quantifier::Exactly(_))) = self.kind else {
+            return false;
+        };
+        let rise = self
+            .rises
+            .nodes
+            .get(node)
+            .filter(|it| it.start == Start::Known);
+        let numbers = rise.and_then(|it| it.last.as_ref().zip(it.from.as_ref()));
+        numbers.is_some_and(|((last, _), from)| last - from >= super::evaluate::exact(by))
     }
 
     /// A counter that a usable response lacks is 0.
@@ -80,7 +104,7 @@ impl Rises {
     /// Notes that a usable response to the claim lacks the value. Without marks, the window begins with that response.
     pub(super) fn note_missing(&mut self, node: &NodeName, incarnation: u32) {
         let rise = self.nodes.entry(node.clone()).or_default();
-        if !self.has_marks && !rise.is_seen {
+        if !self.has_marks && rise.first.is_none() {
             rise.mark(BigDecimal::default(), incarnation);
         }
     }
@@ -92,14 +116,29 @@ impl Rises {
         incarnation: u32,
         number: &BigDecimal,
         by: &BigDecimal,
+        nodes: &Quantifier,
     ) -> Finding {
         let rise = self.nodes.entry(node.clone()).or_default();
-        if !std::mem::replace(&mut rise.is_seen, true) {
-            rise.mark(number.clone(), incarnation);
+        if rise.first.is_none() {
+            rise.begin(number, incarnation);
         }
-        if number - rise.from.as_ref().unwrap_or(number) + &rise.carried >= *by {
+        let since_mark = number - rise.from.as_ref().unwrap_or(number);
+        let since_claim = number - rise.first.as_ref().unwrap_or(number);
+        let is_possible = &since_mark + &rise.lost >= *by;
+        let is_exact = matches!(nodes, Quantifier::Exactly(_));
+        let (certain, is_possible) = match rise.start {
+            Start::Known => (since_mark, is_possible),
+            Start::Unknown => (since_mark, true),
+            // An exact number can claim that the action has stopped a value, or that a node is at rest after its start.
+            Start::Moving { .. } => {
+                let has_stopped = rise.first.as_ref() == Some(number);
+                (since_claim, is_possible && !(is_exact && has_stopped))
+            }
+            Start::Absent => (since_mark, is_possible || self.has_marks && !is_exact),
+        };
+        if certain >= *by {
             Finding::Yes
-        } else if rise.start == Start::Unknown {
+        } else if is_possible {
             Finding::Unmarked
         } else {
             Finding::No
@@ -109,27 +148,48 @@ impl Rises {
     /// From which number `node` counts and why, for messages.
     pub(crate) fn describe(&self, node: &NodeName) -> Option<String> {
         let rise = self.nodes.get(node)?;
-        let why = match rise.start {
-            Start::AtRest => "",
+        let from = rise.from.as_ref()?;
+        let origin = match rise.start {
+            Start::Known => from.to_string(),
             Start::Absent if self.has_marks => {
-                ", its first number, because it was not running before the action"
+                format!("{from}, its first number; it was stopped or paused before the action")
             }
-            Start::Absent => ", its number when this step began",
-            Start::Moving => {
-                ", its number when this step began, because it was already changing before the action"
-            }
-            Start::Unknown => ", its first known number",
+            Start::Absent => format!("{from}, its number when this step began"),
+            Start::Moving { .. } => format!(
+                "{}; it was {from} before the action, but already changing",
+                rise.first.as_ref()?
+            ),
+            Start::Unknown => format!("{from}, its first number; it gave none before the action"),
         };
-        Some(format!("counted from {}{why}", rise.from.as_ref()?))
+        Some(if rise.lost == BigDecimal::default() {
+            format!("counted from {origin}")
+        } else {
+            format!(
+                "counted from {origin}; it had risen by {} before a restart reset it",
+                rise.lost
+            )
+        })
     }
 }
 
 impl Rise {
+    fn begin(&mut self, number: &BigDecimal, incarnation: u32) {
+        self.mark(number.clone(), incarnation);
+        self.first = Some(number.clone());
+        if let (Start::Moving { pace, at }, Some(from)) = (&self.start, &self.from) {
+            let rests = at.elapsed().as_millis().div_ceil(AT_REST_FOR.as_millis()) + 1;
+            // Twice its own pace cannot explain this, so it is the effect of the action.
+            if number - from > pace * BigDecimal::from(2 * rests) {
+                self.start = Start::Known;
+            }
+        }
+    }
+
     fn mark(&mut self, number: BigDecimal, incarnation: u32) {
         let from = self.from.get_or_insert_with(|| number.clone());
         match self.last.replace((number.clone(), incarnation)) {
             Some((last, process)) if process != incarnation && number < last => {
-                self.carried += last - &*from;
+                self.lost += last - &*from;
                 *from = number;
             }
             _ if number < *from => *from = number,
