@@ -16,6 +16,8 @@ mod phrases;
 mod properties;
 #[path = "released/stored.rs"]
 mod stored;
+#[path = "released/suites.rs"]
+mod suites;
 #[path = "released/versions.rs"]
 mod versions;
 

@@ -1,0 +1,205 @@
+//! Suites that 0.1.1 rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
+
+use std::os::unix::fs::symlink;
+
+use crate::{V0_1_1, read, trellis_of};
+
+/// A file of the sample, a text in it, and the replacement.
+type Edit<'a> = (&'a str, &'a str, &'a str);
+
+const SERVER: &str = "apps/server.sh";
+const REPLICA: &str = "apps/replica.sh";
+
+#[test]
+fn data_that_looks_like_an_error_passes() {
+    assert_run("responses", &[], 0, &["10 passed, 0 failed"]);
+}
+
+#[test]
+fn errors_in_place_of_that_data_fail() {
+    let feature = "features/responses.feature";
+    let hurried = ["degraded", "rpc", "endpoints"].map(|app| {
+        let step = format!("the application is {app:?}");
+        (
+            format!("{step}\nAnd nodes must be ready within 3 seconds"),
+            step,
+        )
+    });
+    let mut edits = vec![
+        (feature, "within 30", "within 3"),
+        (feature, "report.json", "report.json missing.json"),
+        (SERVER, "PUT /bucket", "PUT /other"),
+        (SERVER, "degraded", "down"),
+        (SERVER, "-32600", "-32603"),
+        (SERVER, "GET /graphql", "GET /other"),
+        (SERVER, r#""type": "leader", "#, ""),
+        (
+            SERVER,
+            r#""$(cat "$here/report.json")""#,
+            r#"'{"error": "db down"}'"#,
+        ),
+        (SERVER, r"200\nContent-Type: text/html", "503"),
+        (
+            SERVER,
+            r#""success": false, "message": "cache was already empty""#,
+            r#""error": "db down""#,
+        ),
+        (SERVER, "rm -f", "true"),
+    ];
+    edits.extend(
+        hurried
+            .iter()
+            .map(|(new, old)| (feature, old.as_str(), new.as_str())),
+    );
+    assert_run("responses", &edits, 1, &["0 passed, 10 failed"]);
+}
+
+#[test]
+fn load_needs_no_value_of_its_responses() {
+    assert_run("load", &[], 0, &["3 passed, 0 failed"]);
+}
+
+#[test]
+fn load_fails_on_endless_redirects_cut_json_and_a_condition_without_its_key() {
+    let edits = [
+        (SERVER, " - 1))", "))"),
+        (SERVER, "tr ' ' ']'", "cat"),
+        (
+            "apps/server.toml",
+            "(.delay > 5)}",
+            "(.delay > 5)} | .is_late | not",
+        ),
+    ];
+    assert_run(
+        "load",
+        &edits,
+        1,
+        &["0 passed, 3 failed", "307", "`.delay`"],
+    );
+}
+
+#[test]
+fn own_phrases_compare_digits_and_are_nested_deeply() {
+    assert_run("phrases", &[], 0, &["2 passed, 0 failed"]);
+    let edits = [(SERVER, r#"7, "code": "007""#, r#"8, "code": "7""#)];
+    assert_run(
+        "phrases",
+        &edits,
+        1,
+        &["0 passed, 2 failed", "kind: violation"],
+    );
+}
+
+#[test]
+fn inherited_keys_that_no_node_reports_are_dropped() {
+    assert_run(
+        "extends",
+        &[],
+        0,
+        &["4 passed, 0 failed", "inherits `replica.digest`"],
+    );
+}
+
+#[test]
+fn inherited_keys_that_a_node_reports_are_checked() {
+    let feature = "features/extends.feature";
+    let edits = [
+        (
+            feature,
+            "2 nodes\n    Then the nodes agree on a leader within 30 seconds",
+            "2 nodes",
+        ),
+        (feature, "up within 30", "up within 3"),
+        (feature, "4 within 30", "4 within 3"),
+        // Of two nodes of one kind, only one has a digest.
+        (
+            REPLICA,
+            "    *)",
+            "digest.1) [ $role = leader ] && echo sum=same ;;\n*)",
+        ),
+        // The two versions have nothing left to compare.
+        (
+            "apps/mixed.toml",
+            "applied = \"status/applied\"",
+            "term = \"status/applied\"",
+        ),
+        ("apps/replica.toml", "applied = \"status/applied\"", ""),
+        // Each node names another network.
+        ("apps/replica.toml", "status/network", "status/role"),
+        (
+            "apps/mixed.toml",
+            "identity = { node = \"status/name\" }",
+            "identity = {}",
+        ),
+        (
+            "apps/leaderless.toml",
+            "roles = {}",
+            "roles = {}\nidentity = {}",
+        ),
+        (REPLICA, r#""applied": 4"#, r#""applied": 5"#),
+    ];
+    assert_run(
+        "extends",
+        &edits,
+        1,
+        &["0 passed, 4 failed", "do not report the inherited value"],
+    );
+}
+
+#[test]
+fn a_fault_may_leave_no_state_and_damage_may_be_found_late() {
+    assert_run("faults", &[], 0, &["2 passed, 0 failed"]);
+}
+
+#[test]
+fn a_new_error_confirms_no_heal_and_damage_excuses_no_other_node() {
+    let feature = "features/faults.feature";
+    let edits = [
+        (
+            "apps/archive.toml",
+            "confirm = \"run cat",
+            "within = '5s'\nconfirm = \"run sh -c 'test -e broken && exit 3; cat \\\"$0\\\"'",
+        ),
+        (
+            "apps/archive.toml",
+            "run rm {{ node.data }}/state",
+            "run touch broken",
+        ),
+        ("apps/archive.sh", "|| exec sleep 3600", ""),
+        (feature, "scrub to NODE_1", "scrub to NODE_2"),
+        (
+            feature,
+            "Then NODE_2 is running",
+            "Then 'false' succeeds on NODE_2 within 1 minute",
+        ),
+    ];
+    assert_run(
+        "faults",
+        &edits,
+        1,
+        &[
+            "0 passed, 2 failed",
+            "heal freeze on NODE_1: it had no effect",
+            "NODE_2 exited",
+        ],
+    );
+}
+
+#[track_caller]
+fn assert_run(feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
+    let trellis = trellis_of(V0_1_1, "suites");
+    symlink(
+        env!("CARGO_BIN_EXE_script-node"),
+        trellis.path("bin/script-node"),
+    )
+    .unwrap();
+    for (file, old, new) in edits {
+        let text = read(&trellis.path(file));
+        assert!(text.contains(old), "{file} lacks {old}");
+        trellis.write(file, &text.replace(old, new));
+    }
+    let feature = format!("features/{feature}.feature");
+    trellis
+        .call(&["test", "--concurrency=10", &feature])
+        .assert(code, parts);
+}
