@@ -15,8 +15,8 @@ use self::implied::is_telling;
 use crate::{
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
-    node::client::NodeClient,
-    request::{Request, answer::Answer, error::RequestError},
+    node::client::{NodeClient, judge::is_unknown},
+    request::{Request, answer::Answer, error::RequestError, reader::is_shown},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -96,7 +96,15 @@ impl NodeClient {
             .replica
             .values()
             .chain(role.as_ref().map(|role| &role.value));
-        let answers = self.answers(values.collect()).await?;
+        let mut answers = self.answers(values.collect()).await?;
+        // A response with the role is a status, even if it reports a trouble in place of the leader.
+        if let Some(role) = &role
+            && let Some(Ok(answer)) = answers.get_mut(&self.file.request_for(&role.value)?.key())
+            && is_unknown(self, answer)
+            && role.value.find(&answer.value).is_some()
+        {
+            answer.is_success = is_shown(&role.value, answer);
+        }
         let find = |value: &ValueRef| {
             let request = self.file.request_for(value)?;
             match &answers[&request.key()] {

@@ -20,7 +20,7 @@ use crate::{
     request::{
         Request,
         error::RequestError,
-        error_body,
+        error_body::Sign,
         rpc::{self, Reply},
     },
 };
@@ -248,9 +248,9 @@ impl Answer {
         !self.is_success && self.has_good_status()
     }
 
-    /// Whether it is a page with the status of a success, even if it is an error page.
-    pub(crate) fn is_served_page(&self) -> bool {
-        self.has_good_status() && error_body::is_page(&self.text)
+    /// Whether it is a page or a line that may tell of an error, with the status of a success.
+    pub(crate) fn is_served_text(&self) -> bool {
+        self.has_good_status() && matches!(Sign::of(&self.text), Some(Sign::Page | Sign::Line))
     }
 
     /// What a message adds to it.

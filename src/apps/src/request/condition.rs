@@ -77,9 +77,12 @@ impl Condition {
         !matches!(self.test, Test::Exists)
     }
 
-    /// Whether it searches for a text, and `found` has that.
+    /// Whether it asks for a text, and `found` has that.
     pub(crate) fn finds_text_in(&self, found: &Value) -> bool {
-        matches!(self.test, Test::Contains(..) | Test::Matches(_)) && self.holds(Some(found))
+        matches!(
+            self.test,
+            Test::Contains(..) | Test::Matches(_) | Test::Equals(Value::String(_))
+        ) && self.holds(Some(found))
     }
 
     /// Whether `found` passes the test.

@@ -34,6 +34,8 @@ pub(crate) enum Sign {
     Flag,
     /// It is a page of HTML, as proxies send during an outage.
     Page,
+    /// It begins like an error of a line protocol.
+    Line,
 }
 
 /// The top-level fields of a response, without an empty payload. Only a JSON object has any.
@@ -51,7 +53,10 @@ impl Sign {
         if is_page(body) {
             return Some(Self::Page);
         }
-        if !body.trim_start().starts_with('{') || !CANDIDATE.is_match(body) {
+        if !body.trim_start().starts_with('{') {
+            return is_error_line(body).then_some(Self::Line);
+        }
+        if !CANDIDATE.is_match(body) {
             return None;
         }
         let fields = Fields::of(body);
@@ -78,6 +83,7 @@ impl Sign {
         let fields = Fields::of(body);
         match self {
             Self::Page => OUTAGE.is_match(body),
+            Self::Line => !body.trim_end().contains('\n'),
             // A flag by itself may answer a question.
             Self::Flag if fields.0.len() == 1 => false,
             Self::Flag | Self::Message => !fields.names().any(is_data),
@@ -115,8 +121,10 @@ impl Fields {
     pub(crate) fn rejects_request(&self) -> bool {
         let field = |name| self.0.get(name).unwrap_or(&Value::Null);
         let code = field("error")["code"].as_i64();
+        // An error with a path comes from a query that has run.
+        let first = &field("errors")[0];
         matches!(code, Some(-32_700 | -32_602..=-32_600))
-            || field("errors")[0]["message"].is_string()
+            || first["message"].is_string() && first["path"].is_null()
     }
 
     fn has_flag(&self, expected: bool) -> bool {

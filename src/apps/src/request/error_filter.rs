@@ -5,13 +5,23 @@ use std::time::Duration;
 use serde_json::Value;
 use trellis_clock::timeout;
 
-use super::{error::RequestError, error_body::is_empty};
-use crate::data::{filter::Filter, json, text::TextForm};
+use super::{
+    error::RequestError,
+    error_body::{Fields, Sign, is_empty},
+};
+use crate::data::{
+    filter::Filter,
+    json,
+    text::{TextForm, shortened},
+};
+
+/// The problem of a filter may quote the whole response.
+const SHOWN_CHARS_MAX: usize = 300;
 
 #[derive(Debug)]
 pub(crate) struct ErrorFilter {
     written: Filter,
-    /// Gives the list of its results. That is empty for a response of another type, such as the text of metrics.
+    /// Gives a list with each `result`, and with the `problem` at which it has stopped, if any.
     lenient: Filter,
 }
 
@@ -22,7 +32,10 @@ impl ErrorFilter {
         Ok(Self {
             written: Filter::new(code)?,
             // The line break ends a comment.
-            lenient: Filter::new(&format!("[try ({code}\n)]"))?.as_plain_jq(),
+            lenient: Filter::new(&format!(
+                "[try (({code}\n) | {{result: .}}) catch {{problem: tostring}}]"
+            ))?
+            .as_plain_jq(),
         })
     }
 
@@ -32,7 +45,29 @@ impl ErrorFilter {
     }
 
     /// Whether `body` is an error.
+    ///
+    /// # Errors
+    /// The filter is evidently wrong, and would hide all errors.
     pub(crate) async fn matches(
+        &self,
+        body: &str,
+        form: TextForm,
+        within: Duration,
+    ) -> Result<bool, RequestError> {
+        if self.is_set_for(body, form, within).await? {
+            return Ok(true);
+        }
+        if Sign::of(body).is_some_and(|it| it.is_all_of(body))
+            && let Some(key) = self.lenient.misspelt_in(body)
+        {
+            return Err(failed(format!(
+                "the response has no `.{key}`, but a similar key; check its spelling, or give it a default with `//`"
+            )));
+        }
+        Ok(false)
+    }
+
+    async fn is_set_for(
         &self,
         body: &str,
         form: TextForm,
@@ -45,13 +80,34 @@ impl ErrorFilter {
         }
         let turn = timeout(within, self.lenient.turns.acquire()).await;
         let _turn = turn.map_err(|_| RequestError::FilterBusy(within))?;
-        match self.lenient.apply(body, form, within).await {
-            Ok(results) => Ok(results.as_array().into_iter().flatten().any(is_set)),
-            Err(problem) => Err(RequestError::Filter {
-                request: "error".to_owned(),
-                problem,
-            }),
+        let list = self
+            .lenient
+            .apply(body, form, within)
+            .await
+            .map_err(failed)?;
+        let mut entries = list.as_array().into_iter().flatten();
+        if entries.clone().any(|it| is_set(&it["result"])) {
+            return Ok(true);
         }
+        // It need not fit the responses that it is not about, such as the text of metrics.
+        let is_meant = || {
+            Fields::of(body)
+                .iter()
+                .any(|(name, it)| self.reads(name) && is_set(it))
+        };
+        match entries.find_map(|it| it["problem"].as_str()) {
+            Some(problem) if is_meant() => {
+                Err(failed(readable::line(&shortened(problem, SHOWN_CHARS_MAX))))
+            }
+            _ => Ok(false),
+        }
+    }
+}
+
+fn failed(problem: String) -> RequestError {
+    RequestError::Filter {
+        request: "error".to_owned(),
+        problem,
     }
 }
 

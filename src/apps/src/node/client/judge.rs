@@ -112,8 +112,8 @@ impl NodeClient {
         if let Some(sign) = sign {
             let usual = self.cluster.usual.of(kind, request.text());
             match (purpose, sign, usual.filter(|it| it.sign != Some(sign))) {
-                // Probes and steps may ask for any page.
-                (Purpose::Ready | Purpose::Step, Sign::Page, _) => return false,
+                // Probes and steps may ask for any text.
+                (Purpose::Ready | Purpose::Step, Sign::Page | Sign::Line, _) => return false,
                 // Taken for a value or for a missing key, even the first error would blame the store.
                 (Purpose::Lookup, Sign::Message | Sign::Flag, _) => return true,
                 _ if sign.is_all_of(body) => return true,
@@ -136,9 +136,12 @@ async fn filter_decides(
     purpose: Purpose,
     within: Duration,
 ) -> bool {
-    if Sign::of(received.body()) == Some(Sign::Page) {
-        // A page has no keys. The filter of an operation may be a plain `true`.
-        return request.filter.is_some() && matches!(purpose, Purpose::Watch | Purpose::Load);
+    match Sign::of(received.body()) {
+        // The filter of an operation may be a plain `true`, and is not made for a page.
+        Some(Sign::Page) if !matches!(purpose, Purpose::Watch | Purpose::Load) => return false,
+        // Text has no keys.
+        Some(Sign::Page | Sign::Line) => return request.filter.is_some(),
+        _ => {}
     }
     let fields = Fields::of(received.body());
     if request.reads_outcome(&fields) {

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
 
 use super::{SHOWN_CHARS_MAX, wording};
-use crate::{data::text::shortened, node::cluster::ClusterState, request::error_body::Fields};
+use crate::{data::text::shortened, node::cluster::ClusterState, request::error_body::is_outcome};
 
 /// The number of writes that are remembered for each form. The usual form is confirmed by the first read.
 const WRITES_MAX: usize = 10_000;
@@ -85,16 +86,37 @@ impl Doubts {
     }
 }
 
-/// The names of the fields of `body` and its words about the outcome, except those that repeat the request.
+/// The words of `body` that may tell an acknowledgement from a refusal, except those that repeat the request.
 fn words_of(body: &str, key: &str, value: &str) -> Vec<String> {
-    let fields = Fields::of(body);
-    let text = wording::of(body, None);
-    // By itself, a number is a revision or a length. In a field about the outcome, it is a code.
-    let has_fields = fields.names().next().is_some();
-    let said = wording::words(&text).filter(|it| has_fields || !it.contains(char::is_numeric));
+    let mut words = Vec::new();
+    if let Ok(json @ (Value::Object(_) | Value::Array(_))) = serde_json::from_str(body) {
+        add_words(&json, false, &mut words);
+    } else {
+        // By itself, a number is a revision or a length.
+        let said = wording::words(body).filter(|it| !it.contains(char::is_numeric));
+        words.extend(said.map(str::to_owned));
+    }
     let asked: Vec<&str> = wording::words(key).chain(wording::words(value)).collect();
-    let all = fields.names().chain(said);
-    all.filter(|it| !asked.contains(it))
-        .map(str::to_owned)
-        .collect()
+    words.retain(|it| it != key && !asked.contains(&it.as_str()));
+    words
+}
+
+/// Adds names and flags at any depth. Other values count only in a field about the outcome, since they may be ids.
+fn add_words(json: &Value, is_of_outcome: bool, words: &mut Vec<String>) {
+    match json {
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                words.push(name.clone());
+                add_words(field, is_outcome(name), words);
+            }
+        }
+        Value::Array(items) => {
+            if let Some(first) = items.first() {
+                add_words(first, is_of_outcome, words);
+            }
+        }
+        Value::String(_) | Value::Number(_) if !is_of_outcome => {}
+        Value::String(text) => words.extend(wording::words(text).map(str::to_owned)),
+        other => words.push(other.to_string()),
+    }
 }

@@ -4,15 +4,12 @@
 //! To tell the two apart, Trellis asks for something that cannot be there, and for something that is.
 //! It does so at the first such message, which is in the preflight if there are clients. Other stores get no further request.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    iter,
-    time::Duration,
-};
+use std::{collections::BTreeMap, iter, time::Duration};
 
 use serde_json::Value;
 use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
+use trellis_domain::NodeName;
 
 use super::{Call, KeyError, Outcome, answerers, wording};
 use crate::{data::json, file::keys::KeyRequests, node::client::NodeClient};
@@ -33,13 +30,14 @@ const CONTROLS_MAX: usize = 3;
 pub(crate) struct MissingKeys {
     /// By the text of the request: its wording for nothing, with [`NEVER_WRITTEN`] as the key. `None` if it needs no message.
     wordings: BTreeMap<String, Option<String>>,
-    /// The last key, and the last log, that had a value.
-    key: Option<String>,
+    /// Whether each key that was written or deleted should have a value.
+    keys: BTreeMap<String, bool>,
+    /// The last key in which a read of each node found a value.
+    found: BTreeMap<NodeName, String>,
+    /// The log of the last send.
     log: Option<String>,
     /// The queue that gave a message to the last dequeue.
     queue: Option<String>,
-    deleted: BTreeSet<String>,
-    has_written: bool,
 }
 
 /// A response with a message in place of a value.
@@ -51,26 +49,19 @@ pub(super) struct Message {
 }
 
 impl MissingKeys {
-    /// Notes that `call`, by this `request`, has given `value`.
-    pub(super) fn note(&mut self, call: Call<'_>, request: &str, value: &Value) {
+    /// Notes that `call`, by this `request`, has given `value` on `node`.
+    pub(super) fn note(&mut self, node: &NodeName, call: Call<'_>, request: &str, value: &Value) {
         let key = call.key();
         match call {
-            Call::Write { .. } => {
-                self.has_written = true;
-                self.deleted.remove(key);
-                self.key = Some(key.to_owned());
-            }
-            Call::Delete { .. } => {
-                self.deleted.insert(key.to_owned());
-                self.key.take_if(|it| it == key);
-            }
+            Call::Write { .. } => _ = self.keys.insert(key.to_owned(), true),
+            Call::Delete { .. } => _ = self.keys.insert(key.to_owned(), false),
             Call::Send { .. } => self.log = Some(key.to_owned()),
             Call::Read { .. } | Call::Dequeue { .. } if value.is_null() => {
-                if !self.deleted.contains(key) && !self.wordings.contains_key(request) {
+                if !self.is_deleted(key) && !self.wordings.contains_key(request) {
                     self.wordings.insert(request.to_owned(), None);
                 }
             }
-            Call::Read { .. } => self.key = Some(key.to_owned()),
+            Call::Read { .. } => _ = self.found.insert(node.clone(), key.to_owned()),
             Call::Dequeue { .. } => self.queue = Some(key.to_owned()),
             _ => {}
         }
@@ -79,11 +70,29 @@ impl MissingKeys {
     /// Whether `message` stands for nothing; `None` if that is not learned yet.
     pub(super) fn recognises(&self, request: &str, key: &str, message: &Message) -> Option<bool> {
         // A store may have other words for a key that was deleted.
-        if !message.looks_like_error && self.deleted.contains(key) {
+        if !message.looks_like_error && self.is_deleted(key) {
             return Some(true);
         }
         let learned = self.wordings.get(request)?.as_ref();
         Some(learned.is_some_and(|it| is_same(&it.replace(NEVER_WRITTEN, key), &message.wording)))
+    }
+
+    fn is_deleted(&self, key: &str) -> bool {
+        self.keys.get(key) == Some(&false)
+    }
+
+    /// Some keys or logs in which `call` is likely to find a value on `node`.
+    fn candidates(&self, node: &NodeName, call: Call<'_>) -> Vec<String> {
+        if call.kind() == ClientKind::Logs {
+            return self.log.iter().cloned().collect();
+        }
+        let is_likely = |key: &&String| *key != call.key() && !self.is_deleted(key);
+        let found = self.found.get(node).filter(is_likely);
+        found
+            .into_iter()
+            .chain(self.keys.keys().find(is_likely))
+            .cloned()
+            .collect()
     }
 }
 
@@ -111,10 +120,17 @@ impl NodeClient {
                 }
             }
         }
-        if is_nothing() == Some(true) {
-            return Ok(Value::Null);
+        if is_nothing() != Some(true) {
+            return Err(message.error);
         }
-        Err(message.error)
+        // Some servers hide all errors behind one message. So a written key is gone only if reads work just now.
+        let is_written = self.cluster.missing_keys().keys.get(call.key()) == Some(&true);
+        if is_written && call.kind() == ClientKind::Keys {
+            answerers::unnoted(self.find_present(keys, call))
+                .await
+                .ok_or(message.error)?;
+        }
+        Ok(Value::Null)
     }
 
     /// Reads a key or a log that was never written. One with a value, before and after, shows that the node works meanwhile.
@@ -182,23 +198,18 @@ impl NodeClient {
 
     /// A node, and a key or a log in which `call` finds a value there.
     async fn find_present(&self, keys: &KeyRequests, call: Call<'_>) -> Option<(Self, String)> {
-        let (known, may_write) = {
-            let missing = self.cluster.missing_keys();
-            match call.kind() {
-                ClientKind::Logs => (missing.log.clone(), false),
-                // Borrowed nodes are changed only by a scenario that writes to them anyway.
-                _ => (
-                    missing.key.clone(),
-                    self.node().is_managed() || missing.has_written,
-                ),
+        let candidates = self
+            .cluster
+            .missing_keys()
+            .candidates(self.node().name(), call);
+        for key in candidates {
+            if self.finds(keys, call.with_key(&key)).await {
+                return Some((self.clone(), key));
             }
-        };
-        if let Some(key) = known
-            && self.finds(keys, call.with_key(&key)).await
-        {
-            return Some((self.clone(), key));
         }
-        if !may_write {
+        // Borrowed nodes are changed only by a scenario that writes to them anyway.
+        let may_write = self.node().is_managed() || !self.cluster.missing_keys().keys.is_empty();
+        if !may_write || call.kind() != ClientKind::Keys {
             return None;
         }
         let write = Call::Write {

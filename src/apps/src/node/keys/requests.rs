@@ -225,7 +225,7 @@ impl NodeClient {
         };
         let wording = wording::of(received.body(), self.file.error.as_deref());
         let mut advice =
-            "; a read of what was never written did not confirm that this means nothing is there"
+            "; further reads did not confirm that this is how the store says \"not found\""
                 .to_owned();
         if !looks_like_error {
             let fields = Fields::of(received.body());
@@ -252,7 +252,7 @@ impl NodeClient {
         } = exchange;
         self.cluster
             .missing_keys()
-            .note(*call, request.text(), result);
+            .note(self.node().name(), *call, request.text(), result);
         match (call, result) {
             (Call::Write { value, .. } | Call::Enqueue { value, .. }, _)
                 if self.guesses() && request.filter.is_none() =>

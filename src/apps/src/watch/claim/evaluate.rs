@@ -93,7 +93,7 @@ impl Claim {
             Kind::Role(_, template) => leader_condition(name.as_str(), template)
                 .map_or(Finding::Silent, |it| self.test(&it, first, node)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
-                let is_served = answer.is_success || answer.is_served_page();
+                let is_served = answer.is_success || answer.is_served_text();
                 Finding::of(expected.map_or(is_served, |status| answer.status == status))
             }),
             Kind::Compares(_) => match self.reported.read(first, node) {
@@ -104,9 +104,9 @@ impl Claim {
     }
 
     fn test(&self, condition: &Condition, reading: &Reading, node: &NodeAnswers) -> Finding {
-        // An error page is no value, but a claim can ask for its words.
-        let page = node.answer(reading).filter(|it| it.is_served_page());
-        if page
+        // The text of an error is no value, but a claim can ask for its words.
+        let text = node.answer(reading).filter(|it| it.is_served_text());
+        if text
             .and_then(|it| condition.value.find(&it.value))
             .is_some_and(|it| condition.finds_text_in(&it))
         {

@@ -11,6 +11,7 @@ ports.http = 80
 ready = ["GET /"]
 watch.status = "GET /"
 roles.leader = "status/role = leader"
+replica.leader = "status/leader"
 client.write = "POST /{{ key }}/{{ value }}"
 client.read = "GET /{{ key }}"
 client.cas = "POST /{{ key }}/{{ old }}/{{ value }} | .role == \"leader\""
@@ -129,7 +130,7 @@ async fn no_reader_takes_an_error_for_a_value() {
         (
             "a line",
             answering(200, "text/plain", "OOM no memory"),
-            "ready poll step load",
+            "ready poll step",
         ),
         ("cut JSON", json(200, r#"{"role":"lea"#), ""),
         (
@@ -211,4 +212,18 @@ async fn a_page_is_an_error_where_other_answers_are_known() {
     assert_eq!(Box::pin(accepting(&bad)).await, "ready poll step");
     good.write_key("k", page).await.unwrap();
     assert_eq!(bad.read_key("k", false).await.unwrap().unwrap(), page);
+}
+
+#[tokio::test]
+async fn only_a_response_with_the_role_shows_that_a_node_has_no_leader() {
+    for (body, is_status) in [
+        (r#"{"role":"candidate","error":"no quorum"}"#, true),
+        (r#"{"shard":1,"error":"no quorum"}"#, false),
+    ] {
+        let good = serving(answering(200, "application/json", "{}")).await;
+        good.replica_state().await.unwrap();
+        let mut node = serving(answering(200, "application/json", body)).await;
+        node.cluster = good.cluster;
+        assert_eq!(node.replica_state().await.is_ok(), is_status, "{body}");
+    }
 }
