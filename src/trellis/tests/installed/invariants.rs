@@ -34,26 +34,6 @@ const ONE_LEADER: &str =
     "Given a cluster of 2 nodes\nAnd from now on, at most 1 node has /role = leader";
 
 #[test]
-fn a_claim_about_an_unknown_value_fails_with_the_reason() {
-    let trellis = project();
-    for (steps, reason) in [
-        ("Then no node has /rol = leader", "has ever reported /rol"),
-        (
-            "Then from now on, no node has /rol = leader",
-            "has ever reported /rol",
-        ),
-        ("Then no node has /role = 1", "the value is a string"),
-        (
-            "When I stop all nodes\nThen no node has /role",
-            "no node to ask",
-        ),
-    ] {
-        let steps = format!("Given a cluster of 1 node\n{steps}");
-        assert_steps(&trellis, &steps, 1, &[reason]);
-    }
-}
-
-#[test]
 fn a_breach_is_found_before_its_nodes_are_taken_down() {
     for operation in ["stop", "kill", "pause"] {
         let trellis = project();

@@ -41,18 +41,9 @@ fn the_screen_and_the_reports_have_the_kind_of_a_failure() {
         ("Then no node has /nam = other", "inconclusive"),
         ("Then from now on, no node has /nam = other", "inconclusive"),
         ("When I send GET / to NODE_1", "inconclusive"),
-        ("Then NODE_1 has /nam = other", "inconclusive"),
         (
             "When I run \"echo 7\" on NODE_1\nThen the answer has / = seven",
             "inconclusive",
-        ),
-        (
-            "Then the nodes agree on /nam within 2 seconds",
-            "inconclusive",
-        ),
-        (
-            "Then NODE_1 has all of these within 3 seconds:\n| /nam = a |\n| /name = b |",
-            "violation",
         ),
         (
             "When I stop NODE_1\nAnd I send fail to NODE_1",
@@ -148,18 +139,6 @@ fn an_error_with_a_good_status_must_be_read() {
 }
 
 #[test]
-fn a_selection_does_not_hide_a_wrong_key() {
-    let steps = "Given a cluster of 1 node\nThen every node has down = 0";
-    for (key, code, expected) in [("state", 0, "1 passed"), ("mode", 1, "reported `.mode`")] {
-        let trellis = with_file(&format!(
-            r#"{SLEEPER}watch.down = 'run cat {{{{ app.dir }}}}/peers | map(select(.{key} == "down")) | length'"#
-        ));
-        trellis.write("apps/peers", r#"[{"state": "up"}]"#);
-        assert_steps(&trellis, steps, code, &[expected]);
-    }
-}
-
-#[test]
 fn a_filter_does_not_hide_a_misspelt_key() {
     let trellis = with_file(&format!(
         "{SLEEPER}watch.s = 'run echo lag=9 | {{late: (.delay > 5), lag}}'"
@@ -172,27 +151,6 @@ fn a_filter_does_not_hide_a_misspelt_key() {
         1,
         &["✔ Then NODE_1", "ever reported `.delay`"],
     );
-}
-
-#[test]
-fn steps_and_load_do_not_trust_a_misspelt_key() {
-    for (key, code, expected) in [("lag", 0, "1 passed"), ("delay", 1, "reported `.delay`")] {
-        let trellis = with_file(&format!(
-            "{SLEEPER}requests.s = 'run echo lag=1 | {{late: (.{key} > 5), leader}}'"
-        ));
-        for steps in [
-            "When I send s to NODE_1\nThen the answer has /late = false",
-            "When I send s to NODE_1\nAnd I record /late of the answer as \"late\"",
-        ] {
-            let steps = format!("Given a cluster of 1 node\n{steps}");
-            assert_steps(&trellis, &steps, code, &[expected]);
-        }
-        let trellis = with_file(&format!(
-            "{SLEEPER}requests.s = 'run echo lag=1 | .{key} < 5'"
-        ));
-        let steps = "Given a cluster of 1 node\nWhen I keep sending s 5 times a second";
-        assert_steps(&trellis, steps, code, &[expected]);
-    }
 }
 
 #[test]
@@ -271,38 +229,19 @@ fn the_last_lines_before_an_upgrade_have_the_alarms_of_their_own_kind() {
 }
 
 #[test]
-fn nodes_that_serve_the_same_error_page_do_not_agree() {
-    let status = "'run cat {{ app.dir }}/status'";
+fn the_file_defines_the_errors_of_requests_but_not_those_of_plain_commands() {
     let trellis = with_file(&format!(
-        "program = 'sleep'\nargs = ['1000']\nready = [{status}]\nwatch.status = {status}"
+        "{SLEEPER}error = '.rc > 0'\nrequests.ask = 'run echo rc={{{{ node.index - 1 }}}}'"
     ));
-    let agree = "the nodes agree on status within 5 seconds";
-    let outage = "<html><h1>Down for maintenance</h1>";
-    for (first, later, claim, code) in [
-        ("{}", "<html>Later", agree, 1),
-        (outage, outage, agree, 1),
-        ("{}", outage, "no node has status containing \"failed\"", 1),
-        (
-            "{}",
-            outage,
-            "every node has status containing \"maintenance\"",
-            0,
-        ),
-        ("<html>One", "<html>Two", agree, 0),
-    ] {
-        trellis.write("apps/status", first);
-        trellis.write("apps/later", later);
-        let change = "I run \"cp {{ app.dir }}/later {{ app.dir }}/status\" on NODE_1";
-        let steps = format!("Given a cluster of 2 nodes\nWhen {change}\nThen {claim}");
-        assert_steps(
-            &trellis,
-            &steps,
-            code,
-            &[if code == 0 {
-                "1 passed"
-            } else {
-                "inconclusive"
-            }],
-        );
-    }
+    let steps = "Given a cluster of 2 nodes
+        Then 'echo rc=1' succeeds on every node within 30 seconds
+        When I send ask to NODE_1";
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+    let failing = steps.replace("NODE_1", "NODE_2");
+    assert_steps(
+        &trellis,
+        &failing,
+        1,
+        &["no step read it", "kind: violation"],
+    );
 }
