@@ -6,6 +6,7 @@
 mod backend;
 mod play;
 mod responses;
+mod runtime;
 mod spelling;
 mod stores;
 mod system;

@@ -10,10 +10,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    runtime::Builder,
-    time::{Instant, advance, sleep, timeout},
-};
+use tokio::time::{Instant, advance, sleep, timeout};
 use trellis_apps::{__private::with_transport, AppFile, FileApp};
 use trellis_domain::VerdictKind;
 use trellis_scenario::__private::keep_load_on_this_thread;
@@ -21,6 +18,7 @@ use trellis_steps::{Harness, StepError, StepResult, SuiteApp};
 
 use crate::{
     backend::Backend,
+    runtime::block_on,
     system::{Request, Response, System},
 };
 
@@ -113,13 +111,8 @@ impl Scenario {
         hide_panics_of_steps();
         keep_load_on_this_thread();
         let folder = tempfile::tempdir().unwrap();
-        let runtime = Builder::new_current_thread()
-            .enable_time()
-            .start_paused(true)
-            .build()
-            .unwrap();
         let run = Box::pin(self.run(Backend::new(system), folder.path()));
-        let ended = runtime.block_on(async { timeout(ENDS_WITHIN, run).await });
+        let ended = block_on(async { timeout(ENDS_WITHIN, run).await });
         ended.unwrap_or_else(|_| panic!("the scenario hangs:\n{self}"))
     }
 

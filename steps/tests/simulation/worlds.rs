@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `nodes`, with its `world`, `script` and `truth` | load, histories and invariants on a replicated store, under faults |
 //! | `register` | what a single response counts as |
+//! | `service` | what the responses to load count as |
 //! | `shop` | claims about the effects of steps |
 //!
 //! `TRELLIS_TEST_WORLDS` sets the number of worlds, and `TRELLIS_TEST_WORLD` repeats one, with its events.
@@ -12,6 +13,7 @@ mod bodies;
 mod nodes;
 mod register;
 mod script;
+mod service;
 mod shop;
 mod truth;
 mod world;
@@ -30,7 +32,8 @@ use fastrand::Rng;
 
 use crate::play::{Outcome, Scenario, Verdict};
 
-const WORLDS: u64 = 320;
+/// Half of them have a replicated store, which gets each of its bugs four times.
+const WORLDS: u64 = 272;
 
 /// A world after its scenario.
 struct Played {
@@ -53,10 +56,11 @@ struct Tally {
 impl Played {
     fn of(seed: u64) -> Self {
         let random = &mut Rng::with_seed(seed);
-        let mut played = match seed % 4 {
-            0 => register::play(random),
-            1 => shop::play(random),
-            _ => nodes::play(random),
+        let mut played = match seed % 10 {
+            0 | 2 => register::play(random),
+            6 | 8 => shop::play(random),
+            4 => service::play(random),
+            _ => nodes::play(usize::try_from(seed / 2).unwrap(), random),
         };
         if stalled_share(&played.outcome).is_some() {
             played.accepted.insert(Verdict::Environment);
@@ -159,6 +163,14 @@ fn each_world_gets_its_verdict() {
     assert!(wrong.is_empty(), "wrong verdicts in the worlds {wrong:?}");
     // With a few worlds or a fresh seed, the shares would depend on luck.
     if first == 0 && count >= WORLDS {
+        for (subject, tally) in &tallies {
+            for verdict in [Verdict::Pass, Verdict::Violation] {
+                assert!(
+                    tally.verdicts.contains_key(&verdict),
+                    "no world about {subject} got {verdict:?}"
+                );
+            }
+        }
         let several: u64 = tallies.values().map(|it| it.accepting_several).sum();
         assert!(
             several <= count / 10,
@@ -183,7 +195,7 @@ fn each_world_gets_its_verdict() {
 
 #[test]
 fn a_seed_replays_the_same_events() {
-    for seed in 0..15 {
+    for seed in (0..70).step_by(7) {
         let [one, other] = [(); 2].map(|()| {
             let Played {
                 requests, outcome, ..

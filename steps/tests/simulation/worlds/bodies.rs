@@ -66,7 +66,7 @@ impl Dialect {
             }
         }
         let mut missing = vec![Missing::Status, Missing::Null];
-        let mut has_envelope = random.u8(..4) > 0;
+        let mut has_envelope = random.bool();
         if let Errors::Declared(key, _) = errors {
             has_envelope = true;
             envelope[key] = Value::Null;

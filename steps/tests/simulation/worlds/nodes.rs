@@ -54,8 +54,8 @@ struct Node {
     ready_at: Option<Instant>,
 }
 
-pub(super) fn play(random: &mut Rng) -> Played {
-    let world = World::draw(random);
+pub(super) fn play(number: usize, random: &mut Rng) -> Played {
+    let world = World::draw(number, random);
     let scenario = script::scenario(&world);
     let nodes = Arc::new(Mutex::new(Nodes::new(world.clone(), random.fork())));
     let outcome = scenario.play_on(nodes.clone());
@@ -214,7 +214,7 @@ impl Nodes {
 
     /// Lets a second node lead during this time from now, if the last claim has begun.
     fn add_second_leader(&mut self, time: Range<Duration>) {
-        if self.step == script::LAST_PHASE && self.nodes.len() > 1 {
+        if self.step == script::LAST_PHASE {
             let now = Instant::now();
             self.second_leader = Some(now + time.start..now + time.end);
             self.facts.is_refuted = true;

@@ -38,8 +38,12 @@ impl Facts {
     pub(super) fn verdicts(&self, world: &World, outcome: &Outcome) -> BTreeSet<Verdict> {
         let mut verdicts = self.verdicts_without_stall(world);
         // These are claims about each moment, which Trellis cannot know if it was away for so long.
-        let is_continuous = matches!(world.subject, Subject::Load | Subject::OneLeader);
-        if is_continuous && stalled_share(outcome).is_some_and(|share| share > 0.2) {
+        let share_max = match world.subject {
+            Subject::Load => 0.2,
+            Subject::OneLeader => 0.125,
+            _ => return verdicts,
+        };
+        if stalled_share(outcome).is_some_and(|share| share > share_max) {
             verdicts.remove(&Pass);
         }
         verdicts
@@ -73,7 +77,7 @@ impl Facts {
 
     fn is_false(&self, world: &World) -> bool {
         match world.bug {
-            Some(Bug::BreaksDown) => true,
+            Some(Bug::BreaksDown | Bug::NoReplication) => true,
             Some(Bug::BrokenAfterRestart) => self.has_restarted,
             Some(Bug::NoFailover) => {
                 self.is_leaderless
@@ -86,7 +90,6 @@ impl Facts {
                     && world.rough_percent == 0
                     && world.last_kill.is_none()
             }
-            Some(Bug::NoReplication) => world.nodes > 1,
             _ => self.is_refuted,
         }
     }

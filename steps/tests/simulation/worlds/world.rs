@@ -9,6 +9,26 @@ use super::{bodies::Dialect, draw_stall, pick};
 /// The failover that a slow system declares.
 pub(super) const DECLARED_FAILOVER: Duration = Duration::from_secs(30);
 
+const BUGS: &[(Subject, Bug)] = &[
+    (Subject::Load, Bug::NoFailover),
+    (Subject::Load, Bug::BreaksDown),
+    (Subject::Load, Bug::BrokenAfterRestart),
+    (Subject::Writer, Bug::NoFailover),
+    (Subject::Keys, Bug::Volatile),
+    (Subject::Keys, Bug::RefusesAfterRestart),
+    (Subject::Copies, Bug::Volatile),
+    (Subject::Copies, Bug::NoReplication),
+    (Subject::Transactions, Bug::Volatile),
+    (Subject::Logs, Bug::Volatile),
+    (Subject::Logs, Bug::DropsMessages),
+    (Subject::Queues, Bug::Volatile),
+    (Subject::Queues, Bug::DropsMessages),
+    (Subject::Queues, Bug::DropsOneMessage),
+    (Subject::OneLeader, Bug::SecondLeader),
+    (Subject::OneLeader, Bug::HiddenLeader),
+    (Subject::OneLeader, Bug::UnseenLeader),
+];
+
 #[derive(Debug, Clone)]
 pub(super) struct World {
     pub(super) subject: Subject,
@@ -97,33 +117,26 @@ pub(super) struct Fault {
 }
 
 impl World {
-    pub(super) fn draw(random: &mut Rng) -> Self {
-        use Subject::{Copies, Keys, Load, Logs, OneLeader, Queues, Transactions, Writer};
-        let subject = pick(
-            random,
-            &[
-                Load,
-                Load,
-                Writer,
-                Keys,
-                Copies,
-                Transactions,
-                Logs,
-                Queues,
-                OneLeader,
-            ],
+    /// The worlds of successive numbers cover each subject with each of its bugs, and as often without any.
+    pub(super) fn draw(number: usize, random: &mut Rng) -> Self {
+        use Subject::{Keys, Logs, Queues, Transactions};
+        let (subject, bug) = BUGS[number / 2 % BUGS.len()];
+        let bug = number.is_multiple_of(2).then_some(bug);
+        let needs_peers = matches!(
+            bug,
+            Some(
+                Bug::NoFailover
+                    | Bug::NoReplication
+                    | Bug::SecondLeader
+                    | Bug::HiddenLeader
+                    | Bug::UnseenLeader
+            )
         );
-        let bugs: &[Bug] = match subject {
-            Load => &[Bug::NoFailover, Bug::BreaksDown, Bug::BrokenAfterRestart],
-            Writer => &[Bug::NoFailover],
-            Keys => &[Bug::Volatile, Bug::RefusesAfterRestart],
-            Copies => &[Bug::Volatile, Bug::NoReplication],
-            Transactions => &[Bug::Volatile],
-            Logs => &[Bug::Volatile, Bug::DropsMessages],
-            Queues => &[Bug::Volatile, Bug::DropsMessages, Bug::DropsOneMessage],
-            OneLeader => &[Bug::SecondLeader, Bug::HiddenLeader, Bug::UnseenLeader],
+        let nodes = if needs_peers {
+            3
+        } else {
+            pick(random, &[1, 3, 3])
         };
-        let nodes = pick(random, &[1, 3, 3]);
         // Clients make many operations a second.
         let longest_s = if matches!(subject, Keys | Transactions | Logs | Queues) {
             8
@@ -134,7 +147,7 @@ impl World {
             dialect: Dialect::draw(random),
             subject,
             nodes,
-            bug: random.bool().then(|| pick(random, bugs)),
+            bug,
             followers: pick(
                 random,
                 &[Followers::Forward, Followers::Refuse, Followers::Redirect],
@@ -170,7 +183,7 @@ impl World {
                     rest: up_to(random, 3),
                 });
             }
-            Some(Bug::NoFailover) if self.nodes > 1 => self.last_kill = Some(0),
+            Some(Bug::NoFailover) => self.last_kill = Some(0),
             Some(Bug::UnseenLeader) => {
                 self.stall = Some((up_to(random, 2), Duration::from_millis(2_300)));
                 self.stalls_early = false;
