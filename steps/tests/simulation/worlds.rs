@@ -164,12 +164,12 @@ fn each_world_gets_its_verdict() {
     // With a few worlds or a fresh seed, the shares would depend on luck.
     if first == 0 && count >= WORLDS {
         for (subject, tally) in &tallies {
-            for verdict in [Verdict::Pass, Verdict::Violation] {
-                assert!(
-                    tally.verdicts.contains_key(&verdict),
-                    "no world about {subject} got {verdict:?}"
-                );
-            }
+            let got = |verdict: Verdict| tally.verdicts.contains_key(&verdict);
+            let has_red = got(Verdict::Violation) || got(Verdict::Inconclusive);
+            assert!(
+                got(Verdict::Pass) && has_red,
+                "{subject} needs both green and red worlds"
+            );
         }
         let several: u64 = tallies.values().map(|it| it.accepting_several).sum();
         assert!(

@@ -39,7 +39,8 @@ impl Facts {
         let mut verdicts = self.verdicts_without_stall(world);
         // These are claims about each moment, which Trellis cannot know if it was away for so long.
         let share_max = match world.subject {
-            Subject::Load => 0.2,
+            // During a fault, there may be no node to send load to.
+            Subject::Load if !world.stalls_early => 0.2,
             Subject::OneLeader => 0.125,
             _ => return verdicts,
         };
