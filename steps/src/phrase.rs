@@ -15,7 +15,7 @@ mod role;
 mod subject;
 mod table;
 mod topic;
-pub(crate) mod window;
+mod value_parameters;
 
 pub(crate) use amount::Amount;
 pub(crate) use arguments::{arguments, groups, phrase};
@@ -29,7 +29,9 @@ pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::{Index, meaning};
-pub(crate) use own_effect::{Absence, ChainEffect, KindEffect, OwnEffect, SnapshotEffect};
+pub(crate) use own_effect::{
+    Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,
+};
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
 pub use reads::Reads;
@@ -39,3 +41,4 @@ pub(crate) use subject::{CHAIN, FAUCET, KEY_VALUE, VALUE, unsupported};
 pub use table::rows_of;
 pub(crate) use table::{cell, table_of};
 pub(crate) use topic::Topic;
+pub(crate) use value_parameters::{ConditionText, NodesRef, RequestText, ValueText};

@@ -10,6 +10,8 @@ mod dispatch;
 mod draft;
 mod expansion;
 mod extension;
+mod marks;
+pub(crate) mod names;
 mod nodes;
 mod ports;
 mod registration;
@@ -22,6 +24,7 @@ pub(crate) mod snapshots;
 mod stated_time;
 mod suite;
 mod verdict;
+mod window;
 
 use std::{
     fmt, io,
@@ -49,6 +52,7 @@ pub use draft::Draft;
 pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
 pub(crate) use expansion::{Expansion, InnerStep};
 pub use extension::{Ending, Extension};
+pub(crate) use marks::Marks;
 pub(crate) use nodes::{describe_nodes, managed_nodes, member_nodes};
 pub use ports::Port;
 pub(crate) use roles::{FOUND_WITHIN, LEADER, NONE_ISOLATED};
@@ -56,6 +60,7 @@ pub(crate) use scenario::{ScenarioKey, ScenarioRef, retain_scenarios};
 pub(crate) use serial::{SERIAL, SerialLock};
 pub(crate) use suite::{PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec};
 pub use verdict::{Passed, Verdict};
+pub(crate) use window::Windows;
 
 /// One scenario's state: the node inventory and the observation handles of its cluster.
 ///

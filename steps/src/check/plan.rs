@@ -38,10 +38,10 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments, window::Windows},
+    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
-    world::StepKey,
     world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
+    world::{StepKey, Windows},
 };
 
 /// A cache of steps by text, of configurations by application, and of stored snapshots.

@@ -4,7 +4,7 @@ use trellis_domain::{KindName, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
-use super::{parameters::NodeRef, window::EffectClaim};
+use super::parameters::NodeRef;
 
 /// An action of a shipped step that the check follows.
 pub(crate) enum OwnEffect {
@@ -33,6 +33,28 @@ pub(crate) enum OwnEffect {
     Kind(KindEffect),
     Snapshot(SnapshotEffect),
     Chain(ChainEffect),
+}
+
+/// A claim about an effect of earlier steps.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum EffectClaim {
+    /// `logs .. within`
+    Logs,
+    /// `exactly 0 nodes log .. within`
+    LogsNowhere,
+    /// `for .., no node logs`
+    NeverLogs,
+    /// `rises by`
+    Rises(Rise),
+    /// `rises by .. on exactly 0 nodes`
+    NeverRises(Rise),
+}
+
+/// The arguments of `rises by`, as the step has them.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rise {
+    pub(crate) value: String,
+    pub(crate) nodes: String,
 }
 
 /// The keys that a claim expects to be missing.

@@ -1,15 +1,18 @@
-//! The state of the phrases about requests, values, commands and logs.
+//! The phrases about requests, values, commands and logs.
 //!
 //! Querying nodes and evaluating conditions is the job of `trellis-apps`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use serde_json::Value;
-use trellis_apps::Claim;
+use trellis_apps::{Claim, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepResult};
 
-use crate::world::{Extension, TrellisWorld, Verdict};
+use crate::{
+    phrase::NodesRef,
+    world::{TrellisWorld, Verdict, names::ValueState},
+};
 
 mod commands;
 mod comparisons;
@@ -19,26 +22,11 @@ pub(super) mod invariants;
 mod last_answer;
 pub(super) mod load;
 mod logs;
-pub(crate) mod marks;
 mod monitoring;
-mod names;
-mod parameters;
 mod requests;
 mod watched;
 
 pub(crate) use effects::{recalls, visible};
-pub(crate) use parameters::NodesRef;
-
-/// The state of these phrases for the whole scenario.
-#[derive(Default)]
-pub(crate) struct ValueState {
-    /// The headers of requests from now on.
-    headers: BTreeMap<String, String>,
-    /// Recorded values, by name.
-    recorded: BTreeMap<String, Value>,
-}
-
-impl Extension for ValueState {}
 
 /// Records `value` as `name`. A text gets the recorded values that it uses.
 pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {
@@ -51,11 +39,16 @@ pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Valu
     Ok(())
 }
 
-/// `text` with the recorded values that it names. If one is unknown, it stays as it is.
-pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
-    let empty = ValueState::default();
-    let state = world.extension::<ValueState>().unwrap_or(&empty);
-    state.fill(text).unwrap_or_else(|_| text.to_owned())
+impl NodesRef {
+    /// The quantifier, with a role as the node that has it now.
+    async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
+        match self.node() {
+            Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
+            None => self
+                .quantifier()
+                .map_err(trellis_sessions::StepError::mistake),
+        }
+    }
 }
 
 /// Waits until a claim is true, and shows the values of the nodes meanwhile.

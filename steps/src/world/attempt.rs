@@ -8,8 +8,7 @@ use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
 use trellis_scenario::__private::UndeclaredFaults;
 
-use super::{ScenarioPlan, serial::SerialGuard, snapshots::Snapshots};
-use crate::{phrase::window::Windows, phrases::values::marks::Marks};
+use super::{Marks, ScenarioPlan, Windows, serial::SerialGuard, snapshots::Snapshots};
 
 /// One run of a scenario.
 pub(crate) struct Attempt {

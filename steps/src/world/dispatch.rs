@@ -19,14 +19,12 @@ use trellis_sessions::{
 };
 
 use super::{
-    TrellisWorld,
+    Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
+    names::filled,
     stated_time,
 };
-use crate::{
-    phrase::{Absence, Effect, NodeRef, StepArguments, parsed_steps},
-    phrases::values::{filled, marks::Marks},
-};
+use crate::phrase::{Absence, Effect, NodeRef, StepArguments, parsed_steps};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);

@@ -20,7 +20,7 @@ use trellis_sessions::{Program, StepError};
 use trellis_settings::Settings;
 
 use super::{app::SuiteApp, apps::SuiteApps, scenario::ScenarioKey, serial::SerialLock};
-use crate::phrase::Absence;
+use crate::phrase::{Absence, Rise};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -48,7 +48,7 @@ pub(crate) struct ScenarioPlan {
     /// The steps with a fault that is open during a claim about missing keys.
     pub(crate) probes: BTreeMap<StepKey, Absence>,
     /// The actions in the windows of these claims, and whether each is the first of its window.
-    pub(crate) rising: BTreeMap<StepKey, BTreeMap<crate::phrase::window::Rise, bool>>,
+    pub(crate) rising: BTreeMap<StepKey, BTreeMap<Rise, bool>>,
 }
 
 /// The number of a step of the feature, and its text or that of a step within it.

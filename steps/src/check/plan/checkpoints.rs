@@ -6,7 +6,7 @@ use trellis_scenario::Upcoming;
 
 use super::{Definition, Planner};
 use crate::{
-    phrase::{Effect, OwnEffect, StepArguments, window::EffectClaim},
+    phrase::{Effect, EffectClaim, OwnEffect, StepArguments},
     world::StepKey,
 };
 

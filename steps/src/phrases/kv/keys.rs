@@ -21,9 +21,9 @@ use crate::{
     },
     phrases::{
         cluster::require_reachable,
-        values::{filled, load::LOAD, recalls, visible},
+        values::{load::LOAD, recalls, visible},
     },
-    world::{TrellisWorld, Verdict},
+    world::{TrellisWorld, Verdict, names::filled},
 };
 
 /// How long writes may take to be acknowledged unless a phrase has a time; much longer than an election.

@@ -14,10 +14,9 @@ use super::{
     effects::{awaitable, runs},
     exchanges::keep_exchange,
     last_answer::keep_answer,
-    parameters::NodesRef,
 };
 use crate::{
-    phrase::{NodeRef, OwnEffect, Topic, Within, declare},
+    phrase::{NodeRef, NodesRef, OwnEffect, Topic, Within, declare},
     world::{TrellisWorld, Verdict},
 };
 

@@ -9,16 +9,14 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     ValueState, await_claim,
     effects::{reads, reads_at, rises},
-    marks::Marks,
-    parameters::{NodesRef, ValueText},
 };
 use crate::{
     phrase::{
-        Count, OwnEffect, StepArguments, Topic, Within, declare,
-        window::{EffectClaim, Rise},
+        Count, EffectClaim, NodesRef, OwnEffect, Rise, StepArguments, Topic, ValueText, Within,
+        declare,
     },
     phrases::cluster::kinds::KindRef,
-    world::{TrellisWorld, Verdict},
+    world::{Marks, TrellisWorld, Verdict},
 };
 
 declare! {

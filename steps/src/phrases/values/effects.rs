@@ -6,8 +6,10 @@ use trellis_apps::{
     Condition, Quantifier, ValueRef,
 };
 
-use super::{names, parameters::NodesRef};
-use crate::phrase::{Effect, Reads, Recorded, StepArguments, Within, invisible_in, table_of};
+use crate::{
+    phrase::{Effect, NodesRef, Reads, Recorded, StepArguments, Within, invisible_in, table_of},
+    world::names,
+};
 
 type Effects = Result<Vec<Effect>, String>;
 

@@ -16,11 +16,13 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     comparisons,
     effects::{always_has, has, reads},
-    parameters::{ConditionText, NodesRef, ValueText},
     watched::claim_with_role,
 };
 use crate::{
-    phrase::{Companion, NodeRef, Position, RoleRef, StepArguments, Topic, Within, declare},
+    phrase::{
+        Companion, ConditionText, NodeRef, NodesRef, Position, RoleRef, StepArguments, Topic,
+        ValueText, Within, declare,
+    },
     world::{Ending, Extension, Passed, TrellisWorld, Verdict},
 };
 

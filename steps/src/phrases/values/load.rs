@@ -13,12 +13,12 @@ use trellis_settings::Limit;
 use super::{
     ValueState,
     effects::{body, request},
-    parameters::RequestText,
     requests::BODY,
 };
 use crate::{
     phrase::{
-        Companion, Count, Effect, Percent, Position, StepArguments, Topic, VALUE, Within, declare,
+        Companion, Count, Effect, Percent, Position, RequestText, StepArguments, Topic, VALUE,
+        Within, declare,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };

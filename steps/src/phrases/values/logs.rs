@@ -14,17 +14,14 @@ use super::{
     effects::{
         awaitable, exact_takes_time, recalls, takes_time, text_and_nodes, visible, visible_for,
     },
-    marks::Marks,
-    names,
-    parameters::NodesRef,
 };
 use crate::{
     phrase::{
-        Amount, Effect, NodeRef, OwnEffect, StepArguments, Topic, Within, declare, unescape,
-        window::EffectClaim,
+        Amount, Effect, EffectClaim, NodeRef, NodesRef, OwnEffect, StepArguments, Topic, Within,
+        declare, unescape,
     },
     phrases::lifecycle::log_text,
-    world::{TrellisWorld, Verdict},
+    world::{Marks, TrellisWorld, Verdict, names},
 };
 
 declare! {

@@ -24,10 +24,12 @@ use super::{
         answer_for_absence, filtered_answer, keep_answer, keep_details, last_answer, last_header,
         require_known, require_reading_of_error, unread_answer,
     },
-    parameters::{ConditionText, NodesRef, RequestText, ValueText},
 };
 use crate::{
-    phrase::{NodeRef, OwnEffect, Topic, Within, declare, rows_of, unescape},
+    phrase::{
+        ConditionText, NodeRef, NodesRef, OwnEffect, RequestText, Topic, ValueText, Within,
+        declare, rows_of, unescape,
+    },
     world::{TrellisWorld, Verdict},
 };
 

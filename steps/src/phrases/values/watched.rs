@@ -8,10 +8,9 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     ValueState, await_claim,
     effects::{has, has_all_within, has_within, reads, records, rows},
-    parameters::{ConditionText, NodesRef, ValueText},
 };
 use crate::{
-    phrase::{Effect, NodeRef, Topic, Within, declare},
+    phrase::{ConditionText, Effect, NodeRef, NodesRef, Topic, ValueText, Within, declare},
     world::{LEADER, TrellisWorld, Verdict},
 };
 

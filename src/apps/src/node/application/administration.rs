@@ -87,9 +87,10 @@ impl FileApp {
             .zip(client.file.admin_request(request));
         let (fault, sent) = declared.ok_or("the file has no such request for this kind of node")?;
         let is_injected = matches!(request, AdminRequest::Inject(_));
-        if is_injected && let Some(confirm) = &fault.confirm
-    // After a fault that does not last, it may still hold from an earlier time.
-    && (fault.heal.is_some() || holds_for_nothing(confirm).await)
+        // After a fault that does not last, its `confirm` may still hold from an earlier time.
+        if is_injected
+            && let Some(confirm) = &fault.confirm
+            && (fault.heal.is_some() || holds_for_nothing(confirm).await)
         {
             let (before, _) = look(&client, confirm, FIRST_LOOK_WITHIN).await;
             if before == Look::Holds {

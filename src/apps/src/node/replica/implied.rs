@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use trellis_domain::{KindName, NodeName};
 
 use super::ReplicaState;
-use crate::{Answer, ReplicaField, RequestError};
+use crate::{
+    file::replica::ReplicaField,
+    request::{answer::Answer, error::RequestError},
+};
 
 /// What the polls of one cluster have shown about the implied keys.
 #[derive(Debug, Default)]

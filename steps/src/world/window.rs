@@ -4,29 +4,8 @@
 
 use cucumber::gherkin::{Step, StepType};
 
-use crate::{phrases::values::NodesRef, world::Definition};
-
-/// A claim about an effect of earlier steps.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum EffectClaim {
-    /// `logs .. within`
-    Logs,
-    /// `exactly 0 nodes log .. within`
-    LogsNowhere,
-    /// `for .., no node logs`
-    NeverLogs,
-    /// `rises by`
-    Rises(Rise),
-    /// `rises by .. on exactly 0 nodes`
-    NeverRises(Rise),
-}
-
-/// The arguments of `rises by`, as the step has them.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rise {
-    pub(crate) value: String,
-    pub(crate) nodes: String,
-}
+use super::Definition;
+use crate::phrase::{EffectClaim, NodesRef};
 
 /// The steps of a scenario so far, each with a `T`. An own phrase counts as its steps.
 pub(crate) struct Windows<T> {

@@ -7,12 +7,8 @@ use std::{fmt, str::FromStr};
 use cucumber::Parameter;
 use trellis_apps::Quantifier;
 use trellis_domain::KindName;
-use trellis_sessions::StepResult;
 
-use crate::{
-    phrase::{NodeRef, parameter},
-    world::TrellisWorld,
-};
+use super::{NodeRef, parameter};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
@@ -88,27 +84,17 @@ impl NodesRef {
     }
 
     /// Whether it is `exactly 0 nodes`.
-    pub(super) fn is_zero(&self) -> bool {
+    pub(crate) fn is_zero(&self) -> bool {
         self.quantifier() == Ok(Quantifier::Exactly(0))
     }
 
     /// The quantifier without its kind. A role is an error.
-    pub(super) fn quantifier(&self) -> Result<Quantifier, String> {
+    pub(crate) fn quantifier(&self) -> Result<Quantifier, String> {
         Quantifier::split_kind(&self.0).0.parse()
     }
 
     /// The kind to which it is limited.
-    pub(super) fn kind(&self) -> Option<KindName> {
+    pub(crate) fn kind(&self) -> Option<KindName> {
         Quantifier::split_kind(&self.0).1
-    }
-
-    /// The quantifier, with a role as the node that has it now.
-    pub(super) async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
-        match self.node() {
-            Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
-            None => self
-                .quantifier()
-                .map_err(trellis_sessions::StepError::mistake),
-        }
     }
 }

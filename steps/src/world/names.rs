@@ -1,12 +1,13 @@
 //! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
 
-use std::sync::LazyLock;
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use regex::{Captures, Regex};
+use serde_json::Value;
 use trellis_apps::{__private::SEQUENCE, data};
 use trellis_sessions::{StepError, StepResult};
 
-use super::ValueState;
+use super::{Extension, TrellisWorld};
 
 /// A raw block, whose content is the group `raw`, or an expression in double braces.
 static NAME: LazyLock<Regex> = LazyLock::new(|| {
@@ -15,8 +16,26 @@ static NAME: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the expression is valid")
 });
 
+/// The state of the phrases about requests and values, for the whole scenario.
+#[derive(Default)]
+pub(crate) struct ValueState {
+    /// The headers of requests from now on.
+    pub(crate) headers: BTreeMap<String, String>,
+    /// Recorded values, by name.
+    pub(crate) recorded: BTreeMap<String, Value>,
+}
+
+impl Extension for ValueState {}
+
+/// `text` with the recorded values that it names. If one is unknown, it stays as it is.
+pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
+    let empty = ValueState::default();
+    let state = world.extension::<ValueState>().unwrap_or(&empty);
+    state.fill(text).unwrap_or_else(|_| text.to_owned())
+}
+
 /// The names in `text`, except node variables such as `node.name`.
-pub(super) fn in_text(text: &str) -> Vec<String> {
+pub(crate) fn in_text(text: &str) -> Vec<String> {
     let names = NAME
         .captures_iter(text)
         .filter_map(|found| found.name("name"));
@@ -25,7 +44,7 @@ pub(super) fn in_text(text: &str) -> Vec<String> {
 }
 
 /// The first variable of application files in `text`, such as `node.name`.
-pub(super) fn unfilled(text: &str) -> Option<&str> {
+pub(crate) fn unfilled(text: &str) -> Option<&str> {
     let mut names = NAME
         .captures_iter(text)
         .filter_map(|found| Some(found.name("name")?.as_str()));
@@ -36,13 +55,13 @@ pub(super) fn unfilled(text: &str) -> Option<&str> {
 }
 
 /// Whether it is a valid name for a recorded value.
-pub(super) fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     !text.is_empty() && !text.starts_with(|c: char| c.is_ascii_digit()) && text.chars().all(is_word)
 }
 
 /// The text with a sample in place of each name, for the check before a run.
-pub(super) fn sampled(text: &str) -> String {
+pub(crate) fn sampled(text: &str) -> String {
     let sample =
         |found: &Captures<'_>| found.name("raw").map_or("0", |raw| raw.as_str()).to_owned();
     NAME.replace_all(text, sample).into_owned()
@@ -53,17 +72,17 @@ impl ValueState {
     ///
     /// # Errors
     /// An unknown name.
-    pub(super) fn fill(&self, text: &str) -> StepResult<String> {
+    pub(crate) fn fill(&self, text: &str) -> StepResult<String> {
         Ok(data::fill_text(&self.with_placeholders(text, false)?))
     }
 
     /// The same for a condition or a reference to a value. A value that is its whole literal keeps its type.
-    pub(super) fn fill_condition(&self, text: &str) -> StepResult<String> {
+    pub(crate) fn fill_condition(&self, text: &str) -> StepResult<String> {
         Ok(data::fill_condition(&self.with_placeholders(text, false)?))
     }
 
     /// The same for a regular expression, in which a value matches only itself.
-    pub(super) fn fill_pattern(&self, text: &str) -> StepResult<String> {
+    pub(crate) fn fill_pattern(&self, text: &str) -> StepResult<String> {
         self.fill(text)?;
         let filled = NAME.replace_all(text, |found: &Captures<'_>| {
             regex::escape(&self.fill(&found[0]).unwrap_or_default())
@@ -72,12 +91,12 @@ impl ValueState {
     }
 
     /// The same for JSON.
-    pub(super) fn fill_json(&self, text: &str) -> StepResult<String> {
+    pub(crate) fn fill_json(&self, text: &str) -> StepResult<String> {
         Ok(data::fill_json(&self.with_placeholders(text, false)?))
     }
 
     /// The template for a request, a header, a body or a command. The values are inserted when it is sent.
-    pub(super) fn template(&self, text: &str) -> StepResult<String> {
+    pub(crate) fn template(&self, text: &str) -> StepResult<String> {
         Ok(data::without_comments(&self.with_placeholders(text, true)?))
     }
 

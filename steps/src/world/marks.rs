@@ -10,20 +10,17 @@ use trellis_apps::{
 };
 use trellis_sessions::StepResult;
 
-use super::{NodesRef, names};
-use crate::{
-    phrase::{NodeRef, window::Rise},
-    world::TrellisWorld,
-};
+use super::{TrellisWorld, names};
+use crate::phrase::{NodeRef, NodesRef, Rise};
 
 /// The state of the nodes before one step.
 pub(crate) struct Marks {
     /// The text of the step, for messages.
-    pub(super) step: String,
+    pub(crate) step: String,
     /// The folder of the nodes, which differs for each cluster of a scenario.
     folder: PathBuf,
-    pub(super) logs: LogMarks,
-    pub(super) values: BTreeMap<Rise, Mark>,
+    pub(crate) logs: LogMarks,
+    pub(crate) values: BTreeMap<Rise, Mark>,
 }
 
 impl Marks {
@@ -71,7 +68,7 @@ impl Marks {
     }
 
     /// Says from where a claim that nothing happens counts, since its pass does not show that.
-    pub(super) fn note_window(world: &TrellisWorld) {
+    pub(crate) fn note_window(world: &TrellisWorld) {
         world.journal().note(match Self::of_window(world).next() {
             Some(first) => format!("counting from before the step `{}`", first.step),
             None => "counting from now, without the effects of earlier steps".to_owned(),
@@ -79,7 +76,7 @@ impl Marks {
     }
 
     /// The marks in the window of the current step, in their order.
-    pub(super) fn of_window(world: &TrellisWorld) -> impl Iterator<Item = &Self> {
+    pub(crate) fn of_window(world: &TrellisWorld) -> impl Iterator<Item = &Self> {
         let folder = world.nodes_folder();
         let marks = world.attempt.steps.windows.actions().into_iter();
         marks.filter(move |it| it.folder == folder)
