@@ -146,6 +146,9 @@ pub struct FaultSpan {
     /// Whether clients ran from its begin to its end. A short fault may lie between two of their operations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_clients: bool,
+    /// Whether nodes must serve their clients in spite of it, as during a delay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excuses_nothing: bool,
 }
 
 impl Operation {
@@ -337,6 +340,7 @@ impl FaultSpan {
             begin_us,
             end_us,
             has_clients: false,
+            excuses_nothing: false,
         }
     }
 

@@ -287,7 +287,7 @@ impl History {
         let faults = self
             .faults
             .iter()
-            .filter(|fault| fault.begin_us <= outage.end);
+            .filter(|fault| !fault.excuses_nothing && fault.begin_us <= outage.end);
         let arrivals = faults.filter_map(|fault| {
             let end_us = fault.end_us.unwrap_or(u64::MAX);
             // A fault can hold a request back. TCP doubles its pauses, so the request can take as long again to arrive.

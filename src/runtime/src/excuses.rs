@@ -57,6 +57,11 @@ impl<'a> Excuses<'a> {
             .find(|it| it.excuses(node, symptom) && !self.spares(it, node, u64::MAX))
     }
 
+    /// Whether `fault` excuses `symptom` on any node.
+    pub fn are_given_by(fault: &FaultPeriod, symptom: Symptom) -> bool {
+        row(fault.kind).0.contains(&symptom)
+    }
+
     /// The members that have no such fault.
     pub fn lacking(self, symptom: Symptom) -> impl Iterator<Item = &'a NodeName> {
         let names = self.0.members().map(|it| &it.name);
@@ -93,7 +98,7 @@ impl<'a> Excuses<'a> {
         let recovering_us = before(self.0.failover.unwrap_or(RECOVERY));
         let mut faults = self.0.during(recovering_us, *span_us.end());
         let fault = faults.find(|fault| {
-            row(fault.kind).0.contains(&Symptom::Failure)
+            Self::are_given_by(fault, Symptom::Failure)
                 && (fault.begin_us >= before(self.failover())
                     || fault.end_us.is_some_and(|end_us| end_us <= since_us)
                     || node.is_some_and(|node| {

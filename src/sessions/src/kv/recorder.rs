@@ -16,7 +16,10 @@ use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket
 use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
 use trellis_report::{ClusterEvent, Fact, OperationRecord};
-use trellis_runtime::{Cluster, FaultKind, Journal, Timeline, TimelineView};
+use trellis_runtime::{
+    __private::{Excuses, Symptom},
+    Cluster, FaultKind, Journal, Timeline, TimelineView,
+};
 
 use super::{KvError, ReplicaObserver};
 
@@ -158,6 +161,7 @@ impl Recorder {
                 run.contains(&it.begin_us) && it.end_us.is_some_and(|end_us| run.contains(&end_us))
             };
             span.has_clients = runs_us.iter().any(covers);
+            span.excuses_nothing = !Excuses::are_given_by(it, Symptom::Failure);
             span
         });
         spans.collect()
