@@ -154,7 +154,7 @@ impl Deployer for Backend {
 impl NodeControl for Backend {
     async fn place(&self, node: &NodeName, ports: &[PortSpec]) -> Provided<Placement> {
         let mut port = NodePort::at((Ipv4Addr::LOCALHOST, number(node)).into(), "http");
-        port.address.host = "node.invalid".to_owned();
+        "node.invalid".clone_into(&mut port.address.host);
         Ok(Placement {
             ports: [(ports[0].endpoint.clone(), port)].into(),
             config_dir: "/config".into(),

@@ -61,6 +61,7 @@ fn load_that_turns_into_errors_is_unknown_until_the_file_defines_them() {
         check(&app, [HEALTHY; 2], &steps, Pass);
     }
     check("error = '.rc'", [r#"{"rc": 0}"#, CODED], &steps, Violation);
+    check("", [REPORT, TRACED], &steps, Inconclusive);
     check("error = '.rc'", [HEALTHY, BARE], &steps, Pass);
 }
 

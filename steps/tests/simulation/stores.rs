@@ -27,7 +27,7 @@ log = { send = "POST /push/{{ log }}/{{ value }} | .length", poll = "GET /poll/{
 /// How stores report a missing key, each with one of its errors. `#` stands for a number that changes.
 const DIALECTS: [[&str; 2]; 5] = [
     [
-        r#"{"error": "no such user"}"#,
+        r#"{"error": "this user is a stranger"}"#,
         r#"{"error": "master key not found"}"#,
     ],
     [
@@ -246,15 +246,45 @@ fn a_declined_write_is_not_lost() {
 #[test]
 fn a_first_write_with_a_sign_of_an_error_counts_only_if_it_is_read_back() {
     const WARNING: &str = r#"{"error": "a replica is down", "shard": 1}"#;
-    for (read, expected) in [(r#"{"value": "a"}"#, Pass), ("{}", Inconclusive)] {
+    for (write, read, expected) in [
+        (WARNING, r#"{"value": "a"}"#, Pass),
+        (WARNING, "{}", Inconclusive),
+        ("<html>Later", "{}", Inconclusive),
+    ] {
         let steps = format!("Given a cluster of 1 node\n{WRITTEN} on NODE_1");
         let outcome = play(&steps, CLIENT, move |request| {
-            Response::ok(if request.method == "GET" {
-                read
-            } else {
-                WARNING
-            })
+            Response::ok(if request.method == "GET" { read } else { write })
         });
         assert_eq!(outcome.verdict, expected, "{outcome:?}");
+    }
+}
+
+#[test]
+fn only_a_fault_that_excuses_failures_explains_a_missing_message() {
+    for (fault, expected) in [
+        ("I isolate NODE_2", Pass),
+        ("the links of NODE_2 have 5 ms delay", Inconclusive),
+    ] {
+        let steps = format!(
+            "Given a cluster of 2 nodes
+            And 2 clients keep enqueuing to and dequeuing from 1 queue
+            When {fault}
+            And I send POST /drop to NODE_1
+            And I send POST /fail/3 to NODE_1
+            And the clients work for 3 seconds
+            And I send POST /fail/0 to NODE_1
+            And I heal the network
+            And the clients work for 2 seconds
+            Then no acknowledged write is lost"
+        );
+        let mut store = Store {
+            missing: "{}",
+            error: r#"{"error": "busy"}"#,
+            ..Store::default()
+        };
+        let outcome = play(&steps, CLIENT, move |request| {
+            Response::ok(store.respond(request)).after(Duration::from_millis(50))
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
     }
 }

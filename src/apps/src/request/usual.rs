@@ -62,9 +62,18 @@ impl UsualResponses {
 }
 
 impl Usual {
-    /// Whether a response with these `fields` has most of the usual data.
-    pub(crate) fn is_mostly_in(&self, fields: &Fields) -> bool {
+    /// Whether a response with this `sign` and these `fields` is like the earlier ones. A report with errors can turn into a real error.
+    pub(crate) fn includes(&self, sign: Sign, fields: &Fields) -> bool {
+        self.sign == Some(sign) && (self.fields.is_empty() || self.is_mostly_in(fields, 1))
+    }
+
+    /// Whether these `fields` have so much of the usual data that a new sign beside them is only a warning.
+    pub(crate) fn outweighs_sign(&self, fields: &Fields) -> bool {
+        self.is_mostly_in(fields, KEPT_FIELDS_MIN)
+    }
+
+    fn is_mostly_in(&self, fields: &Fields, kept_min: usize) -> bool {
         let kept = self.fields.iter().filter(|it| fields.has(it)).count();
-        kept >= KEPT_FIELDS_MIN && kept > self.fields.len() / 2
+        kept >= kept_min && kept > self.fields.len() / 2
     }
 }

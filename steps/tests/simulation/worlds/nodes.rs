@@ -31,7 +31,7 @@ struct Nodes {
     began: Option<Instant>,
     /// The text of the current step.
     step: String,
-    nodes: Vec<Node>,
+    members: Vec<Node>,
     leader: usize,
     leaderless_since: Option<Instant>,
     second_leader: Option<Range<Instant>>,
@@ -104,14 +104,14 @@ impl System for Nodes {
         if self.step == script::STOP_ALL {
             return;
         }
-        let node = &mut self.nodes[index];
+        let node = &mut self.members[index];
         if node.process == Process::Down && process == Process::Running {
             node.starts += 1;
             node.ready_at = Some(Instant::now() + self.world.start_takes);
             self.facts.has_restarted |= node.starts > 1;
         }
         self.change(|nodes| nodes[index].process = process);
-        if self.nodes.iter().all(|it| it.process == Process::Down) && self.shows(Bug::Volatile) {
+        if self.members.iter().all(|it| it.process == Process::Down) && self.shows(Bug::Volatile) {
             self.data.clear();
             self.facts.is_refuted |= self.facts.acknowledged > 0;
             self.facts.dropped += std::mem::take(&mut self.waiting).len();
@@ -119,7 +119,7 @@ impl System for Nodes {
     }
 
     fn on_network(&mut self, network: &NetworkState) {
-        let all = 0..self.nodes.len();
+        let all = 0..self.members.len();
         let is_cut = |from, to| from != to && network.rule(&name(from), &name(to)).is_cut;
         let is_one_way = |from, to| is_cut(from, to) && !is_cut(to, from);
         self.near_cut = all
@@ -165,7 +165,7 @@ impl Nodes {
             ready_at: None,
         };
         Self {
-            nodes: vec![node; world.nodes],
+            members: vec![node; world.nodes],
             world,
             random,
             began: None,
@@ -197,7 +197,7 @@ impl Nodes {
 
     /// Lets the time of the nodes stand still for the next `length`.
     fn freeze(&mut self, length: Duration) {
-        let starts = self.nodes.iter_mut().flat_map(|it| &mut it.ready_at);
+        let starts = self.members.iter_mut().flat_map(|it| &mut it.ready_at);
         let second = self
             .second_leader
             .iter_mut()
@@ -223,8 +223,8 @@ impl Nodes {
 
     fn change(&mut self, change: impl FnOnce(&mut [Node])) {
         self.elect();
-        change(&mut self.nodes);
-        self.facts.is_leaderless = !self.nodes[self.leader].is_healthy();
+        change(&mut self.members);
+        self.facts.is_leaderless = !self.members[self.leader].is_healthy();
         let since = self.leaderless_since.unwrap_or_else(Instant::now);
         self.leaderless_since = self.facts.is_leaderless.then_some(since);
     }
@@ -236,14 +236,14 @@ impl Nodes {
             && self.has_quorum()
             && !self.shows(Bug::NoFailover)
         {
-            self.leader = self.nodes.iter().position(Node::is_healthy).unwrap();
+            self.leader = self.members.iter().position(Node::is_healthy).unwrap();
             self.leaderless_since = None;
             self.facts.is_leaderless = false;
         }
     }
 
     fn has_quorum(&self) -> bool {
-        2 * self.nodes.iter().filter(|it| it.is_healthy()).count() > self.nodes.len()
+        2 * self.members.iter().filter(|it| it.is_healthy()).count() > self.members.len()
     }
 
     fn shows(&mut self, bug: Bug) -> bool {
@@ -263,7 +263,7 @@ impl Nodes {
             starts,
             ready_at,
             ..
-        } = self.nodes[node];
+        } = self.members[node];
         let words: Vec<&str> = path[1..].split('/').collect();
         let refusal = Response::new(503, "");
         let followers = if node == self.leader || path == "/work" {
@@ -317,7 +317,7 @@ impl Nodes {
     }
 
     fn status(&self, node: usize) -> Response {
-        let is_second = node == (self.leader + 1) % self.nodes.len()
+        let is_second = node == (self.leader + 1) % self.members.len()
             && self
                 .second_leader
                 .as_ref()

@@ -111,7 +111,12 @@ impl NodeClient {
         let sign = Sign::of(body);
         if let Some(sign) = sign {
             let usual = self.cluster.usual.of(kind, request.text());
-            match (purpose, sign, usual.filter(|it| it.sign != Some(sign))) {
+            let fields = Fields::of(body);
+            match (
+                purpose,
+                sign,
+                usual.filter(|it| !it.includes(sign, &fields)),
+            ) {
                 // Probes and steps may ask for any text.
                 (Purpose::Ready | Purpose::Step, Sign::Page | Sign::Line, _) => return false,
                 // Taken for a value or for a missing key, even the first error would blame the store.
@@ -119,7 +124,7 @@ impl NodeClient {
                 _ if sign.is_all_of(body) => return true,
                 (Purpose::Ready, ..) => return false,
                 // A node may add its troubles to its status, as etcd does while it has no leader.
-                (Purpose::Watch, _, Some(other)) => return !other.is_mostly_in(&Fields::of(body)),
+                (Purpose::Watch, _, Some(other)) => return !other.outweighs_sign(&fields),
                 (_, _, Some(_)) => return true,
                 (_, _, None) => {}
             }

@@ -57,7 +57,9 @@ impl MissingKeys {
             Call::Delete { .. } => _ = self.keys.insert(key.to_owned(), false),
             Call::Send { .. } => self.log = Some(key.to_owned()),
             Call::Read { .. } | Call::Dequeue { .. } if value.is_null() => {
-                if !self.is_deleted(key) && !self.wordings.contains_key(request) {
+                let is_new = !self.wordings.contains_key(request);
+                // A deleted key may be reported in another way than one that was never written.
+                if is_new && !self.is_deleted(key) {
                     self.wordings.insert(request.to_owned(), None);
                 }
             }

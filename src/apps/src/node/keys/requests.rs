@@ -174,7 +174,7 @@ impl NodeClient {
         let body = exchange.received.body();
         matches!(exchange.call, Call::Write { .. } | Call::Delete { .. })
             && self.guesses()
-            && matches!(Sign::of(body), Some(Sign::Message | Sign::Flag))
+            && Sign::of(body).is_some_and(|it| it != Sign::Line)
             && !self.was_written(exchange.call, body.trim_end())
             && !Fields::of(body)
                 .names()

@@ -141,7 +141,7 @@ async fn no_reader_takes_an_error_for_a_value() {
         (
             "only pages",
             answering(200, "text/html", "<html>Later</html>"),
-            "ready poll step load write read",
+            "ready poll step load read",
         ),
     ] {
         let node = serving(router).await;
