@@ -136,7 +136,7 @@ async fn no_reader_takes_an_error_for_a_value() {
         (
             "deep JSON",
             json(200, &("[".repeat(200) + &"]".repeat(200))),
-            "load write",
+            "load write read",
         ),
         (
             "only pages",
