@@ -20,7 +20,7 @@ function chartsOf(attempt) {
     const isLatency = field.endsWith('_us');
     // A second without answers has no latency.
     const shifted = points.map(([at, value]) => /** @type {Point} */ ([at - REQUESTS_WINDOW_US, isLatency && !value ? NaN : value]));
-    return /** @type {[string, Point[]]} */ ([field.replace('_us', ''), shifted]);
+    return /** @type {[string, Point[]]} */ ([fields.length > 1 ? field.replace('_us', '') : '', shifted]);
   }));
   const format = (/** @type {number} */ value) => `${Number.isInteger(value) ? value : +value.toPrecision(4)}`;
   /** @type {[string, Point[]][]} */
@@ -30,8 +30,15 @@ function chartsOf(attempt) {
     { title: 'Latency', lines: requests('p50_us', 'p99_us'), format: duration, isOfCluster: true },
     { title: 'Slowest answer', lines: slowest, format: duration },
     { title: 'Requests a second', lines: requests('answered', 'failed'), format, isOfCluster: true },
+    { title: 'Requests that Trellis could not send', lines: requests('skipped'), format, isOfCluster: true, isMinor: true },
+    { title: 'Delay before Trellis sent a request', lines: requests('left_late_us'), format: duration, isOfCluster: true, isMinor: true },
   ];
-  const others = [...rest.keys()].map(title => ({ title, lines: take(title), format, isMinor: /^(chain|packets|reorg) /.test(title) }));
+  const others = [...rest.keys()].map(key => {
+    // The other charts have the names that the application file gives to its values.
+    const isMinor = /^(chain|packets|reorg) /.test(key);
+    const title = isMinor ? key.replaceAll('_', ' ').replace(/^./, first => first.toUpperCase()) : key;
+    return { title, lines: take(key), format, isMinor };
+  });
   return [...clientCharts(attempt), ...main, ...others].filter(chart => chart.lines.length);
 }
 

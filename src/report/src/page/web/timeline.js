@@ -4,6 +4,9 @@
 const ROW = 22, CHART = 64, CHARACTER = 7, MARGIN = 10;
 /** With more rows of faults than these, a name that does not fit shows only under the pointer. */
 const FAULT_ROWS = 6;
+/** A shorter drag, in pixels, is a click. */
+const DRAG_MIN = 6;
+const ZOOMED_MIN_US = 1000;
 /** @type {Map<unknown, string>} */
 const STATE_COLOURS = new Map([['running', 'good'], ['starting', 'warn'], ['paused', 'warn'], ['stopped', 'idle']]);
 
@@ -19,7 +22,10 @@ class Timeline {
     this.colour = colour;
     this.charts = chartsOf(attempt);
     this.faults = faultsOf(attempt);
-    this.length = Math.max(attempt.until_us - attempt.from_us, 1);
+    this.whole = Math.max(attempt.until_us - attempt.from_us, 1);
+    // The part of the attempt that is shown.
+    this.from = attempt.from_us;
+    this.length = this.whole;
     this.at = attempt.from_us;
     this.width = this.left = this.y = 0;
     this.showsMinor = false;
@@ -28,10 +34,7 @@ class Timeline {
       id: 'axis', tabindex: 0, role: 'slider', 'aria-label': 'Time in seconds', 'aria-valuemax': offset(attempt, attempt.until_us),
     });
     this.values = html('p', { id: 'values' });
-    this.axis.onclick = event => {
-      const x = event.clientX - this.axis.getBoundingClientRect().left;
-      select(attempt.from_us + (x - this.left) / (this.width - this.left - MARGIN) * this.length);
-    };
+    this.followPointer(select);
     this.axis.onkeydown = event => {
       const share = { ArrowLeft: -0.01, ArrowRight: 0.01, Home: -1, End: 1 }[event.key];
       if (!share || event.altKey) return;
@@ -44,8 +47,56 @@ class Timeline {
       this.showsMinor = more.hidden = true;
       this.draw();
     };
-    const hint = html('span', { class: 'hint' }, 'Click to select a time');
-    this.element = html('section', {}, html('h2', {}, 'Time axis', hint), this.axis, minor.length > 0 && more, this.values);
+    const hint = html('span', { class: 'hint' }, 'Click to select a time, drag to zoom');
+    const heading = html('h2', {}, 'Time axis', hint,
+      this.zoomButton('zoom-in', 'Zoom in', 0.5), this.zoomButton('zoom-out', 'Zoom out', 2), this.zoomButton('zoom-all', 'Show all', Infinity));
+    this.element = html('section', {}, heading, this.axis, minor.length > 0 && more, this.values);
+  }
+
+  /** A click selects a time, and a drag zooms into its range. @param {(at: number) => void} select */
+  followPointer(select) {
+    const { axis } = this;
+    const range = svg('rect', { class: 'range', y: 18, height: '100%' });
+    const position = (/** @type {MouseEvent} */ event) => event.clientX - axis.getBoundingClientRect().left;
+    const time = (/** @type {number} */ x) => this.from + Math.max(x - this.left, 0) / (this.width - this.left - MARGIN) * this.length;
+    let start = 0;
+    axis.onpointerdown = event => {
+      start = position(event);
+      if (event.button === 0) axis.setPointerCapture(event.pointerId);
+    };
+    axis.onpointermove = event => {
+      if (!axis.hasPointerCapture(event.pointerId)) return;
+      range.setAttribute('x', `${Math.min(start, position(event))}`);
+      range.setAttribute('width', `${Math.abs(position(event) - start)}`);
+      axis.append(range);
+    };
+    axis.onlostpointercapture = () => range.remove();
+    axis.onpointerup = event => {
+      if (!axis.hasPointerCapture(event.pointerId)) return;
+      const end = position(event);
+      if (Math.abs(end - start) < DRAG_MIN) select(time(end));
+      else this.zoom((time(start) + time(end)) / 2, Math.abs(time(end) - time(start)));
+    };
+  }
+
+  /** @param {string} id @param {string} label @param {number} factor */
+  zoomButton(id, label, factor) {
+    const button = html('button', { class: 'hint link', id }, label);
+    button.onclick = () => this.zoom(this.isShown(this.at) ? this.at : this.from + this.length / 2, this.length * factor);
+    return button;
+  }
+
+  /** Shows that much time around `middle`, within the attempt. @param {number} middle @param {number} length */
+  zoom(middle, length) {
+    const { from_us } = this.attempt;
+    this.length = Math.min(Math.max(Math.round(length), ZOOMED_MIN_US), this.whole);
+    this.from = Math.min(Math.max(Math.round(middle - this.length / 2), from_us), from_us + this.whole - this.length);
+    this.draw();
+  }
+
+  /** Whether a part of that time is on the axis. Without a zoom, times outside the attempt are at its ends. @param {number} from */
+  isShown(from, to = from) {
+    return this.length === this.whole || (to >= this.from && from <= this.from + this.length);
   }
 
   /** Draws all rows at the current width. */
@@ -78,13 +129,19 @@ class Timeline {
     this.axis.setAttribute('height', `${this.y + 4}`);
     this.cursor.setAttribute('y2', `${this.y}`);
     this.axis.append(this.cursor);
-    this.show(this.at);
+    this.placeCursor();
+  }
+
+  placeCursor() {
+    for (const end of ['x1', 'x2']) this.cursor.setAttribute(end, `${this.x(this.at)}`);
+    this.cursor.setAttribute('visibility', this.isShown(this.at) ? 'visible' : 'hidden');
   }
 
   /** Moves the cursor, and lists the values at its time. @param {number} at */
   show(at) {
     this.at = at;
-    for (const end of ['x1', 'x2']) this.cursor.setAttribute(end, `${this.x(at)}`);
+    if (!this.isShown(at)) this.zoom(at, this.length);
+    this.placeCursor();
     this.axis.setAttribute('aria-valuenow', offset(this.attempt, at));
     const { Leader = {}, Nodes = {} } = this.attempt.states;
     const step = this.attempt.steps.findLastIndex(it => it.status !== 'skipped' && it.from_us <= at && at <= it.to_us);
@@ -107,7 +164,7 @@ class Timeline {
 
   /** @param {number} at */
   x(at) {
-    const share = Math.min(Math.max((at - this.attempt.from_us) / this.length, 0), 1);
+    const share = Math.min(Math.max((at - this.from) / this.length, 0), 1);
     return this.left + share * (this.width - this.left - MARGIN);
   }
 
@@ -119,6 +176,7 @@ class Timeline {
 
   /** @param {number} from @param {number} to @param {string} colour @param {string} title @param {string} text */
   bar(from, to, colour, title, text, row = '') {
+    if (!this.isShown(from, to)) return;
     const x = this.x(from), width = Math.max(this.x(to) - x - 1, 1.5), room = Math.floor((width - 6) / CHARACTER);
     this.axis.append(svg('rect', { x, y: this.y + 3, width, height: ROW - 6, rx: 3, fill: colour, 'data-row': row }, svg('title', {}, title)));
     if (text && room >= Math.min(text.length, 4)) {
@@ -136,12 +194,16 @@ class Timeline {
     this.endRow('Steps');
   }
 
+  shownFaults() {
+    return this.faults.filter(it => this.isShown(it.from_us, it.to_us ?? Infinity));
+  }
+
   /** A fault is often too short to hold its name, which then stands beside it. */
   drawFaults() {
     const top = this.y;
     /** The right end of each row. @type {number[]} */
     const ends = [];
-    for (const { from_us, to_us, value } of this.faults) {
+    for (const { from_us, to_us, value } of this.shownFaults()) {
       const name = shortened(`${value}`, 48), to = to_us ?? this.attempt.until_us, room = name.length * CHARACTER + 8;
       const left = this.x(from_us), right = this.x(to), isInside = right - left > room, isBefore = !isInside && right + room > this.width;
       const free = [...ends, -Infinity].findIndex(end => end <= (isBefore ? left - room : left)), row = Math.min(free, FAULT_ROWS);
@@ -168,13 +230,16 @@ class Timeline {
   /** Failures come last, so that no other mark hides them. @param {Mark[]} marks @param {number} y */
   drawMarks(marks, y) {
     for (const { at_us, kind, text } of marks.toSorted((a, b) => +(a.kind === 'failure') - +(b.kind === 'failure'))) {
+      if (!this.isShown(at_us)) continue;
       const shape = { d: `M${this.x(at_us)} ${y + 5}l5 6l-5 6l-5 -6z`, class: kind, fill: 'var(--tone)', stroke: 'var(--paper)' };
       this.axis.append(svg('path', shape, svg('title', {}, `${offset(this.attempt, at_us)} s: ${text}`)));
     }
   }
 
   /** @param {Chart} chart */
-  drawChart({ title, lines, format, isOfCluster, isLogarithmic, lost = [] }) {
+  drawChart({ title, lines: wholeLines, format, isOfCluster, isLogarithmic, lost = [] }) {
+    /** @type {Chart['lines']} */
+    const lines = wholeLines.map(([name, points]) => [name, points.filter(([at], index) => this.isShown(at, points[index + 1]?.[0] ?? Infinity))]);
     const colour = (/** @type {string} */ name) => (
       isOfCluster ? `var(--${{ failed: 'bad', answered: 'good', ok: 'good', unknown: 'c2', p99: 'ink' }[name] ?? 'idle'})` : this.colour(name));
     const legend = lines.slice(0, 8).map(([name]) => svg('tspan', { dx: 12, fill: colour(name), 'font-weight': 400 }, name));
@@ -188,7 +253,7 @@ class Timeline {
     const low = title === 'Height' || isLogarithmic ? Math.floor(least) : Math.min(least, 0);
     const most = values.reduce((a, b) => Math.max(a, scale(b)), low + 1), high = isLogarithmic ? Math.ceil(most) : most;
     const place = (/** @type {number} */ value) => top + CHART - (scale(value) - low) / (high - low) * CHART;
-    for (const at of lost) this.axis.append(svg('path', { d: `M${this.x(at)} ${top + CHART}l4 7h-8z`, fill: 'var(--bad)', class: 'lost' }));
+    for (const at of lost.filter(it => this.isShown(it))) this.axis.append(svg('path', { d: `M${this.x(at)} ${top + CHART}l4 7h-8z`, fill: 'var(--bad)', class: 'lost' }));
     for (const value of isLogarithmic ? Array.from({ length: high - low + 1 }, (_, index) => 10 ** (low + index)) : [low, high]) {
       this.axis.append(
         svg('line', { x1: this.left, x2: this.width - MARGIN, y1: place(value), y2: place(value), class: 'grid' }),
@@ -211,13 +276,14 @@ class Timeline {
     const { from_us, until_us } = this.attempt;
     const least = this.length / Math.max((this.width - this.left) / 70, 1), power = 10 ** Math.floor(Math.log10(least));
     const tick = power * ([1, 2, 5].find(factor => factor * power >= least) ?? 10);
-    for (let count = 0; count * tick <= this.length; count++) {
+    const hidden = this.from - from_us;
+    for (let count = Math.ceil(hidden / tick); count * tick <= hidden + this.length; count++) {
       const x = this.x(from_us + count * tick), anchor = x > this.width - 24 ? 'end' : 'middle';
       this.axis.prepend(
         svg('line', { x1: x, x2: x, y1: 18, y2: this.y, class: 'grid', opacity: 0.6 }),
-        svg('text', { x, y: 12, 'text-anchor': anchor, class: 'soft' }, `${+(count * tick / 1e6).toPrecision(6)} s`));
+        svg('text', { x, y: 12, 'text-anchor': anchor, class: 'soft' }, `${+(count * tick / 1e6).toPrecision(9)} s`));
     }
-    for (const span of this.faults) {
+    for (const span of this.shownFaults()) {
       const x = this.x(span.from_us);
       this.axis.prepend(svg('rect', { x, y: 18, width: Math.max(this.x(span.to_us ?? until_us) - x, 2), height: this.y - 18, class: 'band' }));
     }

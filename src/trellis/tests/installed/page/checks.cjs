@@ -113,7 +113,7 @@ exports.axis = async page => {
   await search(page, 'became leader', '#filter');
   assert.ok(new Set(await texts(page, '.line .source')).size >= 2, 'two nodes logged that they became the leader');
   await page.click('#minor');
-  await has(page, '#axis .title', 'packets cut');
+  await has(page, '#axis .title', 'Packets cut');
   const request = await expand(page, 8);
   await has(page, `${request} .request`, 'POST /v3/maintenance/status');
   await has(page, `${request} .request`, '{"from": "NODE_2"}');
@@ -181,4 +181,20 @@ exports.million = async (page, { url }) => {
   await has(page, '#values', 'median latency: NODE_2 0.6 ms');
   assert.equal((await page.$$('.band')).length, 10);
   assert.ok((await page.content()).length < 500_000, 'the size of the page has a limit');
+
+  const bands = () => page.$$eval('.band', all => all.map(it => it.getBoundingClientRect().toJSON()));
+  const fault = (await bands())[4];
+  await page.mouse.move(fault.left - 4, fault.top + 5);
+  await page.mouse.down();
+  await page.mouse.move(fault.right + 4, fault.top + 5);
+  await page.mouse.up();
+  const zoomed = await bands();
+  assert.equal(zoomed.length, 1, 'a drag zooms into one fault');
+  assert.ok(zoomed[0].width > 5 * fault.width);
+  await clickBar(page, 'Faults', 0);
+  await has(page, '#values', 'faults: kill of NODE_1');
+  await page.click('#zoom-all');
+  assert.equal((await bands()).length, 10);
+  await page.click('#zoom-in');
+  assert.ok((await bands()).length < 7);
 };
