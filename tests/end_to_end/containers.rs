@@ -314,3 +314,58 @@ fn a_harness_in_a_container_needs_the_network_of_its_host() {
     let (has_passed, output) = test_with("host");
     assert!(has_passed && output.contains("1 passed"), "{output}");
 }
+
+#[test]
+fn network_faults_work_in_a_job_container_with_the_settings_of_the_manual() {
+    const MANUAL: &str = include_str!("../../docs/src/how-to/ci.md");
+    const IMAGE: &str = "trellis-fixture-job";
+    if !has_docker() {
+        return;
+    }
+    let program = env!("CARGO_BIN_EXE_trellis-command");
+    let mut image = Command::new(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../fixtures/shop/base-image"
+    ));
+    assert!(image.args([IMAGE, program]).status().unwrap().success());
+    let trellis = TrellisCommand::new(program);
+    trellis.write_scenario(
+        "Given a cluster of 3 nodes
+        And the nodes agree on a leader within 60 seconds
+        When I isolate the leader
+        And I heal the network
+        Then writes are accepted within 60 seconds",
+    );
+    let (_, settings) = MANUAL.split_once("security_opt = ").unwrap();
+    let settings: Vec<String> =
+        serde_json::from_str(settings.split_inclusive(']').next().unwrap()).unwrap();
+    for user in ["0", "1000"] {
+        let mut job = Command::new("docker");
+        job.args([
+            "run",
+            "--rm",
+            "--pull=never",
+            "--network=none",
+            "--user",
+            user,
+        ]);
+        job.args(settings.iter().map(|it| format!("--security-opt={it}")));
+        job.args([
+            "--tmpfs=/job:exec,mode=1777",
+            "--env=HOME=/job",
+            "--env=TMPDIR=/job",
+        ]);
+        job.arg(format!(
+            "--volume={}:/features:ro",
+            trellis.path("features").display()
+        ));
+        job.args([
+            IMAGE,
+            "sh",
+            "-c",
+            "cd && trellis-command test /features --app=openraft-kv --missing=fail",
+        ]);
+        let output = job.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+}

@@ -276,17 +276,14 @@ impl Host {
     fn create(network: &Arc<Inner>, node: &NodeName, address: Ipv4Addr) -> io::Result<Self> {
         let namespaces = &network.namespaces;
         let namespace = namespaces.open(&Request::Network, None)?;
-        let set = |name: &str| {
-            let request = Request::Set(name.to_owned(), "1".to_owned());
-            namespaces.execute(&request, Some(&namespace))
-        };
-        set("ipv4/conf/all/route_localnet")?;
-        // It only saves useless frames, and a kernel may lack IPv6.
-        let _ = set("ipv6/conf/default/disable_ipv6");
+        // It only saves useless frames. A kernel may lack IPv6, and a container cannot change the setting.
+        let no_ipv6 = Request::Set("ipv6/conf/default/disable_ipv6".to_owned(), "1".to_owned());
+        let _ = namespaces.execute(&no_ipv6, Some(&namespace));
         let raw =
             |family: i32| open_socket(namespaces, &namespace, family.into(), libc::SOCK_RAW.into());
         let netlink = Netlink::new(raw(libc::AF_NETLINK)?);
         let (device, wire_device) = netlink.add_veth("eth0", "wire")?;
+        netlink.route_loopback_addresses(device)?;
         // The loopback device keeps only 127.0.0.0/16, so that other nodes are reached by `eth0`.
         netlink.set_flags(LOOPBACK, LinkFlags::Up)?;
         netlink.remove_address(LOOPBACK, Ipv4Addr::LOCALHOST.into(), 8)?;
@@ -347,7 +344,11 @@ impl Host {
         let name = "ipv4/ip_local_reserved_ports".to_owned();
         let request = Request::Set(name, Vec::from_iter(ports).join(","));
         let namespaces = &self.network.namespaces;
-        namespaces.execute(&request, Some(&self.namespace))
+        match namespaces.execute(&request, Some(&self.namespace)) {
+            // A container has to do without. That is a small risk, since Linux prefers odd ports for listeners and even ones for connections.
+            Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => Ok(()),
+            reserved => reserved,
+        }
     }
 }
 

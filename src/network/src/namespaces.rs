@@ -43,7 +43,7 @@ struct Keeper {
 
 impl Namespaces {
     /// What to do if the system refuses namespaces.
-    pub const REMEDY: &str = "allow unprivileged user namespaces (on Ubuntu: `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`; in a container: `--security-opt seccomp=unconfined --security-opt apparmor=unconfined --security-opt systempaths=unconfined`), or run network faults with `--on docker`";
+    pub const REMEDY: &str = "allow unprivileged user namespaces (on Ubuntu: `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`; in a container: `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`), or run network faults with `--on docker`";
 
     /// Creates the namespaces. Blocks.
     ///

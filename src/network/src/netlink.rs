@@ -86,12 +86,25 @@ impl Netlink {
         self.set(device, LinkAttribute::Mtu(bytes))
     }
 
-    /// Makes `device` accept packets whose answers leave by another device. `/proc/sys` is read-only in a container.
+    /// Makes `device` accept packets whose answers leave by another device.
     pub(crate) fn loosen_reverse_path_filter(&self, device: u32) -> io::Result<()> {
+        const IPV4_DEVCONF_RP_FILTER: u16 = 8;
+        const LOOSE: u32 = 2;
+        self.configure_ipv4(device, IPV4_DEVCONF_RP_FILTER, LOOSE)
+    }
+
+    /// Makes `device` carry packets from and to 127.0.0.0/8.
+    pub(crate) fn route_loopback_addresses(&self, device: u32) -> io::Result<()> {
+        const IPV4_DEVCONF_ROUTE_LOCALNET: u16 = 26;
+        self.configure_ipv4(device, IPV4_DEVCONF_ROUTE_LOCALNET, 1)
+    }
+
+    /// Changes a setting of `/proc/sys/net/ipv4/conf`, which is read-only in a container.
+    fn configure_ipv4(&self, device: u32, setting: u16, value: u32) -> io::Result<()> {
         const IFLA_AF_SPEC: u16 = 26;
-        // Nested attributes, each a length and a type: AF_INET, IFLA_INET_CONF, IPV4_DEVCONF_RP_FILTER.
-        let headers = [16_u16, 2, 12, 1, 8, 8].map(u16::to_ne_bytes);
-        let value = [headers.as_flattened(), &2_u32.to_ne_bytes()].concat();
+        // Nested attributes, each a length and a type: AF_INET, IFLA_INET_CONF, and the setting.
+        let headers = [16, 2, 12, 1, 8, setting].map(u16::to_ne_bytes);
+        let value = [headers.as_flattened(), &value.to_ne_bytes()].concat();
         let attribute = DefaultNla::new(IFLA_AF_SPEC, value);
         self.set(device, LinkAttribute::Other(attribute))
     }

@@ -201,6 +201,25 @@ fn the_check_refuses_faults_that_cannot_work() {
     );
 }
 
+/// Containers mount it that way.
+#[test]
+fn network_faults_work_with_a_read_only_proc_sys() {
+    let Some(trellis) = with_devchain() else {
+        return;
+    };
+    if !has(&["unshare", "-Urm", "true"], "apt-get install util-linux") {
+        return;
+    }
+    trellis.write("apps/caller.toml", CALLER);
+    trellis.write_scenario(
+        "Given the application is \"caller\"\nAnd a cluster of 1 node\nWhen I isolate NODE_1",
+    );
+    let script = "mount --bind -o ro /proc/sys /proc/sys && exec \"$0\" test features/a.feature --missing fail --state state";
+    let mut call = Command::new("unshare");
+    call.args(["-Urm", "sh", "-c", script, env!("CARGO_BIN_EXE_trellis")]);
+    Printed::from(call.current_dir(trellis.path("")).output().unwrap()).assert(0, &["1 passed"]);
+}
+
 #[test]
 fn denied_namespaces_are_reported_before_the_run_with_the_remedy() {
     let Some(trellis) = with_app(SLEEPER) else {
