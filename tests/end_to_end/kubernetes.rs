@@ -59,10 +59,14 @@ fn foreign_pods(
         "[run]\non = 'kubernetes'\nbuild_images = true\nkube_pod = 'pod.yaml'",
     );
     let cluster = trellis.up(&[spec, &["--config=up.toml", "--name", name]].concat());
-    let namespace = kubectl(&format!(
+    (cluster, namespace_of(name))
+}
+
+/// The namespace of the latest pod with the label `app=NAME`.
+fn namespace_of(name: &str) -> String {
+    kubectl(&format!(
         "get pods -A -l app={name} --sort-by=.metadata.creationTimestamp -o jsonpath={{.items[-1].metadata.namespace}}"
-    ));
-    (cluster, namespace)
+    ))
 }
 
 /// Waits until no namespace or cluster role has `part` in its name.
@@ -312,4 +316,46 @@ fn a_port_forward_alone_is_not_an_open_port() {
     trellis
         .call(&["test"])
         .assert(1, &["no process listens on port http"]);
+}
+
+#[test]
+fn a_pod_that_the_cluster_removes_is_not_blamed_on_the_system() {
+    let Some(trellis) = project() else { return };
+    let label = format!("removed-{}", std::process::id());
+    trellis.write(
+        "pod.yaml",
+        &json!({ "metadata": { "labels": { "app": label } } }).to_string(),
+    );
+    let eviction =
+        json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": "node-1" } });
+    trellis.write("eviction.json", &eviction.to_string());
+    let evict = format!(
+        "create --raw /api/v1/namespaces/NAMESPACE/pods/node-1/eviction -f {}",
+        trellis.path("eviction.json").display()
+    );
+    for (step, removal, reason) in [
+        (
+            "Then NODE_1 ends by itself within 60 seconds",
+            "-n NAMESPACE delete pod node-1 --wait=false",
+            "its pod was deleted",
+        ),
+        (
+            "When the cluster runs for 60 seconds",
+            evict.as_str(),
+            "its pod was evicted (EvictionByEvictionAPI",
+        ),
+    ] {
+        trellis.write_scenario(&format!(
+            "Given a cluster of 1 node\nThen NODE_1 is running\n{step}"
+        ));
+        let mut run = trellis.start(&["test", "--kube-pod=pod.yaml"]);
+        run.wait_for("Then NODE_1 is running");
+        kubectl(&removal.replace("NAMESPACE", &namespace_of(&label)));
+        let (code, printed) = run.wait();
+        assert_eq!(code, Some(1), "{printed}");
+        assert!(
+            printed.contains("kind: environment") && printed.contains(reason),
+            "{printed}"
+        );
+    }
 }

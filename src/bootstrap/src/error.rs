@@ -11,7 +11,7 @@ use trellis_domain::{
 
 use crate::{
     AttachError, DynError, ExitReport, ForeignListener, Missing, NodeReadiness, PatchError,
-    ProviderError, ValidationError,
+    ProviderError, ValidationError, disruption::is_disruption,
 };
 
 /// A failed start of a cluster. All started resources have been removed.
@@ -246,6 +246,9 @@ impl BootstrapError {
                 .downcast_ref()
                 .map_or(VerdictKind::Mistake, Self::verdict_kind),
             Self::Membership { .. } => VerdictKind::Violation,
+            Self::Exited { report, .. } if is_disruption(&report.status) => {
+                VerdictKind::Environment
+            }
             // Until a cluster has run, a broken node looks the same as a wrong command line or probe.
             Self::Exited { .. }
             | Self::NotReady { .. }

@@ -14,6 +14,7 @@ mod compatibility;
 mod delegate;
 mod deployer;
 mod discovery;
+mod disruption;
 mod error;
 mod faults;
 mod fleet;
@@ -95,6 +96,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::disruption::{disruption, is_disruption};
     use crate::{DynError, Loss, Supervisor};
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.

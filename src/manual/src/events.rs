@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::time::{MissedTickBehavior, interval, timeout};
-use trellis_bootstrap::{Probe, Progress, in_one_line};
+use trellis_bootstrap::{__private::is_disruption, Probe, Progress, in_one_line};
 use trellis_domain::{NodeHandle, NodeState, Ownership};
 use trellis_runtime::Cluster;
 
@@ -38,6 +38,7 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
 
 fn describe_state(node: &NodeHandle) -> String {
     match (&node.state, &node.instance) {
+        (NodeState::Exited(status), _) if is_disruption(status) => format!("{node} was {status}"),
         (NodeState::Exited(status), _) => format!("{node} ended by itself: {status}"),
         (state, Some(instance)) if state.is_running() => format!("{node} is {state} ({instance})"),
         (state, _) => format!("{node} is {state}"),

@@ -119,7 +119,9 @@ impl OperationError {
             Self::Provider { source, .. } => source.verdict_kind(),
             Self::Bootstrap { source, .. } => match **source {
                 // The cluster runs, so its application file can start a node.
-                BootstrapError::Exited { .. } | BootstrapError::NotReady { .. } => {
+                BootstrapError::Exited { .. } | BootstrapError::NotReady { .. }
+                    if source.verdict_kind() == VerdictKind::Inconclusive =>
+                {
                     VerdictKind::Violation
                 }
                 _ => source.verdict_kind(),

@@ -61,6 +61,8 @@ struct State {
     /// The last incarnation of each node that may end by itself.
     may_end: BTreeMap<NodeName, u32>,
     allows_refusals: bool,
+    /// Whether the environment has terminated a node.
+    is_disrupted: bool,
     /// A folder on the disk that the nodes write to.
     output: Option<PathBuf>,
     logs: BTreeMap<NodeName, LogDigest>,

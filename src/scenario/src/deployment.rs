@@ -152,7 +152,13 @@ impl Deployment {
         let history = self.run.folder().path().join("history.ndjson");
         let dashboard = self.observations.finish(history, failures.is_empty()).await;
         self.owned.halt().await;
-        let incidents = self.context.cluster.journal().failures().into_iter();
+        let journal = self.context.cluster.journal();
+        for Failure { error, .. } in &mut *failures {
+            if let Some(kind) = error.kind() {
+                *error = error.clone().with_kind(journal.blame(kind));
+            }
+        }
+        let incidents = journal.failures().into_iter();
         let incidents = incidents.map(|(kind, event)| StepError::of(kind, event.to_string()));
         failures.extend(incidents.map(|error| Failure::new("nodes", error)));
         if !failures.is_empty() {

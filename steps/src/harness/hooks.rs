@@ -238,6 +238,11 @@ impl Context {
             seed: world.used_seed(),
             reproduction: None,
         };
+        // A cluster may report an eviction only after a step has failed because of it.
+        let failed_as = world
+            .attempt
+            .failed_as
+            .map(|kind| world.attempt.journal.blame(kind));
         let released = world.release().await;
         if passed && !keep && released.is_ok() {
             self.remove_folder(&world.attempt.folder).await;
@@ -252,7 +257,7 @@ impl Context {
             .map(|it| it.kind().unwrap_or(VerdictKind::Environment));
         let of_step = match finished {
             ScenarioFinished::StepPassed => None,
-            ScenarioFinished::StepFailed(..) => Some(world.attempt.failed_as),
+            ScenarioFinished::StepFailed(..) => Some(failed_as),
             ScenarioFinished::StepSkipped => Some(Some(VerdictKind::Mistake)),
             ScenarioFinished::BeforeHookFailed(_) => Some(Some(VerdictKind::Environment)),
         };

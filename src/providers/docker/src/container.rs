@@ -12,12 +12,13 @@ use std::{
 
 use bollard::{
     Docker,
-    models::{ContainerInspectResponse, ContainerState},
+    models::{ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status},
     query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use quick_async_trait::async_trait;
 use trellis_bootstrap::{
+    __private::disruption,
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -172,7 +173,7 @@ impl Container {
         if code.is_some_and(|code| code >= 0 && code != KILLED) {
             self.run.ended_without_kill().await;
         }
-        let mut end = state.map_or_else(RunEnd::because, end_of);
+        let mut end = state.map_or_else(|reason| disruption(&reason), end_of);
         if let Some(advice) = self.advice_on_success.get()
             && end == RunEnd::of_code(0)
         {
@@ -233,8 +234,9 @@ impl Container {
         lines.map_err(io::Error::other)
     }
 
-    /// Waits for the end of the container, even if the engine restarts. The error is the reason for an unknown end.
+    /// Waits for the end of the container, even if the engine restarts. The error says how the engine has caused the end.
     async fn until_ended(&self) -> Result<ContainerState, String> {
+        const REMOVED: &str = "its container was removed";
         let mut disconnected_since = None;
         loop {
             let options = WaitContainerOptions {
@@ -248,17 +250,20 @@ impl Container {
                 .await;
             match self.inspect().await {
                 Ok(seen) => {
-                    let mut state = seen.state.unwrap_or_default();
+                    let state = seen.state.unwrap_or_default();
                     if state.running != Some(true) {
                         if disconnected_since.is_some() {
-                            state.error = Some("the Docker engine was restarted".to_owned());
+                            return Err("the Docker engine was restarted".to_owned());
+                        }
+                        if matches!(state.status, Some(Status::REMOVING | Status::DEAD)) {
+                            return Err(REMOVED.to_owned());
                         }
                         return Ok(state);
                     }
                     disconnected_since = None;
                 }
                 Err(error) if is_missing(&error) => {
-                    return Err("its container was removed".to_owned());
+                    return Err(REMOVED.to_owned());
                 }
                 Err(error) => {
                     let since = *disconnected_since.get_or_insert_with(Instant::now);

@@ -171,7 +171,14 @@ impl NodePod {
     /// Waits for the end of the pod, then reports it.
     async fn watch(self: Arc<Self>, name: String) {
         let (this, pod) = (self.clone(), name.clone());
-        let log = tokio::spawn(async move { this.write_log(&pod).await });
+        let log = tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                // Waiting for its last lines would delay the report, while steps fail for the lack of the node.
+                () = this.pods.removed(&pod) => Ok(()),
+                written = this.write_log(&pod) => written,
+            }
+        });
         let end = self.until_ended(&name).await;
         self.disconnect_helper().await;
         self.run.finish(end, log).await;
@@ -179,7 +186,7 @@ impl NodePod {
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
         let Err(reason) = self.pods.started(pod).await else {
-            let has_started = !self.pods.was_deleted(pod);
+            let has_started = self.pods.removed(pod).now_or_never().is_none();
             self.current().has_started = has_started;
             return self.pods.ended(pod).await;
         };

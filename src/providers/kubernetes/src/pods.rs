@@ -21,7 +21,10 @@ use kube::{
 };
 use tokio::{sync::watch, time::timeout};
 use tracing::warn;
-use trellis_bootstrap::backend::RunEnd;
+use trellis_bootstrap::{
+    __private::{disruption, is_disruption},
+    backend::RunEnd,
+};
 
 use crate::api::CONTAINER;
 
@@ -47,7 +50,7 @@ pub(crate) enum PodState {
     Stuck(String),
     /// Its container runs, at this address.
     Running(Option<IpAddr>),
-    /// Its container has ended, or the pod was deleted.
+    /// Its container has ended, or the pod is being removed.
     Ended(RunEnd),
 }
 
@@ -116,10 +119,12 @@ impl Pods {
         }
     }
 
-    /// Whether `pod` was deleted before its container had ended.
-    pub(crate) fn was_deleted(&self, pod: &str) -> bool {
-        let pods = self.0.borrow();
-        matches!(pods.get(pod), Some(PodState::Ended(end)) if end.status == DELETED)
+    /// Waits until `pod` is deleted or evicted before its container has ended. Cancel-safe.
+    pub(crate) async fn removed(&self, pod: &str) {
+        self.until(pod, |state| {
+            matches!(state, PodState::Ended(end) if is_disruption(&end.status)).then_some(())
+        })
+        .await;
     }
 
     /// Updates the states, also after lost connections. Never returns.
@@ -147,6 +152,10 @@ impl Pods {
 
     fn set(&self, pod: String, state: PodState) {
         self.0.send_if_modified(|pods| {
+            // The first end has the cause: a pod that is deleted after a crash has still crashed.
+            if matches!(pods.get(&pod), Some(PodState::Ended(_))) {
+                return false;
+            }
             let is_new = pods.get(&pod) != Some(&state);
             pods.insert(pod, state);
             is_new
@@ -171,7 +180,11 @@ impl PodState {
         let containers = status.container_statuses.as_deref().unwrap_or_default();
         let ours = containers.iter().find(|it| it.name == CONTAINER);
         let state = ours.or(containers.first()).and_then(|it| it.state.as_ref());
-        if let Some(terminated) = state.and_then(|state| state.terminated.as_ref()) {
+        let terminated = state.and_then(|state| state.terminated.as_ref());
+        if let Some(reason) = removal(pod, terminated) {
+            return Self::Ended(disruption(&reason));
+        }
+        if let Some(terminated) = terminated {
             return Self::Ended(end(terminated));
         }
         let mut inits = status.init_container_statuses.iter().flatten();
@@ -195,9 +208,44 @@ impl PodState {
     fn deleted(self) -> Self {
         match self {
             Self::Ended(_) => self,
-            _ => Self::Ended(RunEnd::because(DELETED)),
+            _ => Self::Ended(disruption(DELETED)),
         }
     }
+}
+
+/// Why the cluster removes the pod, if it does.
+///
+/// A deletion counts from its request on, because the node loses its Service at once, and may take long to end.
+fn removal(pod: &Pod, terminated: Option<&ContainerStateTerminated>) -> Option<String> {
+    let status = pod.status.as_ref()?;
+    let has_failed = status.phase.as_deref() == Some("Failed");
+    let mut conditions = status.conditions.iter().flatten();
+    let target = conditions.find(|it| it.type_ == "DisruptionTarget" && it.status == "True");
+    let reason = match (target, terminated) {
+        (Some(target), _) => because(target.reason.as_deref(), target.message.as_deref()),
+        _ if has_failed && status.reason.is_some() => {
+            because(status.reason.as_deref(), status.message.as_deref())
+        }
+        // The machine has lost the container, as in a reboot.
+        (_, Some(end))
+            if matches!(
+                end.reason.as_deref(),
+                Some("Unknown" | "ContainerStatusUnknown")
+            ) =>
+        {
+            because(end.reason.as_deref(), end.message.as_deref())
+        }
+        _ => {
+            return pod
+                .metadata
+                .deletion_timestamp
+                .as_ref()
+                .map(|_| DELETED.to_owned());
+        }
+    };
+    // The condition alone only announces an eviction, which may be called off.
+    let has_begun = pod.metadata.deletion_timestamp.is_some() || has_failed || terminated.is_some();
+    has_begun.then(|| format!("its pod was evicted ({reason})"))
 }
 
 /// The state of a pod with this waiting container, unless that is just starting.
@@ -298,8 +346,31 @@ mod tests {
         );
         check(
             json!({ "phase": "Failed", "reason": "Evicted", "message": "low on memory" }),
-            PodState::Ended(RunEnd::because("Evicted: low on memory")),
+            PodState::Ended(disruption("its pod was evicted (Evicted: low on memory)")),
         );
+    }
+
+    #[test]
+    fn an_announced_eviction_counts_once_the_container_has_ended() {
+        let announced = |state| {
+            let mut status = container(state);
+            status["conditions"] = json!([{ "type": "DisruptionTarget", "status": "True", "reason": "TerminationByKubelet" }]);
+            status
+        };
+        check(announced(json!({ "running": {} })), PodState::Running(None));
+        check(
+            announced(json!({ "terminated": { "exitCode": 0 } })),
+            PodState::Ended(disruption("its pod was evicted (TerminationByKubelet)")),
+        );
+    }
+
+    #[test]
+    fn a_later_deletion_does_not_hide_a_crash() {
+        let pods = Pods::default();
+        let crashed = PodState::Ended(RunEnd::of_code(3));
+        pods.set("a".to_owned(), crashed.clone());
+        pods.set("a".to_owned(), PodState::Ended(disruption(DELETED)));
+        assert_eq!(pods.0.borrow()["a"], crashed);
     }
 
     #[test]
@@ -310,7 +381,7 @@ mod tests {
         pods.keep(&BTreeSet::from(["a".to_owned()]));
         let all = pods.0.borrow();
         assert_eq!(all["a"], PodState::Running(None));
-        let deleted = PodState::Ended(RunEnd::because("its pod was deleted"));
+        let deleted = PodState::Ended(disruption("its pod was deleted"));
         assert_eq!(all["b"], deleted);
     }
 }

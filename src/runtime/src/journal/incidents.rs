@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use trellis_bootstrap::{ExitReport, in_one_line, is_disk_full};
+use trellis_bootstrap::{__private::is_disruption, ExitReport, in_one_line, is_disk_full};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};
 use trellis_report::ClusterEvent;
 
@@ -47,10 +47,15 @@ impl Journal {
             .send_modify(|state| state.output = Some(folder));
     }
 
-    /// The kind of a failure that is seen now, and `seems` to have this one. No node can work while the disk of the run is full.
+    /// The kind of a failure that is seen now, and `seems` to have this one.
+    ///
+    /// The system is not blamed while the disk of the run is full, or after the environment has terminated a node.
     pub fn blame(&self, seems: VerdictKind) -> VerdictKind {
         let output = self.0.state.borrow().output.clone();
-        if seems == VerdictKind::Violation && output.is_some_and(|it| is_disk_full(&it)) {
+        let is_disrupted = self.0.state.borrow().is_disrupted;
+        if seems == VerdictKind::Violation
+            && (is_disrupted || output.is_some_and(|it| is_disk_full(&it)))
+        {
             return VerdictKind::Environment;
         }
         seems
@@ -120,11 +125,19 @@ impl Journal {
         if !self.close_incarnation(node) {
             return;
         }
+        let instance = node.instance.clone().unwrap_or_default();
+        if is_disruption(&report.status) {
+            self.0.state.send_modify(|state| state.is_disrupted = true);
+            // Unlike an end of its own, no step can expect this and no fault excuses it.
+            let text = format!("{} ({instance}) was {}", node.name(), report.status);
+            self.failed(VerdictKind::Environment, text);
+            return;
+        }
         // In reports, the log follows the status.
         let text = report.to_string();
         let event = ClusterEvent::NodeEnded {
             node: node.name().clone(),
-            instance: node.instance.clone().unwrap_or_default(),
+            instance,
             attempt_us: self.elapsed_us(),
             status: text.lines().next().unwrap_or_default().to_owned(),
             log_lines: report.log.lines.clone(),

@@ -41,15 +41,19 @@ async fn a_pod_that_cannot_start_is_reported_with_the_reason() {
     let cluster = TestCluster::new(kubernetes()).await;
     let name = node("NODE_1");
     cluster.control.place(&name, &[]).await.unwrap();
+    // A registry that closes each connection. It ends with the test program.
+    let registry = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let image = format!("{}/nothing:1", registry.local_addr().unwrap());
+    std::thread::spawn(move || registry.incoming().for_each(drop));
     let command = NodeCommand {
-        image: Some("trellis.invalid/nothing:1".to_owned()),
+        image: Some(image.clone()),
         ..NodeCommand::default()
     };
     cluster.control.launch(&name, &command).await.unwrap();
     let report = cluster.control.exited(&name).await;
     let expected = "its pod cannot start: ";
     assert!(report.status.starts_with(expected), "{report}");
-    assert!(report.status.contains("trellis.invalid"), "{report}");
+    assert!(report.status.contains(&image), "{report}");
     cluster.control.teardown().await.unwrap();
 }
 
