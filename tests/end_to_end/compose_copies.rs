@@ -1,8 +1,11 @@
 //! A Compose project that `docker compose up` starts has a copy that works, or is refused with its line. Skipped without Docker, except in CI.
 
-use std::fs;
+use std::{fs, process::Command};
 
-use test_support::{machine::has_docker, trellis_command::TrellisCommand};
+use test_support::{
+    machine::{has, has_docker},
+    trellis_command::{Printed, TrellisCommand},
+};
 
 use crate::shop_image;
 
@@ -193,4 +196,94 @@ services:
         let failure = "its pre_stop hook `sh -c echo busy; exit 3` ended with exit code 3: busy";
         trellis.call(&["test"]).assert(1, &[failure]);
     }
+}
+
+const LATE_LISTENER: &str = r#"
+services:
+  late:
+    BASE
+    ports: ["80"]
+    command: [sh, -c, "echo up >/tmp/state; sleep 8; httpd -f -h /tmp"]
+  client:
+    BASE
+    command: [sh, -c, "for i in $$(seq 600); do timeout 1 nc late 81; sleep 0.1; done"]
+"#;
+
+#[test]
+fn a_service_behind_a_network_helper_is_ready_only_when_it_listens() {
+    let steps = r#"When I send GET /state to "late"
+        And I isolate "late"
+        And the cluster runs for 3 seconds"#;
+    if let Some(trellis) = project(LATE_LISTENER, steps) {
+        trellis.call(&["test"]).assert(0, &["1 passed"]);
+    }
+}
+
+#[test]
+fn a_service_whose_processes_are_out_of_sight_is_ready_only_when_it_listens() {
+    let Some(trellis) = project(LATE_LISTENER, r#"When I send GET /state to "late""#) else {
+        return;
+    };
+    if !has(&["unshare", "--pid", "true"], "run as root") {
+        return;
+    }
+    let mut job = Command::new("unshare");
+    job.args(["--pid", "--fork", "--mount-proc"]);
+    job.args([
+        env!("CARGO_BIN_EXE_trellis-command"),
+        "test",
+        "--state=state",
+    ]);
+    Printed::from(job.current_dir(trellis.path("")).output().unwrap()).assert(0, &["1 passed"]);
+}
+
+#[test]
+fn a_start_that_would_skip_a_hook_is_refused_with_its_line() {
+    let compose = r#"services:
+  db:
+    pre_start: [{ command: "touch /data/prepared" }]
+    BASE
+    volumes: ["data:/data"]
+    command: [sh, -c, "rm /data/prepared && echo up && sleep 100"]
+volumes:
+  data: {}
+"#;
+    let kill = "Then \"db\" logs \"up\" within 30 seconds\nWhen I kill \"db\"";
+    let Some(trellis) = project(compose, kill) else {
+        return;
+    };
+    let file = trellis.path("compose.yaml");
+    if !has(
+        &["docker", "compose", "-f", file.to_str().unwrap(), "config"],
+        "install Compose 5.3 or newer",
+    ) {
+        return;
+    }
+    trellis.call(&["test"]).assert(0, &["1 passed"]);
+    trellis.write_scenario(&format!("{GIVEN}\n{kill}\nAnd I start \"db\""));
+    let refusal = r#"compose.yaml:3: service "db" has a pre_start hook"#;
+    trellis
+        .call(&["test"])
+        .assert(1, &[refusal, "kind: environment"]);
+}
+
+#[test]
+fn a_removed_container_is_not_blamed_on_the_system() {
+    let label = format!("removed={}", std::process::id());
+    let compose =
+        format!("services:\n  db:\n    BASE\n    command: sleep 100\n    labels: [{label}]");
+    let steps = "Then \"db\" is running\nAnd \"db\" ends by itself within 60 seconds";
+    let Some(trellis) = project(&compose, steps) else {
+        return;
+    };
+    let mut run = trellis.start(&["test"]);
+    run.wait_for("Then \"db\" is running");
+    let remove = format!("docker rm --force $(docker ps --quiet --filter label={label})");
+    Printed::from(Command::new("sh").args(["-c", &remove]).output().unwrap()).assert(0, &[]);
+    let (code, printed) = run.wait();
+    assert_eq!(code, Some(1), "{printed}");
+    assert!(
+        printed.contains("kind: environment") && printed.contains("its container was removed"),
+        "{printed}"
+    );
 }

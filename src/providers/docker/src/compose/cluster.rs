@@ -28,7 +28,7 @@ use super::{
     helpers::helper_of,
     model::ServiceContainer,
     mounts,
-    services::readiness,
+    services::reported_readiness,
 };
 use crate::{
     container::Container,
@@ -67,6 +67,7 @@ struct ProjectCopy {
 struct Service {
     container: Arc<Container>,
     is_node: bool,
+    restart_obstacle: Option<String>,
 }
 
 /// Why the project did not start.
@@ -109,6 +110,7 @@ impl ComposeCluster {
                     log,
                 ),
                 is_node: it.is_node,
+                restart_obstacle: it.restart_obstacle.clone(),
             };
             let container = &service.container;
             container.advice_on_success.get_or_init(|| JOB_ADVICE);
@@ -203,7 +205,7 @@ impl ProjectCopy {
                 let report = service.container.run.exited().await;
                 failure.get_or_insert(failed(report.to_string()));
             } else if health == Some(HealthStatusEnum::UNHEALTHY)
-                && let Probe::NotYet(seen) = readiness(&found)
+                && let Some(Probe::NotYet(seen)) = reported_readiness(&found)
             {
                 failure.get_or_insert(failed(seen));
             }
@@ -317,6 +319,9 @@ impl ContainerNode for ServiceNode {
     ) -> Result<Instance, DynError> {
         let Self { copy, container } = &*self;
         if !request.is_launch {
+            if let Some(obstacle) = &copy.services[container.run.node()].restart_obstacle {
+                return Err(obstacle.clone().into());
+            }
             return Ok(with_container(container, container.start().await?));
         }
         let started = copy.started.get_or_init(|| copy.start_all()).await;
@@ -359,6 +364,7 @@ mod tests {
             suffix: "web-1".to_owned(),
             ports: Vec::new(),
             hooks: Hooks::default(),
+            restart_obstacle: None,
         };
         let cluster =
             ComposeCluster::open(request, docker, "shop".into(), &Value::Null, &[web], None);

@@ -77,14 +77,19 @@ pub(super) struct ServiceContainer {
     pub(super) suffix: String,
     pub(super) ports: Vec<ServicePort>,
     pub(super) hooks: Hooks,
+    /// Why it cannot be started a second time.
+    pub(super) restart_obstacle: Option<String>,
 }
 
 impl Model {
-    /// Its containers, in the order of their services.
+    /// Its containers, in the order of their services. `restart_obstacle` gets the name of a service.
     ///
     /// # Errors
     /// A service whose name is not valid for a node.
-    pub(super) fn containers(&self) -> Result<Vec<ServiceContainer>, DynError> {
+    pub(super) fn containers(
+        &self,
+        restart_obstacle: impl Fn(&str) -> Option<String>,
+    ) -> Result<Vec<ServiceContainer>, DynError> {
         let dependencies = self.services.values().flat_map(|it| &it.depends_on);
         let jobs: BTreeSet<&String> = dependencies
             .filter(|(_, dependency)| dependency.condition == COMPLETED)
@@ -100,6 +105,7 @@ impl Model {
                     suffix: format!("{name}-{replica}"),
                     ports: service.ports.clone(),
                     hooks: service.hooks.clone(),
+                    restart_obstacle: restart_obstacle(name),
                 });
             }
         }
@@ -145,7 +151,7 @@ mod tests {
             "off": {"scale": 0},
         }}))
         .unwrap();
-        let containers = model.containers().unwrap();
+        let containers = model.containers(|_| None).unwrap();
         let shown = containers
             .iter()
             .map(|it| (it.name.as_str(), &*it.suffix, it.is_node));

@@ -33,6 +33,22 @@ pub(super) fn shared(model: &Value) -> Vec<Obstacle> {
     all
 }
 
+/// A hook of `service`, such as `pre_start`, that a later start would skip, since only the first start is that of Compose.
+pub(super) fn skipped_hook(model: &Value, service: &str) -> Option<Obstacle> {
+    let is_hook = |key: &&String| key.starts_with("pre_") || key.starts_with("post_");
+    let mut hooks = model["services"][service]
+        .as_object()?
+        .keys()
+        .filter(is_hook);
+    let hook = hooks.find(|key| !matches!(key.as_str(), "post_start" | "pre_stop"))?;
+    Some(Obstacle {
+        keys: vec!["services".to_owned(), service.to_owned(), hook.clone()],
+        reason: format!(
+            "service {service:?} has a {hook} hook, which Trellis cannot run again; move its command into the entry point, or into a job that the service depends on"
+        ),
+    })
+}
+
 /// Keys below a service, network or volume, each with a reason.
 type Found = Vec<(Vec<String>, String)>;
 

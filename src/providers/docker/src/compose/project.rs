@@ -23,7 +23,7 @@ use super::{
     helpers::{add_helpers, obstacles},
     isolation::isolate,
     model::{Model, ServiceContainer},
-    obstacles::shared,
+    obstacles::{shared, skipped_hook},
 };
 use crate::{engine, helper::Helpers, image::Images};
 
@@ -96,7 +96,8 @@ impl ComposeProject {
             );
             return Err(message.into());
         }
-        let containers = Model::deserialize(&model)?.containers()?;
+        let restart_obstacle = |service: &str| Some(skipped_hook(&model, service)?.describe(files));
+        let containers = Model::deserialize(&model)?.containers(restart_obstacle)?;
         Ok(Self {
             model,
             containers,

@@ -1,24 +1,32 @@
 //! The application `compose`: any service of a Compose project. Readiness depends on its health check, or else on its ports.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Duration};
 
 use bollard::{
     Docker,
     models::{ContainerInspectResponse, HealthStatusEnum},
 };
+use futures::future::join_all;
 use quick_async_trait::async_trait;
-use tokio::sync::OnceCell;
+use tokio::{net::TcpStream, sync::OnceCell, time::timeout};
 use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
+    Address, Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
     SelfDescription,
 };
 use trellis_domain::{AppName, Capability, CapabilitySet, NodeHandle};
 
 use super::{
     PROVIDER,
-    endpoints::{container_of, published},
+    endpoints::{container_of, ports, published},
+    helpers::helper_of,
 };
-use crate::engine;
+use crate::{
+    container::addresses,
+    engine::{self, SERVICE},
+};
+
+/// How long a connection must stay open. The proxy of the engine accepts it, and closes it if nothing listens.
+const OPEN_FOR: Duration = Duration::from_secs(1);
 
 /// Any service of a Compose project. Supports steps about nodes only.
 #[derive(Debug)]
@@ -67,7 +75,18 @@ impl Application for ComposeServices {
         let container = container_of(node)?;
         let docker = self.docker.get_or_try_init(engine::connect).await?;
         let found = docker.inspect_container(&container, None).await?;
-        Ok(readiness(&found))
+        if let Some(probe) = reported_readiness(&found) {
+            return Ok(probe);
+        }
+        let helper = network_helper(docker, &found).await?;
+        Ok(
+            match closed_port(helper.as_ref().unwrap_or(&found)).await? {
+                Some(port) => {
+                    Probe::NotYet(format!("its program does not listen on port {port} yet"))
+                }
+                None => Probe::Ready,
+            },
+        )
     }
 
     async fn identify(&self, _node: &NodeHandle) -> Result<SelfDescription, DynError> {
@@ -75,35 +94,76 @@ impl Application for ComposeServices {
     }
 }
 
-/// Whether a container is ready: by its health check, or else when its program listens on all TCP ports that it publishes.
-pub(super) fn readiness(container: &ContainerInspectResponse) -> Probe {
+/// Whether a container is ready by its state and its health check; `None` if it runs without a health check.
+pub(super) fn reported_readiness(container: &ContainerInspectResponse) -> Option<Probe> {
     let state = container.state.as_ref();
     let status = state.and_then(|state| state.status);
     let status = status.map(|status| status.to_string()).unwrap_or_default();
     if status != "running" {
-        return Probe::NotYet(format!("its container is {status}"));
+        return Some(Probe::NotYet(format!("its container is {status}")));
     }
     let health = state.and_then(|state| state.health.as_ref());
     match health.and_then(|health| health.status) {
-        Some(HealthStatusEnum::HEALTHY) => return Probe::Ready,
+        Some(HealthStatusEnum::HEALTHY) => Some(Probe::Ready),
         Some(status @ (HealthStatusEnum::STARTING | HealthStatusEnum::UNHEALTHY)) => {
             let checks = health.and_then(|health| health.log.as_ref());
             let last = checks.and_then(|checks| checks.last()?.output.as_deref());
             let last = last.unwrap_or("no check has ended yet").trim();
-            return Probe::NotYet(format!("its health check is {status}: {last}"));
+            Some(Probe::NotYet(format!(
+                "its health check is {status}: {last}"
+            )))
         }
-        _ => {}
-    }
-    match closed_port(container) {
-        Some(port) => Probe::NotYet(format!("its program does not listen on port {port} yet")),
-        None => Probe::Ready,
+        _ => None,
     }
 }
 
-/// A published TCP port on which nothing listens in the container, although the proxy of the engine accepts connections.
-///
-/// Only works for an engine on this machine; other ports count as open.
-fn closed_port(container: &ContainerInspectResponse) -> Option<u16> {
+/// The container that has the network and the ports of a service, in a scenario with network faults.
+async fn network_helper(
+    docker: &Docker,
+    container: &ContainerInspectResponse,
+) -> Result<Option<ContainerInspectResponse>, DynError> {
+    let service =
+        |of: &ContainerInspectResponse| of.config.as_ref()?.labels.as_ref()?.get(SERVICE).cloned();
+    let config = container.host_config.as_ref();
+    let Some(owner) = config.and_then(|it| it.network_mode.as_ref()?.strip_prefix("container:"))
+    else {
+        return Ok(None);
+    };
+    let owner = docker.inspect_container(owner, None).await?;
+    let is_helper = service(&owner) == service(container).as_deref().map(helper_of);
+    Ok(is_helper.then_some(owner))
+}
+
+/// A published TCP port on which nothing listens in the network of the container.
+async fn closed_port(container: &ContainerInspectResponse) -> Result<Option<u16>, DynError> {
+    let numbers = published(container);
+    // The table is exact, and the program does not notice that it is read.
+    if let Some(sockets) = socket_table(container) {
+        return Ok(numbers
+            .into_iter()
+            .find(|port| !is_listening(&sockets, *port)));
+    }
+    let mut probes = Vec::new();
+    for number in numbers {
+        let address = addresses(&ports([number], &[])?, container)
+            .into_values()
+            .next();
+        probes.push(async move { (!keeps_connection(&address?).await).then_some(number) });
+    }
+    Ok(join_all(probes).await.into_iter().flatten().next())
+}
+
+async fn keeps_connection(address: &Address) -> bool {
+    let Ok(stream) = TcpStream::connect((address.host.as_str(), address.port)).await else {
+        return false;
+    };
+    let mut byte = [0];
+    let first = timeout(OPEN_FOR, stream.peek(&mut byte)).await;
+    !matches!(first, Ok(Ok(0) | Err(_)))
+}
+
+/// The TCP sockets of the container; `None` if its processes are out of sight, as from a CI job or with Docker Desktop.
+fn socket_table(container: &ContainerInspectResponse) -> Option<String> {
     let id = container.id.as_deref()?;
     let process = container.state.as_ref()?.pid.filter(|pid| *pid > 0)?;
     let process = Path::new("/proc").join(process.to_string());
@@ -112,9 +172,7 @@ fn closed_port(container: &ContainerInspectResponse) -> Option<u16> {
         return None;
     }
     let sockets = ["tcp", "tcp6"].map(|file| fs::read_to_string(process.join("net").join(file)));
-    let sockets: String = sockets.into_iter().flatten().collect();
-    let mut ports = published(container).into_iter();
-    ports.find(|port| !is_listening(&sockets, *port))
+    Some(sockets.into_iter().flatten().collect())
 }
 
 /// Whether a socket of `/proc/PID/net/tcp` listens on `port`, and not on a loopback address only.
