@@ -1,5 +1,7 @@
 //! Templates whose inserted values stay data: in a URL, a JSON body or a command line.
 
+mod paths;
+
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use minijinja::{Environment, Error};
@@ -22,6 +24,8 @@ pub(crate) enum Escape {
     Json,
     /// A part of one argument. Split the result with [`words`].
     Argument,
+    /// Any number of arguments, but a path that Trellis supplies is a part of one.
+    Words,
 }
 
 impl Escape {
@@ -49,7 +53,7 @@ impl Escape {
             let name = OPERANDS.iter().find(|it| **it == name.trim_matches(' '))?;
             let value = operands.get(*name).filter(|it| !it.is_safe())?.as_str()?;
             rendered += &match self {
-                Self::Nothing => value.to_owned(),
+                Self::Nothing | Self::Words => value.to_owned(),
                 Self::Url => percent_encoded(value),
                 Self::Json => inside_json_string(value),
                 Self::Argument => data::placeholder(&value.into()),
@@ -71,12 +75,15 @@ impl Escape {
             LazyLock::new(|| with_json_as_text(engine(percent_encoded)));
         static JSON: LazyLock<Environment<'static>> = LazyLock::new(|| engine(inside_json_string));
         static ARGUMENT: LazyLock<Environment<'static>> =
-            LazyLock::new(|| with_json_as_text(engine(|text| data::placeholder(&text.into()))));
+            LazyLock::new(|| with_json_as_text(command_engine(Escape::Argument)));
+        static WORDS: LazyLock<Environment<'static>> =
+            LazyLock::new(|| command_engine(Escape::Words));
         match self {
             Self::Nothing => &template::ENGINE,
             Self::Url => &URL,
             Self::Json => &JSON,
             Self::Argument => &ARGUMENT,
+            Self::Words => &WORDS,
         }
     }
 }
@@ -113,6 +120,21 @@ fn engine(escape: fn(&str) -> String) -> Environment<'static> {
     engine.set_formatter(move |output, state, value| match value.as_str() {
         Some(text) if !value.is_safe() => Ok(output.write_str(&escape(text))?),
         _ => minijinja::escape_formatter(output, state, value),
+    });
+    engine
+}
+
+fn command_engine(escape: Escape) -> Environment<'static> {
+    let mut engine = template::engine();
+    engine.set_formatter(move |output, state, value| {
+        let inserted = match value.as_str() {
+            Some(text) if escape == Escape::Argument && !value.is_safe() => {
+                data::placeholder(&text.into())
+            }
+            Some(text) => paths::protected(text, state),
+            None => return minijinja::escape_formatter(output, state, value),
+        };
+        Ok(output.write_str(&inserted)?)
     });
     engine
 }

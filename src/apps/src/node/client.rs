@@ -4,6 +4,7 @@ mod command;
 mod exchange;
 mod http;
 pub(crate) mod judge;
+mod proxy;
 mod redirect;
 mod repeated;
 mod shown;
@@ -404,7 +405,7 @@ impl NodeClient {
                 return watched.await;
             }
             Rendered::Command(command, input) => {
-                Box::pin(command::run(command, input.clone(), &self.file.folder))
+                Box::pin(command::run(self, command, input.clone()))
             }
         };
         let answer = timeout(within, answer).await;
@@ -428,9 +429,9 @@ impl NodeClient {
 }
 
 fn escaping(request: &Request, escape: Escape) -> Escape {
-    if request.escapes {
-        escape
-    } else {
-        Escape::Nothing
+    match escape {
+        _ if request.escapes => escape,
+        Escape::Argument => Escape::Words,
+        _ => Escape::Nothing,
     }
 }

@@ -58,7 +58,7 @@ impl NodeClient {
     ) -> Result<Lease, KeyError> {
         let launch = Launch {
             words: self.words(command).map_err(KeyError::Driver)?,
-            folder: &self.file.folder,
+            client: self,
             first,
             start_within,
         };

@@ -8,32 +8,42 @@ use tokio::{
 };
 use trellis_os::Tether;
 
-use super::RequestError;
+use super::{NodeClient, RequestError};
 use crate::{
     data::{self, escape, text::BYTES_MAX},
     file::program_path,
     request::answer::Received,
 };
 
-/// Runs a rendered command. A program with a relative path is in `folder`, or else in the current one. If the call is cancelled, the command is killed with its children.
+impl NodeClient {
+    /// The process of a command, a driver or a console. A program with a relative path is beside the application file, or else in the current folder.
+    pub(in crate::node) fn process(&self, program: &str, arguments: &[String]) -> Command {
+        let beside = program_path(&self.file.folder, program);
+        let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
+        let path = if is_current { program.into() } else { beside };
+        let mut command = Command::new(path);
+        command
+            .args(arguments)
+            .envs(self.proxy_exceptions())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        command
+    }
+}
+
+/// Runs a rendered command. If the call is cancelled, the command is killed with its children.
 pub(super) async fn run(
+    client: &NodeClient,
     command: &str,
     input: Option<String>,
-    folder: &Path,
 ) -> Result<Received, RequestError> {
     let words = escape::words(command);
     let Some((program, arguments)) = words.split_first() else {
         return Err(RequestError::InvalidCommand(data::fill_text(command)));
     };
-    let beside = program_path(folder, program);
-    let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
-    let path = if is_current { program.into() } else { beside };
-    let mut command = Command::new(&path);
-    command
-        .args(arguments)
-        .stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()))
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    let mut command = client.process(program, arguments);
+    command.stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()));
+    let path = command.as_std().get_program().to_owned();
     let (mut child, tether) =
         Tether::spawn(&mut command).map_err(failed(&path.to_string_lossy()))?;
     let output = read(child.stdout.take().expect("it is piped"), program);

@@ -1,12 +1,12 @@
 //! The process of one driver or console, and the lines that it reads and writes.
 
-use std::{fmt, io, mem, path::Path, process::Stdio, time::Duration};
+use std::{fmt, io, mem, process::Stdio, time::Duration};
 
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
-    process::{Child, ChildStdin, ChildStdout, Command},
+    process::{Child, ChildStdin, ChildStdout},
 };
 use trellis_clock::{Instant, timeout};
 use trellis_os::Tether;
@@ -17,8 +17,7 @@ use crate::{
         escape,
         text::{BYTES_MAX, shortened},
     },
-    file::program_path,
-    node::keys::KeyError,
+    node::{client::NodeClient, keys::KeyError},
 };
 
 const SHOWN_CHARS_MAX: usize = 200;
@@ -28,8 +27,7 @@ pub(crate) const MARK: &str = "trellis_end_of_answer";
 /// How a driver is started.
 pub(super) struct Launch<'a> {
     pub(super) words: Vec<String>,
-    /// The base of a relative program.
-    pub(super) folder: &'a Path,
+    pub(super) client: &'a NodeClient,
     pub(super) first: First,
     pub(super) start_within: Duration,
 }
@@ -233,11 +231,6 @@ fn spawn(launch: &Launch<'_>) -> io::Result<(Child, Tether)> {
         .words
         .split_first()
         .ok_or(io::ErrorKind::InvalidInput)?;
-    Tether::spawn(
-        Command::new(program_path(launch.folder, program))
-            .args(arguments)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped()),
-    )
+    let mut command = launch.client.process(program, arguments);
+    Tether::spawn(command.stdin(Stdio::piped()))
 }
