@@ -49,8 +49,10 @@ pub(crate) fn unfilled(text: &str) -> Option<&str> {
         .captures_iter(text)
         .filter_map(|found| Some(found.name("name")?.as_str()));
     names.find(|name| {
-        name.split_once('.')
-            .is_some_and(|(table, _)| is_name(table))
+        name.starts_with("env(")
+            || name
+                .split_once('.')
+                .is_some_and(|(table, _)| is_name(table))
     })
 }
 

@@ -2,15 +2,16 @@
 //!
 //! Unknown names are errors. Nothing is escaped here; see `escape`.
 
+mod encodings;
 pub(crate) mod limits;
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use minijinja::{
     AutoEscape, Environment, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig,
 };
 use trellis_bootstrap::DynError;
+use trellis_settings::process_variable;
 
 /// The variables of a template.
 pub type Variables = BTreeMap<String, Value>;
@@ -21,6 +22,17 @@ pub const SEQUENCE: &str = "sequence";
 pub(super) static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
 
 pub(crate) fn engine() -> Environment<'static> {
+    let mut engine = plain_engine();
+    encodings::add_filters(&mut engine);
+    engine.add_filter("tojson", |value: Value| {
+        to_json(value).map(Value::from_safe_string)
+    });
+    engine.add_function("env", environment_variable);
+    engine
+}
+
+/// Jinja with our settings, but without our filters and functions.
+fn plain_engine() -> Environment<'static> {
     let mut engine = Environment::new();
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| AutoEscape::None);
@@ -29,11 +41,18 @@ pub(crate) fn engine() -> Environment<'static> {
     engine.set_syntax(syntax.build().expect("only the newline is changed"));
     engine.set_debug(true);
     engine.set_fuel(Some(limits::STEPS_MAX));
-    engine.add_filter("base64", |text: String| BASE64_STANDARD.encode(text));
-    engine.add_filter("tojson", |value: Value| {
-        to_json(value).map(Value::from_safe_string)
-    });
     engine
+}
+
+/// `env('RUST_LOG', 'info')`. An empty variable counts as unset, because CI systems pass a missing input that way.
+fn environment_variable(name: String, default: Option<Value>) -> Result<Value, minijinja::Error> {
+    let value = process_variable(&name).filter(|it| !it.is_empty());
+    value.map(Value::from).or(default).ok_or_else(|| {
+        let detail = format!(
+            "the variable {name} is not set; set it, or give a default, as in env('{name}', 'default')"
+        );
+        minijinja::Error::new(ErrorKind::InvalidOperation, detail)
+    })
 }
 
 pub(crate) fn to_json(value: Value) -> Result<String, minijinja::Error> {

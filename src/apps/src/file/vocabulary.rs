@@ -72,6 +72,12 @@ impl Vocabulary {
                 help: "write it into a file, env or a header".to_owned(),
             });
         }
+        if let Some(variable) = name.strip_prefix("env.") {
+            return Some(Unknown {
+                message: format!("unknown variable `{name}`"),
+                help: format!("write env('{variable}', 'default')"),
+            });
+        }
         if !ROOTS.contains(&root) {
             return nearest(name, root, ROOTS.iter().chain(self.operands).copied());
         }

@@ -39,10 +39,12 @@ impl Checker<'_> {
         let values = values.filter_map(|value| Some((value.as_str()?, 0..self.text.len())));
         for (text, span) in texts.chain(headers).chain(values) {
             if let Some(found) = CALL.captures(text) {
-                let (call, name) = (&found[1], found[2].to_lowercase());
+                let call = &found[1];
+                let variable = &found[2];
+                let name = variable.to_lowercase();
                 let message = format!("{call} reads a variable only in `secrets`");
                 let help = format!(
-                    "add secrets.{name} = \"{call}\", and write {{{{ secrets.{name} }}}} into env, a file or a header"
+                    "for a plain variable, write {{{{ env('{variable}', 'default') }}}} where it is used; for a secret, add secrets.{name} = \"{call}\", and write {{{{ secrets.{name} }}}} into env, a file or a header"
                 );
                 return Err(self.at(self.span_of(&span, call), message).with_help(help));
             }

@@ -10,7 +10,8 @@ use crate::file::raw::{RawFile, RawRequest, Spanned};
 /// A tag with one of our variables. Other braces may be data.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
     let roots = "node|nodes|kinds|cluster|values|secrets|needs|app|tls|key|value|member";
-    Regex::new(&format!(r"\{{\{{\s*(?:{roots})\b[^}}]*\}}\}}")).expect("the expression is valid")
+    Regex::new(&format!(r"\{{\{{\s*(?:(?:{roots})\b|env\()[^}}]*\}}\}}"))
+        .expect("the expression is valid")
 });
 
 impl Checker<'_> {
