@@ -82,6 +82,8 @@ pub struct SuiteCheck {
     pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
     /// The selected files that have no scenario.
     pub(crate) empty_files: Vec<PathBuf>,
+    /// The number of scenarios in the selected files whose names or tags do not match.
+    pub(crate) left_out: usize,
     /// The problems, by file and line.
     pub problems: Vec<Problem>,
     /// How many steps the scenarios have, backgrounds not counted.
@@ -148,13 +150,7 @@ pub(crate) fn check_with(
     }
     for file in files {
         let is_step = |text: &str| lookup.is_step(text);
-        let Some(loaded) = load(
-            &file,
-            selection,
-            &is_step,
-            &mut problems,
-            &mut result.empty_files,
-        ) else {
+        let Some(loaded) = load(&file, selection, &is_step, &mut problems, &mut result) else {
             continue;
         };
         for target in ScenarioRef::all(&loaded.feature) {

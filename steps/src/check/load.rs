@@ -17,7 +17,7 @@ use self::{
     placeholders::refuse_unknown_placeholders, retry::RetryTag,
 };
 use super::{
-    Selection,
+    Selection, SuiteCheck,
     problem::{FeatureText, Problem, Problems},
 };
 use crate::phrase::{converted, invisible_in};
@@ -34,13 +34,13 @@ pub(crate) struct LoadedFeature {
 
 /// Reads a feature and keeps the selected scenarios; `None` if it is unreadable or none is selected.
 ///
-/// `is_known` tells whether a text is a step. A file that has no scenario at all is added to `empty`.
+/// `is_known` tells whether a text is a step. An empty file, and the scenarios that filters leave out, are noted in `result`.
 pub(crate) fn load(
     file: &FeatureFile,
     selection: &Selection,
     is_known: &dyn Fn(&str) -> bool,
     problems: &mut Problems,
-    empty: &mut Vec<PathBuf>,
+    result: &mut SuiteCheck,
 ) -> Option<LoadedFeature> {
     let text = match fs::read_to_string(&file.file) {
         Ok(text) => text,
@@ -62,18 +62,20 @@ pub(crate) fn load(
         }
     };
     if document.scenarios().next().is_none() {
-        empty.push(file.name.clone());
+        result.empty_files.push(file.name.clone());
     }
     let lines = file.lines.iter();
     let lines: Vec<Block> = lines.map(|line| Block::at(*line, &document)).collect();
+    let is_at_lines =
+        |pickle: &Pickle<'_>| lines.is_empty() || lines.iter().any(|selected| selected.has(pickle));
     let is_selected = |pickle: &Pickle<'_>| {
         let (path, line) = (file.name.display(), pickle.location().line);
         let title = || format!("{path}:{line}: {}", pickle.name());
-        (lines.is_empty() || lines.iter().any(|selected| selected.has(pickle)))
-            && selection.matches(pickle, title)
+        is_at_lines(pickle) && selection.matches(pickle, title)
     };
     refuse_outlines_without_rows(&document, is_selected, &text, problems);
     let selected: Vec<Pickle<'_>> = document.pickles().filter(is_selected).collect();
+    result.left_out += document.pickles().filter(is_at_lines).count() - selected.len();
     if selection.tags.is_some() {
         // The mistake may be the reason why a scenario is not selected.
         refuse_misspelt_tags(document.pickles(), &text, problems);

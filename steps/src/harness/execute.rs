@@ -43,6 +43,9 @@ impl Harness {
         if let Some(word) = &options.steps {
             return self.list_phrases(options, settings, word, screen);
         }
+        for warning in options.dropped_filters() {
+            screen.error_line(readable::line(&format!("warning: {warning}")));
+        }
         let mut selection = options.selection(&self.features);
         let last = options
             .last_failed
@@ -95,6 +98,7 @@ impl Harness {
             screen.totals("no scenario was selected\n0 passed, 0 failed, 0 skipped");
             return Ok(ExitCode::SUCCESS);
         }
+        summary::left_out(checked.left_out, &options.shown_filters(&selection), screen);
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()

@@ -1,5 +1,7 @@
 //! The command line of the harness: which scenarios run, and the settings for them.
 
+mod filters;
+
 use std::{
     env,
     ffi::OsString,
@@ -18,6 +20,7 @@ use clap::{
 use regex::Regex;
 use trellis_settings::{ColorChoice, RunSettings, Settings, TomlError, ignore_empty_variables};
 
+use self::filters::{TAGS_VARIABLE, Written};
 use super::subset::Shard;
 use crate::check::{Selection, TagFilter};
 
@@ -44,20 +47,24 @@ const REPEAT_MAX: i64 = 10_000;
 #[command(name = "cucumber", disable_version_flag = true, verbatim_doc_comment)]
 #[command(next_help_heading = "Selection", args_override_self = true)]
 pub(crate) struct HarnessOptions {
-    /// Feature files, folders or globs, a file also with a line (`a.feature:12`); any other text is a part of scenario names
+    /// Feature files, folders or globs, a file also with lines (`a.feature:12:30`); any other text is a part of scenario names
     #[arg(value_name = "FEATURES|FILTER")]
     positional: Vec<String>,
     /// Feature files, a folder or a glob; may be repeated
     #[arg(short, long = "input", value_name = "FILE|FOLDER|GLOB[:LINE]")]
     inputs: Vec<String>,
     /// Tag expression, such as '@smoke and not @slow'
-    #[arg(short, long, env = "CUCUMBER_FILTER_TAGS", value_name = "EXPRESSION")]
-    tags: Option<TagFilter>,
+    #[arg(short, long, env = TAGS_VARIABLE, value_name = "EXPRESSION")]
+    tags: Vec<TagFilter>,
+    #[arg(skip)]
+    written_tags: Vec<Written>,
     #[arg(skip)]
     tags_are_from_command_line: bool,
     /// Regular expression for scenario names
     #[arg(short, long, value_name = "REGEX", visible_alias = "scenario-name")]
-    name: Option<Regex>,
+    name: Vec<Regex>,
+    #[arg(skip)]
+    written_names: Vec<Written>,
     /// Skips scenarios with this text in their full name
     #[arg(long, value_name = "FILTER")]
     skip: Vec<String>,
@@ -171,6 +178,8 @@ impl HarnessOptions {
         options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
+        options.written_tags = Written::tags(&matches);
+        options.written_names = Written::given(&matches, "name");
         let format = options.libtest.format.as_deref().filter(|_| options.list);
         if let Some(format) = format.filter(|it| !["pretty", "terse", "json"].contains(it)) {
             let text = format!("--list has no format {format:?}; use pretty, terse or json");
@@ -200,8 +209,8 @@ impl HarnessOptions {
             filters,
             skips: self.skip.clone(),
             exact: self.exact,
-            tags: self.tags.clone().and_then(TagFilter::expression),
-            name: self.name.clone(),
+            tags: self.tags.last().cloned().and_then(TagFilter::expression),
+            name: self.name.last().cloned(),
             allow_empty: self.allow_empty,
         }
     }
@@ -211,8 +220,9 @@ impl HarnessOptions {
     /// `cargo test --workspace FILTER` passes the filter to all test programs, and it matches a test of another one. All other options are meant for this program.
     pub(crate) fn allows_empty(&self, selection: &Selection) -> bool {
         let has_filters = !selection.filters.is_empty() || !selection.skips.is_empty();
-        let has_others =
-            self.tags_are_from_command_line || self.name.is_some() || !selection.inputs.is_empty();
+        let has_others = self.tags_are_from_command_line
+            || !self.name.is_empty()
+            || !selection.inputs.is_empty();
         let is_for_all = self.only_ignored() || (has_filters && !has_others);
         self.allow_empty || (is_for_all && !self.is_standalone)
     }

@@ -73,6 +73,16 @@ pub(crate) fn problems(checked: &SuiteCheck, options: &HarnessOptions, screen: &
     screen.error_line(format_args!("{problems}{place}; nothing was started"));
 }
 
+/// Says how many scenarios do not match the `filters`, since a green run could otherwise be taken for the whole suite.
+pub(crate) fn left_out(count: usize, filters: &str, screen: &Screen) {
+    if count > 0 {
+        let scenarios = counted(count, "scenario");
+        screen.line(readable::line(&format!(
+            "{scenarios} left out by {filters}"
+        )));
+    }
+}
+
 /// Prints the number of killed runs with leftovers. An unreadable ledger does not prevent the run.
 pub(crate) fn abandoned(state: &Path, screen: &Screen) {
     let known = match known_runs(state) {

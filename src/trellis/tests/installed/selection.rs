@@ -1,6 +1,6 @@
 //! A run that would test less than its command line says is not green.
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::trellis_command::{Printed, TrellisCommand};
 
 use super::{SLEEPER, trellis};
 
@@ -64,4 +64,48 @@ fn a_misspelt_folder_of_applications_is_refused() {
     project()
         .call(&["test", "--apps", "aps", "--app", "devchain"])
         .assert(2, &["cannot read the folder of applications", "aps"]);
+}
+
+#[test]
+fn a_filter_that_is_replaced_or_that_leaves_scenarios_out_is_named() {
+    let trellis = project();
+    let check = |variable: &str, arguments: &[&str]| {
+        let mut command = trellis.command(&[&["test", "--dry-run"], arguments].concat());
+        Printed::from(
+            command
+                .env("CUCUMBER_FILTER_TAGS", variable)
+                .output()
+                .unwrap(),
+        )
+    };
+    check("", &["-t", "not @slow", "-t", "@slow"]).assert(
+        0,
+        &[
+            "warning: --tags '@slow' replaces --tags 'not @slow'",
+            "'(not @slow) and (@slow)'",
+            "1 scenario left out by --tags '@slow'",
+        ],
+    );
+    check("", &["-n", "quick", "-n", "one"])
+        .assert(0, &["replaces --name 'quick'", "checked 2 scenarios"]);
+    check("@slow", &[]).assert(0, &["1 scenario left out by CUCUMBER_FILTER_TAGS='@slow'"]);
+    check("@slow", &["-t", "@quick"]).assert(0, &["replaces CUCUMBER_FILTER_TAGS='@slow'"]);
+    let unchanged = check("not @wip", &["-t", "not @wip"]);
+    assert!(
+        unchanged.out.starts_with("checked 2") && unchanged.err.is_empty(),
+        "{unchanged:?}"
+    );
+}
+
+#[test]
+fn a_file_can_be_followed_by_several_lines() {
+    let trellis = project();
+    let scenarios = "Scenario: S\nGiven a cluster of 1 node\n".repeat(3);
+    trellis.write("a.feature", &format!("Feature: F\n{scenarios}"));
+    trellis
+        .call(&["test", "--list", "a.feature:2:6"])
+        .assert(0, &[":2: S", ":6: S", "2 tests"]);
+    trellis
+        .call(&["test", "--list", "a.feature:60:2"])
+        .assert(2, &["ends before that line"]);
 }

@@ -44,7 +44,7 @@ impl Found {
 impl Selection {
     /// Whether the argument `text` is a path or glob rather than a name filter.
     pub fn is_input(text: &str, root: &Path) -> bool {
-        let (path, _) = split_line(text);
+        let (path, _) = split_lines(text);
         is_feature(path) || path.contains('*') || resolve(path, root).is_some()
     }
 
@@ -62,9 +62,12 @@ impl Selection {
             &self.inputs[..]
         };
         for input in inputs {
-            let (path, line) = split_line(input);
+            let (path, lines) = split_lines(input);
             let found = find(path, root)?;
-            if let Some(reason) = found.why_empty(line).filter(|_| !self.inputs.is_empty()) {
+            if let Some(reason) = found
+                .why_empty(lines.iter().copied().max())
+                .filter(|_| !self.inputs.is_empty())
+            {
                 if self.allow_empty {
                     continue;
                 }
@@ -75,16 +78,18 @@ impl Selection {
             for found in found.files {
                 // A file that was removed meanwhile is reported when it is read.
                 let file = found.canonicalize().unwrap_or_else(|_| found.clone());
-                let (name, lines) = (shown(&file, &found, root), line.into_iter().collect());
+                let name = shown(&file, &found, root);
                 match files.get_mut(&file) {
                     // Selecting the whole file overrides selected lines.
-                    Some(known) if known.lines.is_empty() || line.is_none() => known.lines.clear(),
-                    Some(known) => known.lines.extend(line),
+                    Some(known) if known.lines.is_empty() || lines.is_empty() => {
+                        known.lines.clear()
+                    }
+                    Some(known) => known.lines.extend(&lines),
                     None => {
                         let feature = FeatureFile {
                             file: file.clone(),
                             name,
-                            lines,
+                            lines: lines.clone(),
                         };
                         files.insert(file, feature);
                     }
@@ -102,14 +107,20 @@ fn is_feature(path: &str) -> bool {
     extension.is_some_and(|extension| extension.eq_ignore_ascii_case("feature"))
 }
 
-/// `a.feature:12` as path and line.
-fn split_line(input: &str) -> (&str, Option<usize>) {
-    match input.rsplit_once(':') {
-        Some((path, line)) if is_feature(path) => match line.parse() {
-            Ok(line) => (path, Some(line)),
-            Err(_) => (input, None),
-        },
-        _ => (input, None),
+/// `a.feature:12:30` as path and lines.
+fn split_lines(input: &str) -> (&str, Vec<usize>) {
+    let mut path = input;
+    let mut lines = Vec::new();
+    while let Some((rest, line)) = path.rsplit_once(':')
+        && let Ok(line) = line.parse()
+    {
+        path = rest;
+        lines.push(line);
+    }
+    if is_feature(path) {
+        (path, lines)
+    } else {
+        (input, Vec::new())
     }
 }
 
