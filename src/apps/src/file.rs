@@ -120,6 +120,8 @@ pub struct AppFile {
     secrets: BTreeMap<String, String>,
     /// The files of required applications; one node of each starts first.
     pub needs: BTreeMap<String, PathBuf>,
+    /// The kind of each of those nodes that has one.
+    needed_kinds: BTreeMap<String, KindName>,
     phrases: Vec<WrittenPhrase>,
     known: Vocabulary,
     written: written::Written,
@@ -399,6 +401,11 @@ impl AppFile {
             _ => late,
         }
     }
+}
+
+/// The kind as which the entry `name` in the `needs` of `file` starts.
+pub fn needed_kind<'a>(file: &'a AppFile, name: &str) -> Option<&'a KindName> {
+    file.needed_kinds.get(name)
 }
 
 /// A program with a slash is relative to `folder`; any other is searched on `PATH`.

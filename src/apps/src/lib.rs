@@ -49,8 +49,9 @@ pub mod __private {
         json::written_number,
         template::{SEQUENCE, check_functions},
     };
+    pub use crate::file::needed_kind;
     pub use crate::node::{
-        application::with_transport,
+        application::{needed_app, with_transport},
         client::{
             Transport, failure_of_load,
             judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
@@ -60,7 +61,10 @@ pub mod __private {
             answerers::with_answerers,
             doubts::{doubt_of_write, unknown_since},
         },
+        ports::takes_request,
         replica::implied::ImpliedKeys,
     };
-    pub use crate::watch::{awaited::Awaited, guard::look_before_action, marks::Mark};
+    pub use crate::watch::{
+        awaited::Awaited, guard::look_before_action, logs::merged_marks, marks::Mark,
+    };
 }

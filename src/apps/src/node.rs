@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod driver;
 pub(crate) mod keys;
 pub(crate) mod log_scan;
+pub(crate) mod ports;
 pub(crate) mod ready;
 pub(crate) mod replica;
 pub(crate) mod tls;

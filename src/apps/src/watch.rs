@@ -299,8 +299,15 @@ impl Following {
         let known = self.members.replace(Arc::clone(&members));
         if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
             let other_kind = Presence::Absent("of another kind".to_owned());
+            let without_port = Presence::Absent("without that port".to_owned());
+            // If no node has the port, their errors show the mistake.
+            let has_target = members
+                .0
+                .values()
+                .any(|(client, _)| !timelines.claim().skips(client));
             let members = members.0.iter().filter_map(|(name, (client, presence))| {
                 let presence = match client.node() {
+                    _ if has_target && timelines.claim().skips(client) => &without_port,
                     node if timelines.claim().concerns_kind_of(node) => presence,
                     _ if timelines.has(name) => &other_kind,
                     _ => return None,

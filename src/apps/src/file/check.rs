@@ -6,6 +6,8 @@ mod consoles;
 mod environment;
 mod kinds;
 mod literals;
+mod needs;
+mod ports;
 mod provision;
 mod replication;
 mod requests;
@@ -58,6 +60,8 @@ pub(super) struct Checker<'a> {
     uses_tls: Rc<Cell<bool>>,
     /// Whether the kind that is checked has `client.driver`.
     has_driver: bool,
+    /// The kind that is checked.
+    kind: Option<KindName>,
 }
 
 type Checked<T = ()> = Result<T, TomlError>;
@@ -75,6 +79,7 @@ impl<'a> Checker<'a> {
             secret_outputs: secret_outputs.collect(),
             uses_tls: Rc::default(),
             has_driver: false,
+            kind: None,
             source,
             text: &source.text,
             variables: Variables::new(),
@@ -106,6 +111,7 @@ impl<'a> Checker<'a> {
         let mut checker = self.clone();
         checker.known = Vocabulary::of(raw);
         checker.has_driver = raw.client.iter().any(|it| it.get_ref().driver.is_some());
+        checker.kind.clone_from(&own.kind);
         checker.known.outputs.clone_from(&own.outputs);
         checker.variables = sample::variables(raw, own, neighbours, has_outputs);
         let app = variables::of_app(&self.folder());
@@ -193,6 +199,7 @@ impl<'a> Checker<'a> {
             node_values: node_values.collect(),
             secrets: self.secrets(raw)?,
             needs: self.needs(raw)?,
+            needed_kinds: neighbours.needed_kinds(),
             ports: own.ports,
             phrases: Vec::new(),
             known: self.known.clone(),
@@ -307,35 +314,6 @@ impl<'a> Checker<'a> {
         Ok(ports)
     }
 
-    fn needs(&self, raw: &RawFile) -> Checked<BTreeMap<String, PathBuf>> {
-        let mut needs = BTreeMap::new();
-        for (name, text) in &raw.needs {
-            let path = self.folder().join(text.get_ref());
-            if !path.is_file() {
-                let message = format!("cannot find the file {}", path.display());
-                return Err(self.at(text.span(), message));
-            }
-            if is_circular(
-                &path,
-                &mut self.source.file().canonicalize().into_iter().collect(),
-            ) {
-                return Err(self.at(text.span(), "circular dependency in `needs`"));
-            }
-            needs.insert(name.clone(), path);
-        }
-        Ok(needs)
-    }
-
-    /// What templates see of the applications in `needs`.
-    fn needed_outlines(&self, raw: &RawFile) -> Checked<BTreeMap<String, Outline>> {
-        self.refuse_templates(raw)?;
-        let outline = |(name, file): (String, PathBuf)| {
-            let source = Source::load(&file)?;
-            Ok((name, Checker::new(&source).outline(&source.raw, None)?))
-        };
-        self.needs(raw)?.into_iter().map(outline).collect()
-    }
-
     /// Checks a template and renders it for a sample node.
     fn template(&self, text: &str, span: &Range<usize>, scope: Scope) -> Checked<String> {
         let invalid = |error: minijinja::Error| {
@@ -347,7 +325,10 @@ impl<'a> Checker<'a> {
         for name in template::variables_in(text).map_err(invalid)? {
             if let Some(unknown) = self.known.unknown(&name, scope) {
                 let part = self.span_of(span, &name);
-                return Err(self.at(part, unknown.message).with_help(unknown.help));
+                let help = ports::port_in(&name).and_then(|port| self.lost_port(port));
+                return Err(self
+                    .at(part, unknown.message)
+                    .with_help(help.unwrap_or(unknown.help)));
             }
             self.uses_tls
                 .update(|uses| uses || self.known.is_tls(&name));
@@ -434,21 +415,4 @@ fn copied(file: &Path) -> std::io::Result<Content> {
         (false, false) => FileMode::PRIVATE,
     };
     Ok(Content::Bytes(fs::read(file)?, mode))
-}
-
-/// Whether the `needs` of `file` lead back to one of its `dependents`.
-fn is_circular(file: &Path, dependents: &mut Vec<PathBuf>) -> bool {
-    let Ok(path) = file.canonicalize() else {
-        return false;
-    };
-    if dependents.contains(&path) {
-        return true;
-    }
-    let raw = Source::load(file).ok().map(|source| source.raw);
-    dependents.push(path);
-    let mut needed = raw.iter().flat_map(|raw| raw.needs.values());
-    let is_circular =
-        needed.any(|needed| is_circular(&file.with_file_name(needed.get_ref()), dependents));
-    dependents.pop();
-    is_circular
 }

@@ -1,6 +1,6 @@
 //! The kinds of an application file. Each is an application file of its own.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use trellis_domain::{KindName, NodeName};
 use trellis_settings::suggest;
@@ -71,10 +71,11 @@ impl AppFile {
         ))
     }
 
-    /// The names of the roles of all its kinds.
+    /// The names of the roles of all its kinds, each once.
     pub fn roles(&self) -> impl Iterator<Item = &str> {
         let files = self.with_kinds();
-        files.flat_map(|(_, file)| file.roles.keys().map(String::as_str))
+        let roles = files.flat_map(|(_, file)| file.roles.keys().map(String::as_str));
+        roles.collect::<BTreeSet<_>>().into_iter()
     }
 
     /// The condition under which `node` has `role`, if a kind defines that.

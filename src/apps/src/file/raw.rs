@@ -81,7 +81,7 @@ pub(super) struct RawFile {
     #[schemars(with = "Option<String>")]
     pub(super) redelivery_within: Option<Duration>,
     /// The files of applications of which one node starts first.
-    pub(super) needs: BTreeMap<String, Text>,
+    pub(super) needs: BTreeMap<String, Spanned<RawNeed>>,
     /// Names for requests.
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,
     /// Named requests that are polled on every node.
@@ -152,6 +152,22 @@ pub(super) enum RawContent {
     From {
         /// A file to copy, with its mode.
         from: PathBuf,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a file such as \"db.toml\", or { file = \"db.toml\", kind = \"primary\" }"
+)]
+pub(super) enum RawNeed {
+    File(String),
+    Long {
+        /// The application file.
+        file: String,
+        /// The kind as which its node starts.
+        kind: Option<String>,
     },
 }
 
@@ -332,6 +348,21 @@ impl RawFile {
             RawInit::Named { name, .. } => Some(name),
             RawInit::Command(_) => None,
         })
+    }
+}
+
+impl RawNeed {
+    pub(super) fn file(&self) -> &str {
+        match self {
+            Self::File(file) | Self::Long { file, .. } => file,
+        }
+    }
+
+    pub(super) fn kind(&self) -> Option<&str> {
+        match self {
+            Self::File(_) => None,
+            Self::Long { kind, .. } => kind.as_deref(),
+        }
     }
 }
 

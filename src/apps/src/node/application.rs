@@ -244,6 +244,18 @@ pub fn with_transport(app: FileApp, transport: Transport) -> FileApp {
     }
 }
 
+/// The application of `node`, which `app` needs, if a file describes it.
+pub fn needed_app(app: &FileApp, node: &NodeHandle) -> Option<FileApp> {
+    let cluster = node.context.get::<ClusterState>()?;
+    Some(FileApp {
+        file: cluster.file.clone(),
+        logs: None,
+        values: Variables::new(),
+        cluster,
+        ..app.clone()
+    })
+}
+
 /// The template variable `nodes` for commands, with the addresses that the harness uses.
 pub fn nodes_variable<'a>(nodes: impl IntoIterator<Item = &'a NodeHandle>) -> Variables {
     let nodes: Vec<Value> = nodes.into_iter().map(node_variable).collect();

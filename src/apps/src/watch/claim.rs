@@ -22,6 +22,7 @@ pub(crate) use self::{
 use crate::{
     data::{template::Variables, value::ValueRef},
     file::{AppFile, LEADER, kinds::leader_condition},
+    node::client::NodeClient,
     request::{Request, condition::Condition},
     watch::{
         quantifier::Quantifier,
@@ -206,12 +207,19 @@ impl Claim {
 
     /// The node that it is about, if it is a single one.
     pub fn node(&self) -> Option<&NodeName> {
-        match &self.kind {
-            Kind::Has(Quantifier::Node(name), _)
-            | Kind::Answers(Quantifier::Node(name), _)
-            | Kind::Role(Quantifier::Node(name), _)
-            | Kind::Compares(Comparison::RisesBy(_, Quantifier::Node(name))) => Some(name),
+        match self.quantifier()? {
+            Quantifier::Node(name) => Some(name),
             _ => None,
+        }
+    }
+
+    fn quantifier(&self) -> Option<&Quantifier> {
+        match &self.kind {
+            Kind::Has(nodes, _)
+            | Kind::Answers(nodes, _)
+            | Kind::Role(nodes, _)
+            | Kind::Compares(Comparison::RisesBy(_, nodes)) => Some(nodes),
+            Kind::Compares(_) => None,
         }
     }
 
@@ -223,6 +231,20 @@ impl Claim {
     /// Whether it is about the nodes of the kind of `node`.
     pub(crate) fn concerns_kind_of(&self, node: &NodeHandle) -> bool {
         self.kinds.as_ref().is_none_or(|it| it.contains(&node.kind))
+    }
+
+    /// Whether it leaves out the node of `client`, which lacks the port. A claim that names the node or its kind does not, and a majority is one of all nodes.
+    pub(crate) fn skips(&self, client: &NodeClient) -> bool {
+        let counts_all = matches!(
+            self.quantifier(),
+            Some(Quantifier::Node(_) | Quantifier::Majority)
+        );
+        !counts_all
+            && self.kinds.is_none()
+            && self
+                .readings
+                .iter()
+                .all(|it| client.lacks_port_of(&it.request))
     }
 
     /// Whether it is about the success of commands, which are not repeated for a confirmation.

@@ -36,6 +36,11 @@ impl LogMarks {
     }
 }
 
+/// The marks of several clusters together. For a name that two of them have, the later one counts.
+pub fn merged_marks(marks: impl Iterator<Item = LogMarks>) -> LogMarks {
+    LogMarks(marks.flat_map(|it| it.0).collect())
+}
+
 /// An incremental search in the output of nodes, without its colour codes and without the markers of the harness.
 ///
 /// A log that cannot be read, or of which a part was removed, does not show that a text is absent.

@@ -120,7 +120,11 @@ impl Checker<'_> {
     }
 
     /// Each kind, with the fields that it inherits.
-    fn merged(&self, raw: &RawFile, written: &Table) -> Checked<BTreeMap<KindName, RawFile>> {
+    pub(super) fn merged(
+        &self,
+        raw: &RawFile,
+        written: &Table,
+    ) -> Checked<BTreeMap<KindName, RawFile>> {
         let mut merged = BTreeMap::new();
         if raw.kinds.is_empty() {
             return Ok(merged);
@@ -135,7 +139,8 @@ impl Checker<'_> {
             }
             let mut fields = written.clone();
             Heir::Kind.merge(&mut fields, keys.clone());
-            let file = raw.overridden(kind.get_ref(), &keys, &fields);
+            let mut file = raw.overridden(kind.get_ref(), &keys, &fields);
+            file.drop_uses_of_lost_ports(raw, kind.get_ref());
             merged.insert(self.word(name, kind.span())?, file);
         }
         Ok(merged)

@@ -18,7 +18,6 @@ impl Checker<'_> {
     pub(super) fn refuse_templates(&self, raw: &RawFile) -> Checked {
         let texts = [
             ("`install`", raw.install.iter().collect::<Vec<_>>()),
-            ("`needs`", raw.needs.values().collect()),
             ("`replica`", raw.replica.values().collect()),
             (
                 "`identity`",

@@ -58,7 +58,9 @@ impl Checker<'_> {
             return Ok(());
         }
         let message = format!("unknown port {port}");
-        let help = suggest(port, ports.iter().map(String::as_str));
+        let help = self
+            .lost_port(port)
+            .unwrap_or_else(|| suggest(port, ports.iter().map(String::as_str)));
         Err(self.at(self.span_of(span, port), message).with_help(help))
     }
 

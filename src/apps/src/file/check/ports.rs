@@ -1,0 +1,78 @@
+//! Kinds that lack a port of their file, such as a worker beside a web service.
+
+use super::Checker;
+use crate::{
+    data::template,
+    file::raw::{RawFile, RawRequest, Spanned},
+    request::Request,
+};
+
+impl RawFile {
+    /// Removes from a kind what it has inherited from `file` and cannot use for want of a port. Its `own` entries stay, so that the check refuses them.
+    pub(super) fn drop_uses_of_lost_ports(&mut self, file: &Self, own: &Self) {
+        let is_lost =
+            |port: &String| file.ports.contains_key(port) && !self.ports.contains_key(port);
+        if !file.ports.keys().any(is_lost) {
+            return;
+        }
+        let fits = |request: &Spanned<RawRequest>| !request.get_ref().ports().iter().any(is_lost);
+        self.requests
+            .retain(|name, request| own.requests.contains_key(name) || fits(request));
+        self.watch
+            .retain(|name, request| own.watch.contains_key(name) || fits(request));
+        self.env.retain(|name, text| {
+            own.env.contains_key(name) || !ports_in(text.get_ref()).iter().any(is_lost)
+        });
+        // The list runs once, as a whole, against a node of another kind.
+        if own.setup.is_empty() && !self.setup.iter().all(fits) {
+            self.setup.clear();
+        }
+    }
+}
+
+impl RawRequest {
+    /// None for an invalid request, which the check reports.
+    fn ports(&self) -> Vec<String> {
+        let request = match self {
+            Self::Short(text) => Request::parse(text),
+            Self::Long { request, body, .. } => {
+                Request::parse(request).map(|parsed| body.iter().fold(parsed, Request::with_body))
+            }
+        };
+        request.map(|it| it.ports()).unwrap_or_default()
+    }
+}
+
+impl Request {
+    /// The port that it is sent to, and the members of `node` in its templates, which may be ports.
+    pub(crate) fn ports(&self) -> Vec<String> {
+        let named = self.templates().into_iter().flat_map(ports_in);
+        named.chain(self.port().map(str::to_owned)).collect()
+    }
+}
+
+impl Checker<'_> {
+    /// The advice for an unknown `port` that the file has, but not the kind that is checked.
+    pub(super) fn lost_port(&self, port: &str) -> Option<String> {
+        let kind = self.kind.as_ref()?;
+        let is_lost = self.source.raw.ports.contains_key(port)
+            && self.known.ports.iter().all(|it| it != port);
+        is_lost.then(|| {
+            format!("the kind {kind} has no port {port}, and inherits each field that it does not set; set this field in [kinds.{kind}], without that port")
+        })
+    }
+}
+
+/// `http` for the variable `node.http.listen`.
+pub(super) fn port_in(variable: &str) -> Option<&str> {
+    variable.strip_prefix("node.")?.split('.').next()
+}
+
+fn ports_in(text: &str) -> Vec<String> {
+    let variables = template::variables_in(text).unwrap_or_default();
+    variables
+        .iter()
+        .filter_map(|it| port_in(it))
+        .map(str::to_owned)
+        .collect()
+}

@@ -1,0 +1,35 @@
+//! Which nodes a request is meant for, in an application whose kinds have different ports.
+
+use super::client::NodeClient;
+use crate::request::Request;
+
+/// Whether the kind of the node of `client` has `request` and its port.
+pub fn takes_request(client: &NodeClient, request: &Request) -> bool {
+    request.for_kind(client.node().kind.as_ref()).is_ok() && !client.lacks_port_of(request)
+}
+
+impl NodeClient {
+    /// Whether `request` needs a port that only other kinds have.
+    ///
+    /// A port that no kind has is a mistake, and so is one that a borrowed node should have. Both are reported when the request is sent.
+    pub(crate) fn lacks_port_of(&self, request: &Request) -> bool {
+        let is_of_other_kinds = |port: &str| {
+            let mut all = self
+                .cluster
+                .file
+                .with_kinds()
+                .flat_map(|(_, file)| &file.ports);
+            self.node().kind.is_some()
+                && self
+                    .file
+                    .ports
+                    .iter()
+                    .all(|it| it.endpoint.as_str() != port)
+                && all.any(|it| it.endpoint.as_str() == port)
+        };
+        match request.for_kind(self.node().kind.as_ref()) {
+            Ok(own) => own.port().is_some_and(is_of_other_kinds),
+            Err(_) => request.ports().iter().any(|it| is_of_other_kinds(it)),
+        }
+    }
+}
