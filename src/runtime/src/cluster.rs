@@ -56,6 +56,7 @@ pub(crate) struct Inner {
     pub(crate) journal: Journal,
     timeline: Timeline,
     pub(crate) logs: NodeLogs,
+    pub(crate) dependencies: OnceLock<Vec<Cluster>>,
     /// Its network, if it was started with support for faults.
     pub(crate) links: Option<Arc<Links>>,
     /// Cloned by each start that runs in the background.
@@ -146,6 +147,7 @@ impl Cluster {
                 journal,
                 timeline,
                 logs,
+                dependencies: OnceLock::new(),
                 links,
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),

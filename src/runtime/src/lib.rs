@@ -5,6 +5,7 @@
 
 mod cluster;
 mod crashes;
+mod dependencies;
 mod error;
 mod excuses;
 mod faults;
@@ -41,5 +42,9 @@ pub use trellis_bootstrap::SharedInventory;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::excuses::{Excuses, Symptom};
+    pub use crate::{
+        dependencies::Dependencies,
+        excuses::{Excuses, Symptom},
+        run::dependency_as,
+    };
 }

@@ -32,7 +32,7 @@ const KEPT_BYTES: (u64, u64) = (4 << 20, 12 << 20);
 /// The logs of the nodes of a cluster. Cheap to clone; clones share the results.
 #[derive(Clone)]
 pub(crate) struct NodeLogs {
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
     alarms: Arc<LogAlarms>,
     /// Knows the patterns of nodes with a kind.
     provisioning: Option<Arc<dyn Provisioning>>,

@@ -134,7 +134,9 @@ impl Timeline {
 
     /// Opens or ends the declared fault `name`. Returns whether that is a change.
     pub(crate) fn set_declared(&self, name: &str, node: &NodeName, is_open: bool) -> bool {
-        let is_changed = self.change(|view, now_us| view.set_declared(name, node, is_open, now_us));
+        let is_changed = self.change(|view, now_us| {
+            view.set_declared(name, node, self.is_dependency, is_open, now_us)
+        });
         self.report_of_node(FaultKind::Declared, node);
         is_changed
     }

@@ -7,10 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use trellis_apps::{AppFile, FileApp};
+use trellis_apps::{__private::needed_kind, AppFile, FileApp};
 use trellis_bootstrap::{Application, Deployer};
 use trellis_domain::{AppName, KindName, NodeName};
-use trellis_runtime::Dependency;
+use trellis_runtime::{__private::dependency_as, Dependency};
 
 use crate::{
     Program, StepResult,
@@ -100,12 +100,23 @@ impl ScenarioApp {
 
     /// The programs that it and its dependencies need on `deployer`, and that this machine lacks.
     pub fn missing(&self, deployer: &dyn Deployer) -> BTreeSet<Program> {
+        self.missing_as(None, deployer)
+    }
+
+    fn missing_as(&self, kind: Option<&KindName>, deployer: &dyn Deployer) -> BTreeSet<Program> {
         let needed = self.needed.iter().flatten();
-        let mut missing: BTreeSet<Program> =
-            needed.flat_map(|(_, app)| app.missing(deployer)).collect();
-        let file = self.file.as_ref().map(|app| &**app.file());
-        missing.extend(lacking(file, &self.programs, deployer));
+        let mut missing: BTreeSet<Program> = needed
+            .flat_map(|(name, app)| app.missing_as(self.kind_of_needed(name, app), deployer))
+            .collect();
+        let file = self.file.as_ref().map(FileApp::file);
+        let file = kind.and_then(|kind| file?.kind(kind).ok()).or(file);
+        missing.extend(lacking(file.map(|it| &**it), &self.programs, deployer));
         missing
+    }
+
+    /// An application in Rust that replaces a needed file has no kinds.
+    fn kind_of_needed(&self, name: &str, needed: &Self) -> Option<&KindName> {
+        needed_kind(self.file.as_ref()?.file(), name).filter(|_| needed.file.is_some())
     }
 
     /// The same for the nodes of each kind of its file.
@@ -134,14 +145,24 @@ impl ScenarioApp {
                 Some(chain) => chain.deploy(&options)?.application(),
                 None => Arc::clone(&app.application),
             };
-            Ok(Dependency::new(
-                name.clone(),
-                application,
-                app.dependencies()?,
+            let dependency = Dependency::new(name.clone(), application, app.dependencies()?);
+            Ok(dependency_as(
+                dependency,
+                self.kind_of_needed(name, app).cloned(),
             ))
         };
         self.needed.iter().flatten().map(dependency).collect()
     }
+}
+
+/// The nodes that `app` needs, directly or not, each with its application.
+pub fn needed_nodes(app: &ScenarioApp) -> Vec<(NodeName, &ScenarioApp)> {
+    let mut nodes = Vec::new();
+    for (name, needed) in app.needed.iter().flatten() {
+        nodes.extend(needed_nodes(needed));
+        nodes.extend(name.to_uppercase().parse().map(|node| (node, needed)));
+    }
+    nodes
 }
 
 /// The programs of `file` and `more` that `deployer` needs and this machine lacks.

@@ -27,6 +27,7 @@ pub use waiter::Waiter;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::app::needed_nodes;
     pub use crate::chain::finality::settle_finality;
     pub use crate::error::{
         background_failure, error_of_panic, fail_in_background, fail_with_all, not_ready,

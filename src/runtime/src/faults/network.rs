@@ -3,7 +3,7 @@
 use quick_async_trait::async_trait;
 use tokio::sync::watch;
 use trellis_domain::{NodeName, Operation};
-use trellis_network::NetworkFault;
+use trellis_network::{Counters, NetworkFault};
 
 use super::{Links, links::ended};
 use crate::{Cluster, Fault, OperationError};
@@ -82,6 +82,10 @@ impl Cluster {
             .unwrap_or_default();
         nodes.retain(|node| self.node(node).is_err() && !awaited.contains(node));
         nodes
+    }
+
+    pub(crate) async fn count_packets(&self) -> Result<Counters, OperationError> {
+        Ok(self.links()?.control.counters().await?)
     }
 
     fn links(&self) -> Result<&std::sync::Arc<Links>, OperationError> {

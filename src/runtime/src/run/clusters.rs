@@ -10,7 +10,9 @@ use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
     PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
 };
-use trellis_domain::{ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec};
+use trellis_domain::{
+    KindName, ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec,
+};
 
 use super::Run;
 use crate::{Cluster, Journal, Timeline};
@@ -20,7 +22,13 @@ use crate::{Cluster, Journal, Timeline};
 pub struct Dependency {
     name: String,
     app: Arc<dyn Application>,
+    kind: Option<KindName>,
     dependencies: Vec<Self>,
+}
+
+/// `dependency`, with a node of this kind.
+pub fn dependency_as(dependency: Dependency, kind: Option<KindName>) -> Dependency {
+    Dependency { kind, ..dependency }
 }
 
 impl Dependency {
@@ -29,6 +37,7 @@ impl Dependency {
         Self {
             name,
             app,
+            kind: None,
             dependencies,
         }
     }
@@ -108,11 +117,13 @@ impl ClusterPlan {
         let Dependency {
             name,
             app,
+            kind,
             dependencies,
         } = dependency.clone();
-        let node = name.to_uppercase().parse();
+        let node = name.to_uppercase().parse::<NodeName>();
         let node =
             node.map_err(|error| BootstrapError::dependency(self.spec.app.as_str(), &name, error))?;
+        let kinds = kind.map(|kind| (node.clone(), kind)).into_iter().collect();
         let sources = ScenarioSources::Managed {
             nodes: vec![ManagedNode::new(node)],
             external: Vec::new(),
@@ -123,7 +134,8 @@ impl ClusterPlan {
             format!("{}-n{number}", self.id),
             self.folder.join("needs").join(name),
         );
-        Ok(Self {
+        let mut plan = Self {
+            kinds,
             dependencies,
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
@@ -131,7 +143,19 @@ impl ClusterPlan {
             ledger: self.ledger.clone(),
             progress: self.progress.clone(),
             ..Self::new(id, spec, app, &folder)
-        })
+        };
+        // The backend with the common network is prepared for all faults already.
+        if self.fault_deployer.is_none() {
+            let nodes = dependency.nodes();
+            plan.operations.clone_from(&self.operations);
+            plan.operations.retain(|it| nodes.contains(&it.node));
+            plan.faults.disk_bytes.clone_from(&self.faults.disk_bytes);
+            plan.faults
+                .disk_bytes
+                .retain(|node, _| nodes.contains(node));
+            plan.faults.disks = !plan.faults.disk_bytes.is_empty();
+        }
+        Ok(plan)
     }
 }
 
@@ -212,6 +236,10 @@ impl Run {
         let cluster =
             Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone(), timeline)
                 .await?;
+        cluster
+            .inner
+            .dependencies
+            .get_or_init(|| owned.all().cloned().collect());
         owned.clusters.push((cluster, plan.logs));
         Ok(())
     }

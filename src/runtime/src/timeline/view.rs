@@ -142,9 +142,10 @@ impl TimelineView {
         }
     }
 
-    /// The open fault of this kind on `node`, which is not a dependency.
+    /// The open fault of this kind on `node`.
     pub fn open_on(&self, kind: FaultKind, node: &NodeName) -> Option<&FaultPeriod> {
-        Some(&self.faults[self.find(kind, node, false)?])
+        self.open()
+            .find(|it| it.kind == kind && it.nodes.contains(node))
     }
 
     /// Opens or ends the declared fault `name`, of which a node can have several. Returns whether that is a change.
@@ -152,6 +153,7 @@ impl TimelineView {
         &mut self,
         name: &str,
         node: &NodeName,
+        is_dependency: bool,
         is_open: bool,
         at_us: u64,
     ) -> bool {
@@ -160,7 +162,7 @@ impl TimelineView {
         let found = self.open.iter().find(|index| is_it(&self.faults[**index]));
         match (found.copied(), is_open) {
             (Some(index), false) => self.end(index, at_us),
-            (None, true) => self.push(kind, name, vec![node.clone()], false, at_us),
+            (None, true) => self.push(kind, name, vec![node.clone()], is_dependency, at_us),
             _ => return false,
         }
         true
