@@ -9,4 +9,4 @@ mod variant;
 
 pub use kinds::FaultKind;
 pub use periodic::{Faults, Kills, NetworkFaults, Pauses, Restarts};
-pub use seeded::{RandomFaults, RecordedRound, Schedule};
+pub use seeded::{RandomFaults, RecordedRound, Schedule, Scope};

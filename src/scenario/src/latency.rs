@@ -2,6 +2,7 @@
 
 mod entry;
 mod expectation;
+mod failures;
 mod lag;
 mod summary;
 mod tally;
@@ -9,7 +10,7 @@ mod tally;
 mod tests;
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -22,6 +23,7 @@ use trellis_domain::NodeName;
 
 pub(crate) use entry::{Entry, Pace};
 pub use expectation::Latency;
+pub use failures::NoFailedRequest;
 pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
 pub(crate) use summary::micros;
@@ -53,6 +55,8 @@ struct State {
     recorded: Instant,
     nodes: Vec<Node>,
     indices: HashMap<NodeName, NodeIndex>,
+    /// The nodes that some workload does not ask.
+    left_out: BTreeSet<NodeName>,
     /// The requests that wait for their answers, and the indices of the empty slots.
     slots: Vec<Option<Waiting>>,
     free: Vec<usize>,
@@ -66,6 +70,7 @@ struct State {
     lag: Lag,
     first_due: Option<Instant>,
     last_error: Option<String>,
+    first_failure: Option<failures::FirstFailure>,
     required: Share,
     may_keep_failing: bool,
     /// How long a request without a limit of its own waits for its answer, and whether there are such requests.
@@ -114,6 +119,7 @@ impl Default for State {
             recorded: Instant::now(),
             nodes: Vec::new(),
             indices: HashMap::new(),
+            left_out: BTreeSet::new(),
             slots: Vec::new(),
             free: Vec::new(),
             unsent: 0,
@@ -123,6 +129,7 @@ impl Default for State {
             lag: Lag::default(),
             first_due: None,
             last_error: None,
+            first_failure: None,
             required: Share::HALF,
             may_keep_failing: false,
             answer_within: ANSWER_WITHIN,
@@ -180,6 +187,25 @@ impl Latencies {
         self.state().is_rate_reported = true;
     }
 
+    /// A workload does not ask these nodes.
+    pub(crate) fn leave_out(&self, nodes: &BTreeSet<NodeName>) {
+        self.state().left_out.extend(nodes.iter().cloned());
+    }
+
+    /// Whether any workload is meant to ask `node`.
+    fn is_target(&self, node: &NodeName) -> bool {
+        let state = self.state();
+        state.indices.contains_key(node) || !state.left_out.contains(node)
+    }
+
+    pub(crate) fn waits_for(&self, node: NodeIndex) -> bool {
+        self.state()
+            .slots
+            .iter()
+            .flatten()
+            .any(|it| it.node == node)
+    }
+
     pub(crate) fn index_of(&self, node: &NodeName) -> NodeIndex {
         let mut state = self.state();
         let State { nodes, indices, .. } = &mut *state;
@@ -217,7 +243,7 @@ impl Latencies {
         state.unsent += count;
         state.all.fail(count);
         state.recent.fail(count);
-        state.last_error = Some(reason);
+        state.note_failure(due, reason);
     }
 
     /// Enters `count` requests that were due from `due` on, and that the harness is too late for.

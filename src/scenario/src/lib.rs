@@ -60,7 +60,7 @@ pub use faults::{
     Schedule,
 };
 pub use file::ScenarioFile;
-pub use latency::{Latencies, Latency, RequestSummary};
+pub use latency::{Latencies, Latency, NoFailedRequest, RequestSummary};
 pub use monitoring::{Monitoring, PrometheusServer, Query};
 pub use observations::{Observable, Observations, Upcoming};
 pub use publishing::Publishing;
@@ -85,8 +85,10 @@ pub use workloads::{
 #[doc(hidden)]
 pub mod __private {
     pub use crate::{
+        faults::Scope,
         observations::checkpoint_for,
         undeclared_faults::UndeclaredFaults,
-        workloads::{requests::kind_without_success, thread::keep_load_on_this_thread},
+        values::values_of_node,
+        workloads::{aim::Aim, requests::kind_without_success, thread::keep_load_on_this_thread},
     };
 }

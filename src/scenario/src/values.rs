@@ -9,13 +9,13 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use quick_async_trait::async_trait;
 use trellis_apps::{
-    __private::{Awaited, look_before_action},
+    __private::{Awaited, look_before_action, needed_app},
     AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
     Watcher, nodes_variable,
 };
 use trellis_clock::timeout;
 use trellis_domain::{KindName, NodeName, Operation};
-use trellis_runtime::{Cluster, OperationHook};
+use trellis_runtime::{__private::Dependencies as _, Cluster, OperationHook};
 
 use crate::{StepError, StepResult};
 
@@ -28,6 +28,18 @@ pub struct NodeValues {
     app: FileApp,
     cluster: Cluster,
     invariants: Arc<Invariants>,
+    /// Those of each dependency.
+    needed: Arc<[Self]>,
+}
+
+/// The values of the cluster that has the node `name`, which may be that of a dependency.
+pub fn values_of_node<'a>(values: &'a NodeValues, name: &NodeName) -> &'a NodeValues {
+    let id = values.cluster.of_node(name).id();
+    values
+        .needed
+        .iter()
+        .find(|it| it.cluster.id() == id)
+        .unwrap_or(values)
 }
 
 /// The invariants of a cluster, each with the name of its step or expectation.
@@ -88,7 +100,14 @@ impl NodeValues {
         });
         let hook = Arc::downgrade(&invariants);
         cluster.add_hook(hook);
+        let needed = cluster.dependencies().iter().map(|needed| {
+            let inventory = needed.inventory().snapshot();
+            let described = inventory.nodes().find_map(|node| needed_app(&app, node));
+            let without_file = || FileApp::without_file(needed.app().name().clone());
+            Self::new(described.unwrap_or_else(without_file), needed)
+        });
         Self {
+            needed: needed.collect(),
             app,
             cluster: cluster.clone(),
             invariants,
@@ -109,7 +128,9 @@ impl NodeValues {
         } else {
             LAST_CHECK_WITHIN
         };
-        self.invariants.check(within, awaited).await;
+        let all = self.needed.iter().chain([self]);
+        let checks: Vec<_> = all.map(|it| it.invariants.check(within, awaited)).collect();
+        join_all(checks).await;
     }
 
     /// Removes the first invariant called `name`. It is checked until its last guard is dropped.
@@ -147,10 +168,13 @@ impl NodeValues {
         nodes_variable(self.cluster.inventory().snapshot().nodes())
     }
 
-    /// The clients of all running nodes.
-    pub(crate) fn running(&self) -> Vec<NodeClient> {
-        let running = self.cluster.running();
-        running.iter().map(|node| self.app.client(node)).collect()
+    /// The clients of all nodes, in any state.
+    pub(crate) fn clients(&self) -> Vec<NodeClient> {
+        let inventory = self.cluster.inventory().snapshot();
+        inventory
+            .nodes()
+            .map(|node| self.app.client(node))
+            .collect()
     }
 
     /// Parses a statement such as `at most 1 node has status/role = leader`.

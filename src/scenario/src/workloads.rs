@@ -1,5 +1,6 @@
 //! Ready-made workloads.
 
+pub(crate) mod aim;
 mod delivery;
 pub(crate) mod history;
 mod inscriptions;

@@ -123,10 +123,11 @@ pub mod scenario {
         Convergence, DamagedFiles, DeclaredFault, DeployScenario, DiskFailure, Expectation,
         Failure, Fault, FaultKind, Faults, FinalTransactions, Finally, FullDisk, Impairment,
         Inscriptions, InvalidScenario, Isolated, Kills, Latency, Linearizable, Liveness, Load,
-        Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NodeClient, NodeClients, NodeValues,
-        NothingDoubled, NothingLost, Observations, Pauses, Plan, PowerLoss, RandomFaults, Rate,
-        Reads, Report, Requests, Restarts, Runner, Scenario, ScenarioApp, ScenarioBuilder,
-        ScenarioFailed, Shape, Shows, StepError, StepResult, Topology, Transfers, Workload, Writes,
+        Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NoFailedRequest, NodeClient,
+        NodeClients, NodeValues, NothingDoubled, NothingLost, Observations, Pauses, Plan,
+        PowerLoss, RandomFaults, Rate, Reads, Report, Requests, Restarts, Runner, Scenario,
+        ScenarioApp, ScenarioBuilder, ScenarioFailed, Shape, Shows, StepError, StepResult,
+        Topology, Transfers, Workload, Writes,
     };
 
     // The same module as at the root, so that globs of both do not conflict.

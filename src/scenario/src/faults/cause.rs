@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use trellis_runtime::{Fault, OperationError};
+use trellis_runtime::{Cluster, Fault, OperationError};
 
 use crate::{Context, StepResult, undeclared_faults::without_checkpoints};
 
@@ -16,7 +16,7 @@ pub(super) struct Stage {
     pub(super) is_ended_by_next: bool,
 }
 
-/// Injects each stage and keeps it with `wait`. Then it confirms all faults and heals them, confirmed or not.
+/// Injects each stage into `cluster` and keeps it with `wait`. Then it confirms all faults and heals them, confirmed or not.
 ///
 /// They are healed at the same time, because a node may need the others to become ready.
 ///
@@ -24,36 +24,41 @@ pub(super) struct Stage {
 /// A failed operation or wait, or a fault without an effect.
 pub(super) async fn cause<W: Future<Output = StepResult>>(
     context: &Context,
+    cluster: &Cluster,
     stages: Vec<Stage>,
     wait: impl Fn(Duration) -> W,
 ) -> StepResult {
-    without_checkpoints(Box::pin(inject_and_heal(context, stages, wait))).await
+    without_checkpoints(Box::pin(inject_and_heal(context, cluster, stages, wait))).await
 }
 
 async fn inject_and_heal<W: Future<Output = StepResult>>(
     context: &Context,
+    cluster: &Cluster,
     stages: Vec<Stage>,
     wait: impl Fn(Duration) -> W,
 ) -> StepResult {
-    let cluster = &context.cluster;
     let mut active = Vec::new();
     for stage in stages {
         all(join_all(stage.faults.iter().map(|it| it.inject(cluster))).await)?;
         wait(stage.lasting).await?;
         if stage.is_ended_by_next {
-            confirm(context, &stage.faults).await?;
+            confirm(context, cluster, &stage.faults).await?;
         } else {
             active.extend(stage.faults);
         }
     }
-    let confirmed = confirm(context, &active).await;
+    let confirmed = confirm(context, cluster, &active).await;
     all(join_all(active.iter().map(|it| it.heal(cluster))).await)?;
     Ok(confirmed?)
 }
 
 /// An interrupted run has no result, so it needs no confirmation.
-async fn confirm(context: &Context, faults: &[Box<dyn Fault>]) -> Result<(), OperationError> {
-    let confirmed = join_all(faults.iter().map(|it| it.confirm(&context.cluster)));
+async fn confirm(
+    context: &Context,
+    cluster: &Cluster,
+    faults: &[Box<dyn Fault>],
+) -> Result<(), OperationError> {
+    let confirmed = join_all(faults.iter().map(|it| it.confirm(cluster)));
     let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
     all(confirmed.unwrap_or_default())
 }

@@ -316,6 +316,18 @@ impl FaultKind {
         (!variant.is_instant).then(|| step.replace(VARIANT, &variant.text).replace(NODE, victim))
     }
 
+    /// Whether it can hit a node that is no member, or any subset of the members.
+    pub(super) fn suits_any_node(self) -> bool {
+        !matches!(
+            self,
+            Self::DeclaredFaults | Self::MemberChanges | Self::DamagedFiles
+        )
+    }
+
+    pub(super) fn is_of_network(self) -> bool {
+        self.operations().contains(&Operation::DisturbNetwork)
+    }
+
     pub(super) fn is_alone(self) -> bool {
         self.mapping().is_alone
     }

@@ -241,7 +241,10 @@ impl Workload for Faults {
                 lasting: self.lasting,
                 is_ended_by_next: false,
             };
-            cause(context, vec![stage], |it| context.pause(it).map(|_| Ok(()))).await?;
+            cause(context, &context.cluster, vec![stage], |it| {
+                context.pause(it).map(|_| Ok(()))
+            })
+            .await?;
             healed.extend(lease.nodes().iter().map(|it| (it.clone(), Instant::now())));
             drop(lease);
             has_happened = true;

@@ -4,8 +4,10 @@
 
 mod inject;
 mod reductions;
+mod scope;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod workload;
 
 use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
@@ -15,6 +17,7 @@ use trellis_domain::NodeName;
 
 use super::{FaultKind, variant::Variant};
 pub use inject::RecordedRound;
+pub use scope::Scope;
 pub use workload::RandomFaults;
 
 /// The time before the first fault of a round.
@@ -40,6 +43,8 @@ struct Round {
     source: usize,
     quiet_ms: u64,
     faults: Vec<Planned>,
+    #[serde(default, skip_serializing_if = "Scope::is_default")]
+    scope: Scope,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -69,6 +74,7 @@ enum Role {
 #[derive(Default)]
 pub(crate) struct Victims {
     nodes: Vec<NodeName>,
+    scope: Scope,
     roles: &'static [Role],
     /// The nodes whose files may be damaged. No system survives the loss of a majority.
     minority: Vec<NodeName>,
@@ -145,13 +151,19 @@ impl Round {
         let tenths = |random: &mut fastrand::Rng, range| random.u64(range) / 100 * 100;
         let mut nodes = victims.nodes.clone();
         random.shuffle(&mut nodes);
+        if !first.suits_any_node() {
+            nodes.retain(|node| !victims.scope.names(node));
+        }
         if first == FaultKind::DamagedFiles {
             nodes.clone_from(&victims.minority);
             random.shuffle(&mut nodes);
         }
+        // A member may be unable to start while a dependency is down, so the two faults do not overlap.
+        let is_named = nodes.iter().take(2).any(|node| victims.scope.names(node));
         // A second partition may have no packet left to drop.
         let is_possible = |it: &FaultKind| {
             nodes.len() > 1
+                && !is_named
                 && first.max(*it) > FaultKind::Partitions
                 && !first.is_alone()
                 && !it.is_alone()
@@ -194,6 +206,7 @@ impl Round {
         });
         Self {
             faults: faults.collect(),
+            scope: victims.scope.clone(),
             source,
             quiet_ms: tenths(random, QUIET_MS),
         }
@@ -202,6 +215,7 @@ impl Round {
     /// The role of its first victim. Only a healthy cluster has roles, and a second fault of the same kind must know that it hits another node.
     fn role(&self) -> Option<Role> {
         match &self.faults[..] {
+            [first] if self.names_victim_of(first) => None,
             [first, second] if first.kind.is_healed_with(second.kind) => None,
             faults if faults.iter().any(|it| it.kind.is_healed_by_name()) => None,
             faults => faults.first()?.role,
@@ -212,10 +226,30 @@ impl Round {
     fn healing(&self) -> Vec<String> {
         let faults = self.faults.iter();
         let mut steps: Vec<_> = faults
-            .filter_map(|it| it.kind.healing_step(&it.names(), &it.variant))
+            .filter_map(|fault| {
+                let victim = fault.names();
+                let step = fault.kind.healing_step(&victim, &fault.variant)?;
+                if !self.names_victim_of(fault) {
+                    return Some(step);
+                }
+                // The steps about all nodes leave out dependencies.
+                Some(
+                    step.replace("the stopped nodes", &victim)
+                        .replace("the paused nodes", &victim),
+                )
+            })
             .collect();
         steps.dedup();
         steps
+    }
+
+    /// Whether its scope names a node of `fault`.
+    fn names_victim_of(&self, fault: &Planned) -> bool {
+        fault
+            .nodes
+            .iter()
+            .chain(&fault.peer)
+            .any(|node| self.scope.names(node))
     }
 
     fn duration_ms(&self) -> u64 {

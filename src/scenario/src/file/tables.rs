@@ -8,9 +8,9 @@ use serde::{Deserialize, Deserializer, de::Error as _};
 use super::network::NetworkTable;
 use crate::{
     AllSubmitted, Always, Clients, ConsistentLogs, Convergence, FaultKind, Faults,
-    FinalTransactions, Finally, Isolated, Kills, Latency, Linearizable, Liveness, NothingDoubled,
-    NothingLost, Pauses, Query, RandomFaults, Reads, Requests, Restarts, ScenarioBuilder, Shows,
-    Transfers, Writes,
+    FinalTransactions, Finally, Isolated, Kills, Latency, Linearizable, Liveness, NoFailedRequest,
+    NothingDoubled, NothingLost, Pauses, Query, RandomFaults, Reads, Requests, Restarts,
+    ScenarioBuilder, Shows, Transfers, Writes,
     kv::{Anomaly, Isolation, Read},
 };
 
@@ -24,6 +24,8 @@ pub(super) enum WorkloadTable {
         headers: std::collections::BTreeMap<String, String>,
         /// The only status that is a success.
         expecting: Option<i32>,
+        /// One node, or a kind as in "every proxy node". By default all nodes that have the port.
+        to: Option<String>,
         per_second: u32,
     },
     Writes {
@@ -48,6 +50,12 @@ pub(super) enum WorkloadTable {
     },
     RandomFaults {
         faults: Vec<FaultKind>,
+        /// Nodes of `needs` that are victims too, such as "DB".
+        #[serde(default)]
+        including: Vec<String>,
+        /// The only victims.
+        #[serde(default)]
+        only_on: Vec<String>,
         /// Whether a node with damaged files may refuse to start.
         #[serde(default)]
         may_refuse_to_start: bool,
@@ -121,6 +129,7 @@ pub(super) enum ExpectTable {
         #[schemars(with = "String")]
         within: Duration,
     },
+    NoFailedRequest {},
     Query {
         query: String,
         below: f64,
@@ -198,9 +207,13 @@ impl WorkloadTable {
                 body,
                 headers,
                 expecting,
+                to,
                 per_second,
             } => {
                 let mut requests = Requests::per_second(per_second, request).with_headers(headers);
+                if let Some(nodes) = to {
+                    requests = requests.to(nodes);
+                }
                 if let Some(status) = expecting {
                     requests = requests.expecting(status);
                 }
@@ -238,9 +251,15 @@ impl WorkloadTable {
             ),
             Self::RandomFaults {
                 faults,
+                including,
+                only_on,
                 may_refuse_to_start,
-            } => scenario
-                .workload(RandomFaults::of(faults, run_for).allowing_refusals(may_refuse_to_start)),
+            } => scenario.workload(
+                RandomFaults::of(faults, run_for)
+                    .including(including)
+                    .only_on(only_on)
+                    .allowing_refusals(may_refuse_to_start),
+            ),
             Self::Writes { clients } => scenario.workload(Writes::by_clients(clients)),
             Self::Transfers {
                 per_second,
@@ -295,6 +314,7 @@ impl ExpectTable {
             }
             Self::Finally { that, within } => scenario.expect(Finally::within(within, that)),
             Self::Latency { percent, within } => scenario.expect(Latency::of(percent, within)),
+            Self::NoFailedRequest {} => scenario.expect(NoFailedRequest),
             Self::Query {
                 query,
                 below,

@@ -98,7 +98,7 @@ impl Entry {
         let end = match result {
             Ok(()) => End::Answered(Timing::new(&state.lag, self.mark, self.left, answered)),
             Err(error) => {
-                state.last_error = Some(error);
+                state.note_failure(self.mark.due, error);
                 End::Failed
             }
         };

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_domain::Evidence;
+use trellis_domain::{Evidence, NodeName};
 
 use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};
 
@@ -41,10 +41,7 @@ impl Latency {
             )));
         }
         let evidence = self.judge(context.latencies()).await?;
-        let left_out = evidence.left_out().map(|(node, _)| node);
-        let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
-        let mut running = context.cluster.running().into_iter();
-        if let Some(node) = running.find(|node| !asked.contains(node.name().as_str())) {
+        if let Some(node) = unasked_target(context, &evidence) {
             return Err(StepError::inconclusive(format!(
                 "{node} has had no request yet, so its latency is unknown; let the load run longer"
             )));
@@ -80,6 +77,18 @@ impl Latency {
             error.with_text(lines.join("\n  "))
         })
     }
+}
+
+/// A running node that the load is meant for, and of which `evidence` says nothing.
+pub(super) fn unasked_target(context: &Context, evidence: &Evidence) -> Option<NodeName> {
+    let left_out = evidence.left_out().map(|(node, _)| node);
+    let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
+    let mut running = context
+        .cluster
+        .running()
+        .into_iter()
+        .map(|it| it.name().clone());
+    running.find(|node| !asked.contains(node.as_str()) && context.latencies().is_target(node))
 }
 
 impl fmt::Display for Latency {

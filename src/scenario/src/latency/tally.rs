@@ -35,12 +35,12 @@ pub(super) struct Tally {
 
 #[derive(Debug)]
 pub(super) struct NodeTally {
-    name: NodeName,
+    pub(super) name: NodeName,
     in_time: u64,
     /// Answers that may be late only because of the harness.
     unknown: u64,
     late: u64,
-    failed: u64,
+    pub(super) failed: u64,
     pub(super) waiting: u64,
 }
 
@@ -58,6 +58,10 @@ impl Tally {
 
     pub(super) fn in_time(&self) -> u64 {
         self.nodes.iter().map(|node| node.in_time).sum()
+    }
+
+    pub(super) fn failed(&self) -> u64 {
+        self.unsent + self.nodes.iter().map(|node| node.failed).sum::<u64>()
     }
 
     /// The requests that prove nothing, because the harness was late.
@@ -164,6 +168,10 @@ impl NodeTally {
             failed: summary.failed,
             waiting: 0,
         }
+    }
+
+    pub(super) fn answered(&self) -> u64 {
+        self.in_time + self.unknown + self.late
     }
 
     fn due(&self) -> u64 {

@@ -3,6 +3,7 @@
 mod ledger;
 
 use std::{
+    collections::BTreeSet,
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -74,6 +75,17 @@ impl Delivery {
             waiting: Mutex::default(),
             timeline,
         }
+    }
+
+    /// The workload asks no member that is `left_out`, and may ask a `dependency` instead.
+    pub(super) fn aim(&self, left_out: BTreeSet<NodeName>, dependency: Option<NodeName>) {
+        let mut ledger = self.ledger();
+        ledger.left_out = left_out;
+        ledger.dependency = dependency;
+    }
+
+    pub(super) fn has_success_of(&self, node: &NodeName) -> bool {
+        self.ledger().has_success_of(node)
     }
 
     /// Adds a success of something that began, or was due, at `since`. `node` is none where the workload does not choose it.

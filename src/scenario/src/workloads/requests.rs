@@ -1,7 +1,7 @@
 //! Requests at a constant rate.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     fmt,
     sync::{Arc, Mutex, PoisonError},
@@ -14,25 +14,28 @@ use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
     __private::{always_looks_like_error, check_functions, misspelling_of_load},
-    AppFile, RepeatedRequest, Request,
+    AppFile, NodeClient, RepeatedRequest, Request,
 };
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
 use trellis_settings::Limit;
 
 use super::{
+    aim::{Aim, Selector},
     delivery::{Delivery, Recovery},
-    sender::{Blame, Job, Mode, Sender, Targets, probe},
+    sender::{Blame, Job, Mode, Remarks, Sender, Targets, probe},
     thread,
 };
-use crate::{Context, Plan, StepError, StepResult, Workload, latency::micros, share::Share};
+use crate::{
+    Context, NodeValues, Plan, StepError, StepResult, Workload, latency::micros, share::Share,
+};
 
 /// How often the measurements are checked for a complete second.
 const RECORD_EVERY: Duration = Duration::from_millis(100);
 
 const TAKEN_FOR_DATA: &str = "every response had an error beside its data, and counted as a success; if that is wrong, set `error` in the application file";
 
-/// Sends a request to the running nodes round-robin at a constant rate, whether or not earlier ones were answered.
+/// Sends a request to the running nodes that have its port, round-robin at a constant rate, whether or not earlier ones were answered.
 ///
 /// It fails if more than half of its requests fail or cannot be sent. Failures that a fault explains do not count, and a [`Latency`](crate::Latency) can state a lower share.
 /// It must also succeed in the end; after a fault, on each healthy node.
@@ -43,6 +46,7 @@ pub struct Requests {
     request: String,
     body: Option<String>,
     status: Option<i32>,
+    to: Option<String>,
     headers: BTreeMap<String, String>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
@@ -62,6 +66,7 @@ impl Requests {
             request: request.into(),
             body: None,
             status: None,
+            to: None,
             headers: BTreeMap::new(),
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
@@ -79,6 +84,13 @@ impl Requests {
     #[must_use]
     pub fn expecting(mut self, status: i32) -> Self {
         self.status = Some(status);
+        self
+    }
+
+    /// Sends it only to `nodes`: a name such as `NODE_1` or `DB`, or a kind, as in `every proxy node`.
+    #[must_use]
+    pub fn to(mut self, nodes: impl Into<String>) -> Self {
+        self.to = Some(nodes.into());
         self
     }
 
@@ -106,15 +118,26 @@ impl Requests {
 
     async fn send(&self, context: &Context, mode: Mode) -> StepResult {
         let rate = self.checked_rate().map_err(StepError::mistake)?;
-        let request = self.parsed_request(context.values().file());
+        let aim = self.aim().map_err(StepError::mistake)?;
+        let values = aim.among(context.values());
+        let request = self.parsed_request(values.file());
         let request = Arc::new(request.map_err(StepError::mistake)?);
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
         }
-        let any_client = context.values().running().into_iter().next();
+        let selector = Selector::new(aim);
+        let Some(any_client) = selector.split(values, &request).0.into_iter().next() else {
+            return Err(StepError::mistake(
+                "no such node has this request and its port; send it to other nodes",
+            ));
+        };
+        let delivery = Arc::new(Delivery::begin(context));
         let connections = Arc::default();
         let find_targets = || -> Targets {
-            let targets = context.values().running().into_iter().map(|client| {
+            let (mut clients, others) = selector.split(values, &request);
+            note_targets(context, &delivery, values, &clients, &others);
+            clients.retain(|it| it.node().state.is_running());
+            let targets = clients.into_iter().map(|client| {
                 let node = context.latencies().index_of(client.node().name());
                 let (request, connections) = (Arc::clone(&request), Arc::clone(&connections));
                 (
@@ -125,7 +148,6 @@ impl Requests {
             targets.collect()
         };
         let targets = watch::Sender::new(find_targets());
-        let delivery = Arc::new(Delivery::begin(context));
         let sent = thread::run(Sender::run(Job {
             per_second: rate,
             mode,
@@ -159,23 +181,17 @@ impl Requests {
         };
         let attended = delivery.attend(context, recovery, attempt);
         let (judged, stopped_us, _attending) = tokio::select! {
-            never = assist(context, targets, &find_targets) => match never {},
+            never = assist(context, values, targets, &find_targets) => match never {},
             ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended?,
         };
-        if let Some(doubt) = any_client
-            .as_ref()
-            .and_then(|it| misspelling_of_load(it, &request))
-        {
+        if let Some(doubt) = misspelling_of_load(&any_client, &request) {
             return Err(StepError::inconclusive(doubt));
         }
-        let is_doubtful = any_client.is_some_and(|it| always_looks_like_error(&it, &request));
-        for note in judged?
-            .as_deref()
-            .into_iter()
-            .chain(is_doubtful.then_some(TAKEN_FOR_DATA))
-        {
-            context.cluster.journal().note(format!("{self}: {note}"));
-        }
+        self.report(
+            context,
+            judged?,
+            always_looks_like_error(&any_client, &request),
+        );
         let confirmed = delivery
             .confirm(context, recovery(stopped_us), attempt)
             .await;
@@ -184,13 +200,43 @@ impl Requests {
                 return error.with_kind(VerdictKind::Inconclusive);
             }
             let remedy = match mode {
-                Mode::Background => "write `requests may keep failing`",
-                Mode::Workload => "expect a latency with a `percent` below 50",
+                Mode::Background => "aim the load, as in `.. a second to every api node`, or write `requests may keep failing`",
+                Mode::Workload => "aim the load with `to`, or expect a latency with a `percent` below 50",
             };
             error.with_text(format!(
                 "{error}\n  if the system needs longer, set `failover_within`; if some nodes never answer by design, {remedy}"
             ))
         })
+    }
+
+    fn report(&self, context: &Context, remarks: Remarks, is_doubtful: bool) {
+        let cluster = &context.cluster;
+        let doubt = is_doubtful.then(|| TAKEN_FOR_DATA.to_owned());
+        for note in remarks
+            .skipped
+            .iter()
+            .chain(&doubt)
+            .chain(&remarks.without_success)
+        {
+            cluster.journal().note(format!("{self}: {note}"));
+        }
+        for note in remarks.without_success {
+            cluster.progress().note(&format!("note: {self}: {note}"));
+        }
+    }
+
+    fn aim(&self) -> Result<Aim, String> {
+        self.to.as_deref().map_or(Ok(Aim::All), str::parse)
+    }
+
+    fn check(&self, plan: &Plan) -> Result<(), String> {
+        match self.aim()? {
+            // The plan does not have the file of a dependency.
+            Aim::Node(name) if plan.dependencies.contains(&name) => return Ok(()),
+            Aim::Kind(kind) => _ = plan.file.kind(&kind)?,
+            Aim::Node(_) | Aim::All => {}
+        }
+        self.parsed_request(&plan.file).map(drop)
     }
 
     fn blame(&self) -> Blame {
@@ -228,6 +274,29 @@ impl Requests {
     }
 }
 
+/// Lets no verdict wait for a member that is not among the `targets`. Those and the `others` are the nodes of `values`.
+fn note_targets(
+    context: &Context,
+    delivery: &Delivery,
+    values: &NodeValues,
+    targets: &[NodeClient],
+    others: &[NodeClient],
+) {
+    let names = |clients: &[NodeClient]| -> BTreeSet<NodeName> {
+        clients.iter().map(|it| it.node().name().clone()).collect()
+    };
+    let (left_out, dependency) = if values.cluster().id() == context.cluster.id() {
+        (names(others), None)
+    } else {
+        (
+            names(&context.values().clients()),
+            names(targets).pop_first(),
+        )
+    };
+    context.latencies().leave_out(&left_out);
+    delivery.aim(left_out, dependency);
+}
+
 /// Succeeds if a request to `node` does, or to any node if none is named.
 async fn probe_any(
     targets: Targets,
@@ -250,10 +319,11 @@ async fn probe_any(
 /// Tells the sender of changes of the nodes, and records the requests of each second for the history of the run.
 async fn assist(
     context: &Context,
+    values: &NodeValues,
     targets: watch::Sender<Targets>,
     find_targets: impl Fn() -> Targets,
 ) -> Infallible {
-    let mut inventory = context.cluster.inventory().watch();
+    let mut inventory = values.cluster().inventory().watch();
     inventory.mark_changed();
     let mut records = interval(RECORD_EVERY);
     loop {
@@ -278,6 +348,9 @@ impl fmt::Display for Requests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let request = trellis_apps::data::fill_text(&self.request);
         write!(f, "{} times {request} a second", self.per_second)?;
+        if let Some(nodes) = &self.to {
+            write!(f, " to {nodes}")?;
+        }
         self.status
             .map_or(Ok(()), |it| write!(f, ", expecting {it}"))
     }
@@ -286,7 +359,7 @@ impl fmt::Display for Requests {
 #[async_trait]
 impl Workload for Requests {
     fn plan(&self, plan: &mut Plan) {
-        let request = self.parsed_request(&plan.file);
+        let request = self.check(plan);
         for problem in [self.checked_rate().err(), request.err()].iter().flatten() {
             plan.refuse(format!("{self}: {problem}"));
         }

@@ -83,6 +83,13 @@ impl Blame {
     }
 }
 
+/// What the user should know about load that has passed.
+pub(super) struct Remarks {
+    pub(super) skipped: Option<String>,
+    /// A line for each node that was asked, and has never succeeded.
+    pub(super) without_success: Vec<String>,
+}
+
 pub(super) struct Sender {
     job: Job,
     schedule: Schedule,
@@ -93,7 +100,8 @@ pub(super) struct Sender {
     /// Has a token for each answer that is being read.
     unread: TaskTracker,
     answered: u64,
-    failed: BTreeMap<NodeName, u64>,
+    /// The number of failures of each node, and its first error.
+    failed: BTreeMap<NodeName, (u64, String)>,
     /// The failed requests whose responses only looked like errors.
     unknown: u64,
     /// The requests that no node could take.
@@ -121,8 +129,8 @@ enum Failed {
 }
 
 impl Sender {
-    /// Sends until the job is stopped, and judges the requests. Returns a note if some were skipped. The outer error is that of a sender that cannot go on.
-    pub(super) async fn run(job: Job) -> StepResult<StepResult<Option<String>>> {
+    /// Sends until the job is stopped, and judges the requests. The outer error is that of a sender that cannot go on.
+    pub(super) async fn run(job: Job) -> StepResult<StepResult<Remarks>> {
         let mut sender = Self {
             schedule: Schedule::new(job.per_second),
             pace: job.latencies.pace(job.per_second),
@@ -246,7 +254,10 @@ impl Sender {
                 if self.job.mode == Mode::Workload || self.answered > 0 {
                     self.job.delivery.fail(Some(&node), 1, due);
                 }
-                *self.failed.entry(node).or_default() += 1;
+                self.failed
+                    .entry(node)
+                    .or_insert_with(|| (0, error.clone()))
+                    .0 += 1;
                 self.last_error = Some(error);
             }
             Err(Failed::Harness { error }) => {
@@ -268,7 +279,7 @@ impl Sender {
             && self.job.delivery.is_certain(required, waiting)
     }
 
-    fn judge(&self) -> StepResult<Option<String>> {
+    fn judge(&self) -> StepResult<Remarks> {
         let (due, skipped) = (self.schedule.taken(), self.skipped);
         let mut lines = Vec::new();
         let is_kept = Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due);
@@ -297,7 +308,32 @@ impl Sender {
             };
             return Err(StepError::of(kind, lines.join("\n  ")));
         }
-        Ok((skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")))
+        Ok(Remarks {
+            skipped: (skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")),
+            without_success: self.without_success(),
+        })
+    }
+
+    fn without_success(&self) -> Vec<String> {
+        let mut seen = BTreeMap::new();
+        for (index, request) in &*self.job.targets.borrow() {
+            if !self.in_flight.is_empty() && self.job.latencies.waits_for(*index) {
+                seen.insert(
+                    request.client().node().name().clone(),
+                    "it has not answered".to_owned(),
+                );
+            }
+        }
+        for (node, (count, error)) in &self.failed {
+            seen.insert(
+                node.clone(),
+                format!("{count} failed; the first error: {error}"),
+            );
+        }
+        seen.retain(|node, _| !self.job.delivery.has_success_of(node));
+        seen.iter()
+            .map(|(node, seen)| format!("no request to {node} has succeeded: {seen}"))
+            .collect()
     }
 
     fn blame(&self) -> MutexGuard<'_, Blame> {
@@ -318,9 +354,9 @@ impl Sender {
             )
         }];
         let mut nodes: Vec<_> = self.failed.iter().collect();
-        nodes.sort_by_key(|(_, count)| Reverse(**count));
+        nodes.sort_by_key(|(_, (count, _))| Reverse(*count));
         let nodes = nodes.iter().take(SHOWN_NODES_MAX);
-        lines.extend(nodes.map(|(node, count)| format!("{node}: {count} failed")));
+        lines.extend(nodes.map(|(node, (count, _))| format!("{node}: {count} failed")));
         if self.unsent > 0 {
             lines.push(format!("{} could not be sent", self.unsent));
         }

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_network::NetworkFault;
 use trellis_report::Fact;
-use trellis_runtime::{Cluster, Fault};
+use trellis_runtime::{__private::Dependencies as _, Cluster, Fault};
 
-use super::{FaultKind, LEADER_WITHIN, Planned, Role, Round, Schedule, Victims};
+use super::{FaultKind, LEADER_WITHIN, Planned, Role, Round, Schedule, Scope, Victims};
 use crate::{
     Context, Needs, StepError, StepResult, Waiter,
     faults::{
@@ -49,6 +49,16 @@ impl Schedule {
         kinds: &[FaultKind],
         duration: Duration,
     ) -> StepResult<Self> {
+        Scope::Members.draw(context, source, kinds, duration)
+    }
+
+    pub(super) fn draw_in(
+        scope: Scope,
+        context: &Context,
+        source: usize,
+        kinds: &[FaultKind],
+        duration: Duration,
+    ) -> StepResult<Self> {
         Self::check(kinds, duration).map_err(StepError::mistake)?;
         let (nodes, file) = (available(&context.cluster), context.values().file());
         let changes_voters = context
@@ -56,8 +66,8 @@ impl Schedule {
             .as_ref()
             .is_some_and(|kv| kv.has(KvFeature::Membership));
         for kind in kinds {
-            let checked = kind
-                .check_nodes(nodes.len())
+            let checked = scope
+                .check_nodes(*kind, nodes.len())
                 .and(kind.check_app(file, changes_voters));
             checked.map_err(StepError::mistake)?;
         }
@@ -78,7 +88,8 @@ impl Schedule {
         let victims = Victims {
             minority: minority(context),
             variants: kinds.iter().map(|it| (*it, it.variants(file))).collect(),
-            nodes,
+            nodes: scope.victims(&context.cluster),
+            scope,
             roles,
         };
         Ok(Self::expand(random, source, kinds, duration, &victims))
@@ -105,23 +116,35 @@ impl Round {
     async fn inject(&self, context: &Context, position: &str) -> StepResult<bool> {
         let cluster = &context.cluster;
         let goal = format!("round {position} of the random faults");
+        let baseline = self.traffic_baseline(cluster).await?;
         wait(context, &goal, Duration::from_millis(self.quiet_ms)).await?;
         let nodes = managed(cluster, |_| true);
-        let lease = context.arbiter.all_of(&nodes);
+        let leased = [&nodes, self.scope.named()].concat();
+        let lease = context.arbiter.all_of(&leased);
         let Some(_lease) = context.stop.run_until_cancelled(lease).await else {
             return Ok(false);
         };
         require_health(cluster)?;
-        let available = available(cluster);
+        for name in self.scope.named() {
+            require_health(cluster.of_node(name))?;
+        }
+        let available = self.scope.victims(cluster);
         // A cluster that lacks a member may have no quorum for a change.
         let has_refused = |it: &NodeName| !available.contains(it) && !cluster.is_removed(it);
         let lacks_quorum =
             self.faults[0].kind == FaultKind::MemberChanges && nodes.iter().any(has_refused);
-        let Some(round) = self.among(&available).filter(|_| !lacks_quorum) else {
+        let Some(mut round) = self.among(&available).filter(|_| !lacks_quorum) else {
             let text = format!("{goal} is left out: a node that it needs has refused to start");
             cluster.journal().note(text);
             return Ok(true);
         };
+        if let Some(baseline) = baseline
+            && round.follow_traffic(cluster, &baseline, &available).await?
+        {
+            cluster.journal().note(format!(
+                "{goal} hits other links, because those of the schedule are idle"
+            ));
+        }
         let round = round.resolved(context).await?;
         let recorded = RecordedRound {
             position: position.to_owned(),
@@ -130,7 +153,14 @@ impl Round {
         let fact = Fact::new(RecordedRound::KIND, None, recorded);
         cluster.journal().observe(|| vec![fact]);
         let end = format!("the end of {goal}");
-        cause(context, round.stages(context, &nodes), |it| {
+        // The fault of a dependency is alone in its round.
+        let first = &round.faults[0];
+        let owner = if first.kind.is_of_network() {
+            cluster
+        } else {
+            cluster.of_node(&first.nodes[0])
+        };
+        cause(context, owner, round.stages(context, &nodes), |it| {
             wait(context, &end, it)
         })
         .await?;
@@ -222,7 +252,7 @@ impl Planned {
             });
         }
         let is_named = |node: &NodeName| self.nodes.contains(node);
-        let halves: (BTreeSet<_>, _) = all.iter().cloned().partition(is_named);
+        let halves: (BTreeSet<_>, _) = all.iter().chain(&self.nodes).cloned().partition(is_named);
         Box::new(NetworkFault::Partition(vec![halves.0, halves.1]))
     }
 }
@@ -251,7 +281,7 @@ async fn wait(context: &Context, goal: &str, duration: Duration) -> StepResult {
 }
 
 /// The managed nodes that a fault can hit.
-fn available(cluster: &Cluster) -> Vec<NodeName> {
+pub(super) fn available(cluster: &Cluster) -> Vec<NodeName> {
     let mut nodes = managed(cluster, |_| true);
     nodes.retain(|node| !stays_down(cluster, node));
     nodes

@@ -86,6 +86,7 @@ fn a_round_prints_as_steps() {
         variant: Variant::default(),
     };
     let round = Round {
+        scope: Scope::Members,
         source: 0,
         quiet_ms: 2_000,
         faults: vec![

@@ -3,7 +3,9 @@
 use std::{fmt, time::Duration};
 
 use quick_async_trait::async_trait;
+use trellis_domain::NodeName;
 
+use super::Scope;
 use crate::{Context, FaultKind, Plan, Schedule, StepError, StepResult, Workload};
 
 /// Injects the [`Schedule`] that the seed of the scenario stands for. When it stops, all faults are healed.
@@ -12,6 +14,8 @@ pub struct RandomFaults {
     kinds: Vec<FaultKind>,
     duration: Duration,
     allows_refusals: bool,
+    including: Vec<String>,
+    only_on: Vec<String>,
 }
 
 impl RandomFaults {
@@ -22,6 +26,8 @@ impl RandomFaults {
             kinds,
             duration,
             allows_refusals: false,
+            including: Vec::new(),
+            only_on: Vec::new(),
         }
     }
 
@@ -30,6 +36,36 @@ impl RandomFaults {
     pub fn allowing_refusals(mut self, are_allowed: bool) -> Self {
         self.allows_refusals = are_allowed;
         self
+    }
+
+    /// Lets the faults hit these nodes of `needs` too, such as `DB`.
+    #[must_use]
+    pub fn including(mut self, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.including.extend(nodes.into_iter().map(Into::into));
+        self
+    }
+
+    /// Lets the faults hit only these nodes, which may be those of `needs`.
+    #[must_use]
+    pub fn only_on(mut self, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.only_on.extend(nodes.into_iter().map(Into::into));
+        self
+    }
+
+    fn scope(&self) -> Result<Scope, String> {
+        let parsed = |names: &[String]| {
+            let names = names.iter().map(|name| name.parse::<NodeName>());
+            names
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(|error| error.to_string())
+        };
+        let scope = match (&self.including[..], &self.only_on[..]) {
+            ([], []) => Scope::Members,
+            (names, []) => Scope::Including(parsed(names)?),
+            ([], names) => Scope::Only(parsed(names)?),
+            _ => return Err("expected `including` or `only_on`, not both".to_owned()),
+        };
+        scope.check(&self.kinds).map(|()| scope)
     }
 }
 
@@ -47,11 +83,20 @@ impl Workload for RandomFaults {
             plan.refuse(format!("{self}: {mistake}"));
         }
         let nodes = plan.nodes.clone();
+        let scope = match self.scope() {
+            Ok(scope) => scope,
+            Err(mistake) => return plan.refuse(format!("{self}: {mistake}")),
+        };
+        for name in scope.named() {
+            if !nodes.contains(name) && !plan.dependencies.contains(name) {
+                plan.refuse(format!("{self}: there is no node {name}"));
+            }
+        }
         for kind in &self.kinds {
             // A port in Rust shows only in a running cluster whether it can change the voters.
             let changes_voters = plan.file.has_membership() || plan.has_kv;
             let checked = kind.check_app(&plan.file, changes_voters);
-            if let Err(mistake) = checked.and(kind.check_nodes(nodes.len())) {
+            if let Err(mistake) = checked.and(scope.check_nodes(*kind, nodes.len())) {
                 plan.refuse(format!("{self}: {mistake}"));
             }
         }
@@ -60,8 +105,12 @@ impl Workload for RandomFaults {
                 "{self}: only damaged files allow a node to refuse to start"
             ));
         }
-        for operation in self.kinds.iter().flat_map(|kind| kind.operations()) {
-            plan.require_operation(self, *operation, &nodes);
+        for (operation, node) in scope.operations(&self.kinds) {
+            plan.require_operation(
+                self,
+                operation,
+                node.map_or(&nodes[..], std::slice::from_ref),
+            );
         }
     }
 
@@ -69,7 +118,8 @@ impl Workload for RandomFaults {
         if self.allows_refusals {
             context.cluster.journal().allow_refusals();
         }
-        let schedule = Schedule::draw(context, 0, &self.kinds, self.duration)?;
+        let scope = self.scope().map_err(StepError::mistake)?;
+        let schedule = scope.draw(context, 0, &self.kinds, self.duration)?;
         // Each kind is in one of the first rounds.
         if schedule.inject(context).await? < self.kinds.len() && !context.interrupt.is_cancelled() {
             let text =

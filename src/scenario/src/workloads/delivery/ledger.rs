@@ -1,6 +1,10 @@
 //! The outcomes of a workload with their nodes and times.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 
 use trellis_domain::NodeName;
 use trellis_runtime::{
@@ -21,6 +25,10 @@ const BUCKET_US: u64 = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     began_us: u64,
+    /// The members that the workload does not ask.
+    pub(super) left_out: BTreeSet<NodeName>,
+    /// The dependency that it asks instead of any member.
+    pub(super) dependency: Option<NodeName>,
     succeeded: u64,
     /// The begin of the latest success, of any node and of each.
     success_us: Option<u64>,
@@ -107,6 +115,10 @@ impl Ledger {
         self.succeeded
     }
 
+    pub(super) fn has_success_of(&self, node: &NodeName) -> bool {
+        self.successes_us.contains_key(node)
+    }
+
     pub(super) fn last_failure_us(&self) -> u64 {
         self.last_failure_us
     }
@@ -127,7 +139,7 @@ impl Ledger {
                         Excuses(view).of(node, Symptom::Failure).is_some(),
                         self.successes_us.get(node).copied(),
                     ),
-                    None => (able(view).next().is_none(), self.success_us),
+                    None => (!self.can_ask(view), self.success_us),
                 };
                 is_gone && success_us < Some(outage.from_us)
             })
@@ -150,7 +162,7 @@ impl Ledger {
             let span = spans.reduce(|all, next| (all.0, all.1.max(next.1)));
             Duration::from_micros(span.map_or(0, |(from_us, to_us)| to_us - from_us))
         };
-        if able(view).next().is_none() {
+        if !self.can_ask(view) {
             let length = outage(None, self.success_us.unwrap_or(0));
             let ends = view.faults().iter().filter_map(|it| it.end_us);
             let has_recovered = self.success_us >= ends.max();
@@ -178,10 +190,15 @@ impl Ledger {
                     .any(|it| it.kind != FaultKind::Impairment);
             // A request that hung before a fault began is not its victim.
             let overdue_us = since_us + micros(self.overdue_after());
-            !is_declared
-                && Excuses(view)
-                    .explain(node.as_ref(), span_us)
-                    .is_none_or(|begin_us| begin_us > overdue_us)
+            let is_explained = |node: Option<&NodeName>| {
+                let begin_us = Excuses(view).explain(node, span_us.clone());
+                begin_us.is_some_and(|begin_us| begin_us <= overdue_us)
+            };
+            // All targets may be down although most members are not.
+            let had_no_target = node.is_none()
+                && !self.left_out.is_empty()
+                && self.targets(view).all(|target| is_explained(Some(target)));
+            !(is_declared || had_no_target || is_explained(node.as_ref()))
         })
     }
 
@@ -202,20 +219,33 @@ impl Ledger {
     pub(super) fn missing(&self, view: &TimelineView, recovery: Recovery) -> Vec<Option<NodeName>> {
         let fault = self.last_fault(view);
         let from_us = Some(self.needed_from_us(view, recovery));
-        let mut healthy: Vec<&NodeName> = Excuses(view).lacking(Symptom::Failure).collect();
+        let mut healthy: Vec<&NodeName> = self.targets(view).collect();
+        healthy.retain(|node| Excuses(view).of(node, Symptom::Failure).is_none());
         if recovery.is_of_each_node && fault.is_some() && !healthy.is_empty() {
             healthy.retain(|node| self.successes_us.get(*node).copied() < from_us);
             return healthy.into_iter().cloned().map(Some).collect();
         }
         // Where all nodes are cut off, one side may still work.
-        let is_missing = able(view).next().is_some() && self.success_us < from_us;
+        let is_missing = self.can_ask(view) && self.success_us < from_us;
         is_missing.then_some(None).into_iter().collect()
     }
-}
 
-/// The members that must still answer.
-fn able(view: &TimelineView) -> impl Iterator<Item = &NodeName> {
-    Excuses(view).lacking(Symptom::Silence)
+    /// The nodes that the workload asks while they run.
+    fn targets<'a>(&'a self, view: &'a TimelineView) -> impl Iterator<Item = &'a NodeName> {
+        let members = view
+            .members()
+            .map(|it| &it.name)
+            .filter(|_| self.dependency.is_none());
+        members
+            .filter(|it| !self.left_out.contains(*it))
+            .chain(&self.dependency)
+    }
+
+    /// Whether one of them must still answer.
+    fn can_ask(&self, view: &TimelineView) -> bool {
+        self.targets(view)
+            .any(|node| Excuses(view).of(node, Symptom::Silence).is_none())
+    }
 }
 
 #[cfg(test)]
