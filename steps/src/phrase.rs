@@ -21,7 +21,7 @@ pub(crate) use amount::Amount;
 pub(crate) use arguments::{arguments, groups, phrase};
 pub(crate) use convert::{converted, parsed_steps};
 pub(crate) use declaration::{
-    Companion, Declaration, Declarations, OwnEffectFn, Position, declare,
+    Companion, Declaration, Declarations, OwnEffectFn, Position, Reach, declare,
 };
 pub(crate) use effect::EffectsFn;
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};

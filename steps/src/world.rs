@@ -6,6 +6,7 @@ mod attempt;
 mod boot;
 mod chain;
 mod definitions;
+mod dependencies;
 mod dispatch;
 mod draft;
 mod expansion;
@@ -34,7 +35,7 @@ use std::{
 };
 
 use trellis_bootstrap::RunLedger;
-use trellis_runtime::Journal;
+use trellis_runtime::{__private::Dependencies as _, Journal};
 use trellis_sessions::{
     Needs, StepError, StepResult, Waiter,
     chain::{ChainSession, WalletRegistry},
@@ -182,7 +183,10 @@ impl TrellisWorld {
 
     /// The folder for the logs and configurations of the cluster's nodes.
     pub(crate) fn nodes_folder(&self) -> PathBuf {
-        self.cluster_path("nodes")
+        match self.cluster() {
+            Ok(cluster) => cluster.logs_folder().to_owned(),
+            Err(_) => self.cluster_path("nodes"),
+        }
     }
 
     /// The path of `name` in the folder of the attempt, with the number of the cluster from the second one on.

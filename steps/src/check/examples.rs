@@ -17,6 +17,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("node_kind", "replica"),
     ("node_kinds", "1 primary and 2 replica"),
     ("node_list", "NODE_1 and NODE_2"),
+    ("node_names", "DB"),
     ("nodes", "every node"),
     ("outcome", "torn writes"),
     ("percent", "95 %"),

@@ -3,6 +3,7 @@
 mod chains;
 mod checkpoints;
 mod companions;
+mod dependencies;
 mod described;
 mod expansions;
 mod faults;
@@ -97,6 +98,7 @@ struct Planner<'a> {
     down: BTreeSet<NodeName>,
     /// Nodes that were configured before they were declared, with the step.
     configured: Vec<(NodeName, Step)>,
+    focus: dependencies::Focus,
     /// Whether a step has isolated a node.
     has_isolated: bool,
     open_faults: Vec<checkpoints::OpenFault>,
@@ -144,6 +146,7 @@ pub(crate) fn plan(
         described: None,
         down: BTreeSet::new(),
         configured: Vec::new(),
+        focus: dependencies::Focus::default(),
         has_isolated: false,
         open_faults: Vec::new(),
         windows: Windows::default(),
@@ -205,6 +208,7 @@ impl Planner<'_> {
         };
         self.check_subjects(definition, step);
         let values = &values;
+        self.focus = self.focus_of(definition, values);
         self.check_kinds(definition, values, step);
         let arguments = StepArguments { step, values };
         let effects = definition.effects_of(&arguments);
@@ -212,9 +216,6 @@ impl Planner<'_> {
         if let Ok((effects, own_effect)) = &effects {
             self.follow_faults(effects, own_effect.as_ref(), step);
             self.plan_marks(definition, own_effect.as_ref(), &arguments);
-        }
-        if self.is_about_dependency(definition, values) {
-            return Some(definition);
         }
         if !definition.is_shipped() {
             self.kinds.clear();
@@ -224,7 +225,9 @@ impl Planner<'_> {
         match effects {
             Ok((effects, own_effect)) => {
                 for effect in effects {
-                    self.snapshots.follow_cluster(&effect);
+                    if self.focus.app.is_none() {
+                        self.snapshots.follow_cluster(&effect);
+                    }
                     self.effect(effect, step);
                 }
                 if let Some(effect) = own_effect {
@@ -237,6 +240,7 @@ impl Planner<'_> {
                 self.problem(step, format!("malformed step: {message}"), Some(help));
             }
         }
+        self.focus = dependencies::Focus::default();
         Some(definition)
     }
 
@@ -255,6 +259,7 @@ impl Planner<'_> {
             }),
             OwnEffect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
             OwnEffect::Kind(effect) => self.plan_kinds(effect, step),
+            OwnEffect::Snapshot(_) if self.focus.app.is_some() => {}
             OwnEffect::Snapshot(effect) => self.snapshots.follow(effect, step),
             OwnEffect::Chain(effect) => self.plan_chain(effect, step),
         }
@@ -321,7 +326,7 @@ impl Planner<'_> {
                 self.follow_damage(Operation::Start, Some(&name), step);
                 if self.described.is_some() {
                     self.mention(&NodeRef::Named(name), step);
-                } else if !self.knows(&name) {
+                } else if !self.knows(&name) && self.focus.app.is_none() {
                     self.begin(step);
                     self.declare(name, step);
                 }
@@ -377,6 +382,10 @@ impl Planner<'_> {
 
     fn problem_at(&mut self, line: usize, message: String, help: Option<String>) {
         let problem = Problem::new(&self.loaded.text, line, message);
+        let help = help
+            .into_iter()
+            .chain(self.default_note())
+            .reduce(|help, note| format!("{help}\n{note}"));
         let label = self.origin.as_deref().unwrap_or("in this step");
         self.problems.add(problem.with_label(label).with_help(help));
     }

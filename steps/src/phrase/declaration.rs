@@ -50,7 +50,7 @@ pub(crate) struct Declaration {
     /// The steps without which it has no effect.
     pub(crate) companions: &'static [(Position, Companion)],
     pub(crate) counts_as: &'static [Companion],
-    pub(crate) accepts_dependencies: bool,
+    pub(crate) reach: Reach,
     pub(crate) is_variant: bool,
     pub(crate) is_passive: bool,
     /// The table or doc string of its example.
@@ -63,6 +63,17 @@ pub(crate) type OwnEffectFn = fn(&StepArguments) -> Result<OwnEffect, String>;
 /// A group of phrases, one of which another phrase needs. It has their beginnings, for messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Companion(pub(crate) &'static [&'static str]);
+
+/// What a phrase does with the node of a dependency, such as `DB`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// It runs in the cluster of that node, with its application file.
+    NamedNode,
+    /// It accepts that node, and runs in the cluster of the scenario.
+    AllClusters,
+    /// It refuses that node.
+    Members,
+}
 
 /// Where a companion must be.
 #[derive(Debug, Clone, Copy)]
@@ -85,7 +96,10 @@ impl Topic {
             own_effect: None,
             companions: &[],
             counts_as: &[],
-            accepts_dependencies: false,
+            reach: match self {
+                Self::Values | Self::Lifecycle | Self::Faults => Reach::NamedNode,
+                Self::Cluster | Self::KeyValue | Self::Chains | Self::Sources => Reach::Members,
+            },
             is_variant: false,
             is_passive: false,
             example_data: None,
@@ -142,9 +156,9 @@ impl Declaration {
         self
     }
 
-    /// Its first parameter may be the node of an application in `needs`.
-    pub(crate) const fn on_dependencies(mut self) -> Self {
-        self.accepts_dependencies = true;
+    /// It treats dependencies differently from the other phrases of its topic.
+    pub(crate) const fn reaches(mut self, reach: Reach) -> Self {
+        self.reach = reach;
         self
     }
 

@@ -9,12 +9,14 @@ use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,
 };
-use trellis_runtime::{Cluster, OperationError};
+use trellis_runtime::{__private::Dependencies as _, Cluster, OperationError};
 use trellis_sessions::{Needs, Probes, StepError, StepResult};
 
 use super::chain::await_online;
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffectFn, SnapshotEffect, StepArguments, Topic, Within, declare},
+    phrase::{
+        Effect, NodeRef, OwnEffectFn, Reach, SnapshotEffect, StepArguments, Topic, Within, declare,
+    },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
 
@@ -32,14 +34,14 @@ const STOPS: OwnEffectFn = |_| Ok(SnapshotEffect::Stops.into());
 
 declare! {
     Topic::Lifecycle.phrase();
-    "I start {node}" => on_dependencies().effects(starts),
-    "I stop {node}" => on_dependencies().effects(|step| step.does(Operation::Stop, 0)).also(STOPS),
-    "I kill {node}" => on_dependencies().effects(|step| step.does(Operation::Kill, 0)),
-    "I pause {node}" => on_dependencies().effects(|step| step.does(Operation::Pause, 0)),
-    "I resume {node}" => on_dependencies().effects(|step| step.does(Operation::Resume, 0)),
+    "I start {node}" => effects(starts),
+    "I stop {node}" => effects(|step| step.does(Operation::Stop, 0)).also(STOPS),
+    "I kill {node}" => effects(|step| step.does(Operation::Kill, 0)),
+    "I pause {node}" => effects(|step| step.does(Operation::Pause, 0)),
+    "I resume {node}" => effects(|step| step.does(Operation::Resume, 0)),
     "I resume the paused nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Resume)])),
-    "I restart {node}" => on_dependencies().effects(|step| step.does(Operation::Restart, 0)),
-    "I restart {node} with user config override {string} as {string}" => effects(|step| {
+    "I restart {node}" => effects(|step| step.does(Operation::Restart, 0)),
+    "I restart {node} with user config override {string} as {string}" => reaches(Reach::Members).effects(|step| {
         let node: NodeRef = step.get(0)?;
         let name = node.name().cloned();
         Ok(vec![
@@ -52,9 +54,9 @@ declare! {
     "I start the stopped nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Start)])),
     "I restart all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)])),
     "I restart all nodes one after the other" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)])),
-    "{node} is running" => on_dependencies(),
-    "{node} is stopped" => on_dependencies(),
-    "{node} is paused" => on_dependencies(),
+    "{node} is running",
+    "{node} is stopped",
+    "{node} is paused",
     "{node} ends by itself within {duration}",
     "log lines with {string} are allowed" => effects(|step| log_text(step, 0).map(|_| Vec::new())),
 }
@@ -62,14 +64,14 @@ declare! {
 /// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    if let Some((cluster, name)) = node.name().and_then(|name| world.dependency(name)) {
-        world.interruptible(cluster.start(&name)).await??;
-        return Ok(());
-    }
     let name = match node.name() {
         Some(name) => name.clone(),
         None => world.resolve(&node).await?,
     };
+    if world.is_dependency(&name) {
+        world.interruptible(world.cluster()?.start(&name)).await??;
+        return Ok(());
+    }
     start_nodes(world, slice::from_ref(&name)).await?;
     if world.cluster()?.may_refuse(&name) && world.cluster()?.node(&name)?.state.is_down() {
         return Ok(());
@@ -132,21 +134,26 @@ pub(super) async fn start_again(world: &TrellisWorld, nodes: &[NodeName]) -> Ste
 /// Stops nodes at the same time, and saves their data if the scenario requires that.
 async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     let cluster = world.cluster()?;
-    let Some(label) = &world.draft.save_when_stopping else {
+    let mut members = nodes.to_vec();
+    members.retain(|node| !world.is_dependency(node));
+    let has_only_dependencies = members.is_empty() && !nodes.is_empty();
+    let Some(label) = world
+        .draft
+        .save_when_stopping
+        .as_ref()
+        .filter(|_| !has_only_dependencies)
+    else {
         cluster.on_all(nodes, stop_one).await?;
         return Ok(());
     };
-    let heads = world.heads(nodes).await?;
+    let heads = world.heads(&members).await?;
     cluster.on_all(nodes, stop_one).await?;
-    world.save_stopped(label, nodes, &heads).await
+    world.save_stopped(label, &members, &heads).await
 }
 
 /// Stops a node gracefully and waits for its exit; after 5 seconds, or the time in `stop` of its file, it is killed. Fails if the node is already down. Like the other steps on one node, it also accepts the node of an application in `needs`, such as `DB`.
 #[when(expr = "I stop {node}")]
 async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    if let Some((cluster, name)) = node.name().and_then(|name| world.dependency(name)) {
-        return Ok(stop_one(cluster, name).await?);
-    }
     let name = world.resolve(&node).await?;
     stop_nodes(world, &[name]).await
 }
@@ -255,8 +262,11 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;
-    let (cluster, _) = world.locate(&NodeRef::Named(node.name().clone())).await?;
-    world.passed(Probes::of(&cluster).confirm_running(&[node]).await?)
+    world.passed(
+        Probes::of(world.cluster()?)
+            .confirm_running(&[node])
+            .await?,
+    )
 }
 
 /// Fails unless a step stopped or killed the node and did not start it again; it does not wait. A node that ended by itself is not stopped.
@@ -331,5 +341,5 @@ pub(crate) async fn expect_state(
 }
 
 pub(super) async fn stop_one(cluster: Cluster, node: NodeName) -> Result<(), OperationError> {
-    cluster.stop(&node).await.map(drop)
+    cluster.of_node(&node).stop(&node).await.map(drop)
 }

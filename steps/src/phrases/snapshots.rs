@@ -6,12 +6,12 @@ use trellis_sessions::StepResult;
 
 use super::lifecycle::{start_again, stop_one};
 use crate::{
-    phrase::{Effect, NodeRef, SnapshotEffect, Topic, declare},
+    phrase::{Effect, NodeRef, Reach, SnapshotEffect, Topic, declare},
     world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
 };
 
 declare! {
-    Topic::Lifecycle.phrase();
+    Topic::Lifecycle.phrase().reaches(Reach::Members);
     "I create a snapshot {string} of {node}" =>
         effects(|step| step.does(Operation::SaveData, 1))
         .also(|step| Ok(SnapshotEffect::Takes(step.get(0)?, Some(step.get(1)?)).into())),

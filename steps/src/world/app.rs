@@ -25,6 +25,8 @@ pub struct SuiteApp {
     pub(crate) inner: ScenarioApp,
     /// Whether scenarios get it only by its name, never as the default.
     pub(crate) must_be_named: bool,
+    /// A warning for scenarios that get it as the default.
+    pub(crate) default_note: Option<String>,
     /// The programs that each kind needs and this machine lacks; set for the check.
     pub(crate) missing_of_kinds: BTreeMap<KindName, BTreeSet<Program>>,
 }
@@ -40,6 +42,7 @@ impl From<ScenarioApp> for SuiteApp {
         Self {
             inner,
             must_be_named: false,
+            default_note: None,
             missing_of_kinds: BTreeMap::new(),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use trellis_sessions::{AppRegistry, AppSource, FindError};
+use trellis_sessions::{__private::needed_nodes, AppRegistry, AppSource, FindError};
 
 use super::app::SuiteApp;
 
@@ -30,6 +30,9 @@ impl SuiteApps {
                 AppSource::Shipped => shipped.push((name.to_owned(), OnceLock::new())),
                 _ => own.push(registry.find(name)?.into()),
             }
+        }
+        if let (None, [default, others @ ..]) = (chosen, &mut own[..]) {
+            default.default_note = note_if_needed(default, others);
         }
         Ok(Self {
             registry,
@@ -75,4 +78,18 @@ impl SuiteApps {
             known: self.registry.names().collect::<Vec<_>>().join(", "),
         })
     }
+}
+
+/// The default is the first application by name, which may be only the database of the one that was meant.
+fn note_if_needed(default: &SuiteApp, others: &[SuiteApp]) -> Option<String> {
+    let name = default.name();
+    let needs_it = |app: &&SuiteApp| {
+        needed_nodes(&app.inner)
+            .iter()
+            .any(|(_, needed)| needed.name() == name)
+    };
+    let other = others.iter().find(needs_it)?.name();
+    Some(format!(
+        "{name} is the default application only because its name comes first; to test {other}, which needs it, write app = \"{other}\" in trellis.toml"
+    ))
 }

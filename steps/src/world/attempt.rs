@@ -1,6 +1,10 @@
 //! The attempt: what a World keeps for one run of a scenario, whichever clusters it has.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use trellis_bootstrap::{Progress, RunLedger, Silent};
@@ -51,6 +55,8 @@ pub(crate) struct StepsSoFar {
     pub(crate) random: usize,
     /// How long the current step has waited for nodes to have their roles.
     pub(crate) role_wait: watch::Sender<Duration>,
+    /// The node in whose cluster the current step runs.
+    pub(super) focus: Weak<NodeName>,
     /// The node of the last `I isolate`.
     pub(crate) isolated: Option<NodeName>,
     /// The state of the nodes before each step, for claims about its effects.

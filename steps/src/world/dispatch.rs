@@ -139,10 +139,12 @@ impl TrellisWorld {
                 .cloned()
                 .map(UndeclaredFaults::watch);
         }
+        let focus = self.focus_on(definition.focus(values));
         let run = (definition.function)(self, definition.context(step.clone()));
         let run = UndeclaredFaults::of_step(is_declared, run);
         // Cucumber turns the error of a step into a panic.
         let ran = AssertUnwindSafe(run).catch_unwind().await;
+        drop(focus);
         let ran = ran.map_err(|panic| match error_of_panic(&*panic) {
             // An error of the operating system or of another library, or a bug of Trellis.
             error if error.kind().is_none() && definition.is_shipped() => {

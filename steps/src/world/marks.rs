@@ -52,7 +52,7 @@ impl Marks {
         }
         Ok(Self {
             step: step.value.clone(),
-            folder: world.nodes_folder(),
+            folder: world.cluster_path("nodes"),
             logs: world.log_marks(),
             values,
         })
@@ -77,7 +77,7 @@ impl Marks {
 
     /// The marks in the window of the current step, in their order.
     pub(crate) fn of_window(world: &TrellisWorld) -> impl Iterator<Item = &Self> {
-        let folder = world.nodes_folder();
+        let folder = world.cluster_path("nodes");
         let marks = world.attempt.steps.windows.actions().into_iter();
         marks.filter(move |it| it.folder == folder)
     }
@@ -90,9 +90,9 @@ async fn read(
     is_first: bool,
     targets: &[NodeRef],
 ) -> Option<(Rise, Mark)> {
-    let values = world.values().ok()?;
     let value = names::sampled(&rise.value).parse().ok()?;
     let Ok(nodes) = rise.nodes.parse::<NodesRef>();
+    let values = world.values_of(&nodes).ok()?;
     let claim = Claim::compares(values.file(), &value, Comparison::NeverFalls, values.size());
     let claim = claim.ok()?.among(nodes.kind());
     // A window opens only once the nodes without which its claim cannot pass have responded.

@@ -1,15 +1,20 @@
 //! Lists of the nodes of a cluster, for steps and reports.
 
-use trellis_apps::LogMarks;
+use trellis_apps::{__private::merged_marks, LogMarks};
 use trellis_domain::{NodeName, NodeState};
-use trellis_runtime::Cluster;
+use trellis_runtime::{__private::Dependencies as _, Cluster};
 
 use super::TrellisWorld;
 
 impl TrellisWorld {
-    /// The present end of each log.
+    /// The present end of each log, also of those of dependencies.
     pub(crate) fn log_marks(&self) -> LogMarks {
-        LogMarks::now(&self.nodes_folder(), &self.logging_nodes())
+        let clusters = self.running().into_iter().flat_map(|it| it.owned.all());
+        merged_marks(
+            clusters.map(|cluster| {
+                LogMarks::now(cluster.logs_folder(), &managed_nodes(cluster, |_| true))
+            }),
+        )
     }
 
     /// The nodes whose logs are collected.

@@ -9,7 +9,7 @@ use std::{
 use trellis_apps::{Claim, Quantifier};
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName};
-use trellis_runtime::Cluster;
+use trellis_runtime::__private::Dependencies as _;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepError, StepResult};
 
@@ -58,7 +58,7 @@ impl TrellisWorld {
                 isolated.ok_or_else(|| StepError::mistake(NONE_ISOLATED))
             }
             _ if let Some(role) = node.role() => self.resolve_role(role).await,
-            NodeRef::Named(name) => Ok(self.cluster()?.node(name)?.name().clone()),
+            NodeRef::Named(name) => Ok(self.cluster()?.of_node(name).node(name)?.name().clone()),
             NodeRef::Leader => {
                 let leader = self.kv()?.leader(FOUND_WITHIN).await?;
                 self.note_holder(LEADER, &leader)?;
@@ -100,25 +100,6 @@ impl TrellisWorld {
                 "the step has {within:?}, but it took {waited:?} until a node had its role"
             ))
         })
-    }
-
-    /// Like [`TrellisWorld::resolve`], also for the node of a dependency. Returns its cluster, too.
-    ///
-    /// # Errors
-    /// As for [`TrellisWorld::resolve`].
-    pub async fn locate(&self, node: &NodeRef) -> StepResult<(Cluster, NodeName)> {
-        if let Some(found) = node.name().and_then(|name| self.dependency(name)) {
-            return Ok(found);
-        }
-        Ok((self.cluster()?.clone(), self.resolve(node).await?))
-    }
-
-    /// The cluster of the dependency whose node is `name`. The scenario's own nodes take precedence.
-    pub(crate) fn dependency(&self, name: &NodeName) -> Option<(Cluster, NodeName)> {
-        let owned = self.running.as_ref().map(|it| &it.owned);
-        let owned = owned.filter(|owned| owned.cluster().node(name).is_err())?;
-        let cluster = owned.all().find(|cluster| cluster.node(name).is_ok())?;
-        Some((cluster.clone(), name.clone()))
     }
 
     async fn resolve_role(&self, role: RoleRef<'_>) -> StepResult<NodeName> {

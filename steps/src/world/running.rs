@@ -50,7 +50,7 @@ impl TrellisWorld {
     /// # Errors
     /// No cluster yet.
     pub fn cluster(&self) -> StepResult<&Cluster> {
-        Ok(self.running()?.owned.cluster())
+        Ok(self.focused_values()?.cluster())
     }
 
     /// The key-value side of the cluster.
@@ -71,7 +71,7 @@ impl TrellisWorld {
 
     /// The clients and watched values of the nodes.
     pub(crate) fn values(&self) -> StepResult<NodeValues> {
-        Ok(self.observations()?.values().clone())
+        self.focused_values().cloned()
     }
 
     pub(crate) fn running(&self) -> StepResult<&RunningCluster> {

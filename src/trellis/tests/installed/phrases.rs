@@ -4,7 +4,7 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 24] = [
+const SAMPLES: [(&str, &str); 25] = [
     ("amount", "exactly 3"),
     ("anomaly", "a stale read"),
     ("condition", "metric up = 1"),
@@ -19,6 +19,7 @@ const SAMPLES: [(&str, &str); 24] = [
     ("node_kind", "validator"),
     ("node_kinds", "3 validator"),
     ("node_list", "NODE_1 and NODE_2"),
+    ("node_names", "NODE_1"),
     ("nodes", "every node"),
     ("outcome", "torn writes"),
     ("percent", "99 %"),

@@ -6,28 +6,21 @@ use trellis_scenario::FaultKind;
 use trellis_sessions::kv::KvFeature;
 
 use super::Planner;
-use crate::{
-    phrase::NodeRef,
-    phrases::faults::network::Groups,
-    world::{Definition, SuiteApp},
-};
+use crate::{phrase::NodeRef, phrases::faults::network::Groups, world::SuiteApp};
 
 impl Planner<'_> {
-    /// Notes what `operation` needs of the backend. Returns whether that is all: `node` is a dependency, or gets its disk before the cluster starts.
+    /// Notes what `operation` needs of the backend. Returns whether that is all: `node` gets its disk before the cluster starts.
     pub(super) fn plan_fault(&mut self, operation: Operation, node: &NodeRef, step: &Step) -> bool {
         self.plan.faults.add(operation);
         self.follow_damage(operation, node.name(), step);
         let Some(name) = node.name().filter(|name| !self.knows(name)) else {
             return false;
         };
-        match operation {
-            Operation::DisturbNetwork => self.is_dependency(name),
-            Operation::LimitDisk if self.managed.is_empty() => {
-                self.configured.push((name.clone(), step.clone()));
-                true
-            }
-            _ => false,
+        let is_early = operation == Operation::LimitDisk && self.managed.is_empty();
+        if is_early && self.dependency(name).is_none() {
+            self.configured.push((name.clone(), step.clone()));
         }
+        is_early
     }
 
     /// Notes damage, and the starts that read it. Without a name, `operation` may apply to any node.
@@ -105,23 +98,5 @@ impl Planner<'_> {
         if !self.has_isolated && !self.uncertain {
             self.problem(step, crate::world::NONE_ISOLATED.to_owned(), None);
         }
-    }
-
-    /// Whether a step stops, starts or checks the node of a dependency that runs.
-    pub(super) fn is_about_dependency(&self, phrase: &Definition, values: &[String]) -> bool {
-        let accepts = phrase.declaration.is_some_and(|it| it.accepts_dependencies);
-        if !accepts || self.managed.is_empty() {
-            return false;
-        }
-        let node = values[0].parse::<NodeRef>().ok();
-        let name = node.as_ref().and_then(NodeRef::name);
-        name.is_some_and(|name| !self.knows(name) && self.is_dependency(name))
-    }
-
-    fn is_dependency(&self, name: &NodeName) -> bool {
-        let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        let dependencies = app.and_then(|app| app.inner.dependencies().ok());
-        let mut dependencies = dependencies.iter().flatten();
-        dependencies.any(|dependency| dependency.nodes().contains(name))
     }
 }

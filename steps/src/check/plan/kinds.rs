@@ -90,7 +90,7 @@ impl Planner<'_> {
         if let Some(Err(error)) = self.app_file().map(|file| file.kind(kind).map(drop)) {
             return self.problem(step, error, None);
         }
-        let app = self.app_facts().and_then(|app| app.registered.as_ref());
+        let app = self.step_app();
         let missing = app.and_then(|app| app.missing_of_kinds.get(kind).cloned());
         for program in missing.into_iter().flatten() {
             if !self.lacks.contains(&program) {
@@ -100,6 +100,6 @@ impl Planner<'_> {
     }
 
     pub(super) fn app_file(&self) -> Option<Arc<AppFile>> {
-        Some(self.app_facts()?.registered.as_ref()?.file())
+        Some(self.step_app()?.file())
     }
 }

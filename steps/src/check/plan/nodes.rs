@@ -48,9 +48,19 @@ impl Planner<'_> {
         if self.uncertain || self.borrowed.is_attached() || self.knows(name) {
             return;
         }
+        if self.dependency(name).is_some() {
+            if let Some(message) = self.refusal_of_dependency(name) {
+                self.problem(step, message, None);
+            }
+            return;
+        }
+        let mut known = self.known_nodes();
+        if self.focus.accepts_dependencies {
+            known.extend(self.dependencies().into_iter().map(|(node, _)| node));
+        }
         let unknown = UnknownNode {
             name: name.as_str().to_owned(),
-            known: self.known_nodes(),
+            known,
         };
         self.problem(step, unknown.to_string(), None);
     }
@@ -92,7 +102,14 @@ impl Planner<'_> {
         if self.is_borrowed(name) {
             return self.refusal_of_borrowed(operation, name);
         }
-        let has = self.capabilities()?;
+        let has = match self.dependency(name) {
+            // The network belongs to the cluster of the scenario.
+            Some(app) if operation != Operation::DisturbNetwork => app
+                .application()
+                .capabilities()
+                .intersection(self.facts.backend),
+            _ => self.capabilities()?,
+        };
         (!has.contains(needs)).then_some(Refusal::Incapable {
             node,
             operation,

@@ -30,8 +30,7 @@ impl Planner<'_> {
         lacking: impl FnOnce(&SuiteApp) -> Option<String>,
         step: &Step,
     ) {
-        let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        if let Some(message) = app.and_then(lacking) {
+        if let Some(message) = self.step_app().and_then(lacking) {
             self.problem(step, message, None);
         }
     }

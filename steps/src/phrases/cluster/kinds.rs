@@ -7,7 +7,7 @@ use trellis_domain::{KindCounts, KindCountsError, KindName, NameError, NodeName,
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Effect, KindEffect, NodeRef, StepArguments, Topic, declare, parameter},
+    phrase::{Effect, KindEffect, NodeRef, Reach, StepArguments, Topic, declare, parameter},
     phrases::{
         chain::await_online,
         lifecycle::{start_nodes, starts},
@@ -32,6 +32,7 @@ declare! {
         .also(|step| Ok(KindEffect::Starts(step.get(0)?, kind_at(step, 1)?).into())),
     "I restart {node} as {node_kind}" =>
         effects(|step| step.does(Operation::Restart, 0))
+        .reaches(Reach::NamedNode)
         .also(|step| Ok(KindEffect::Upgrades(step.get(0)?, kind_at(step, 1)?).into())),
     "I restart all nodes one after the other as {node_kind}" =>
         effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)]))
@@ -143,7 +144,7 @@ fn check_upgrade(world: &TrellisWorld, nodes: &[NodeName], kind: &KindName) -> S
     let cluster = world.cluster()?;
     let nodes = nodes.iter().filter_map(|node| cluster.node(node).ok());
     let from: Vec<_> = nodes.map(|node| node.kind.clone()).collect();
-    let checked = world.app()?.file().check_upgrade(&from, kind);
+    let checked = world.values()?.file().check_upgrade(&from, kind);
     checked.map_err(StepError::mistake)
 }
 

@@ -28,7 +28,7 @@ async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepRe
 /// Sends its `heal`. Fails unless the fault was injected on this node.
 #[when(expr = "I heal {word} on {node}")]
 async fn heal(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
-    let is_lasting = world.app()?.file().is_lasting_fault(&name);
+    let is_lasting = world.values()?.file().is_lasting_fault(&name);
     if !is_lasting.map_err(StepError::mistake)? {
         return Err(StepError::mistake(format!(
             "the fault {name} has no `heal`"

@@ -5,15 +5,15 @@ mod groups;
 use std::time::Duration;
 
 use cucumber::{Parameter, gherkin::Step, when};
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::Operation;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 use trellis_runtime::Fault as _;
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     phrase::{
-        Companion, Effect, NodeRef, OwnEffect, Percent, Position, StepArguments, Topic, Within,
-        declare, parameter,
+        Companion, Effect, NodeRef, OwnEffect, Percent, Position, Reach, StepArguments, Topic,
+        Within, declare, parameter,
     },
     world::{TrellisWorld, managed_nodes},
 };
@@ -39,7 +39,7 @@ const FAULT: Companion = Companion(&["I isolate", "I partition", "I cut the link
 const CUT: Companion = Companion(&["I cut the link"]);
 
 declare! {
-    Topic::Faults.phrase();
+    Topic::Faults.phrase().reaches(Reach::AllClusters);
     "I isolate {node}" => counts_as(&[FAULT]).effects(disturbs).also(|_| Ok(OwnEffect::Isolates)),
     "I partition the network into:" =>
         counts_as(&[FAULT])
@@ -96,7 +96,7 @@ fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
 /// Drops all packets between the node and all others, including those of `needs`. Connections are not closed; they time out. Later steps can call the node `the isolated node`, also after the network is healed.
 #[when(expr = "I isolate {node}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = resolve_in_network(world, &node).await?;
+    let name = world.resolve(&node).await?;
     disturb(world, NetworkFault::Isolate(name.clone())).await?;
     world.attempt.steps.isolated = Some(name);
     Ok(())
@@ -108,7 +108,7 @@ async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let written = Groups::of(step).map_err(StepError::mistake)?;
     let mut names = Vec::new();
     for node in written.nodes() {
-        names.push((node.clone(), resolve_in_network(world, &node).await?));
+        names.push((node.clone(), world.resolve(&node).await?));
     }
     let members = managed_nodes(world.cluster()?, |_| true);
     disturb(world, written.partition(&names, &members)).await
@@ -117,8 +117,8 @@ async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Drops the packets from the first node to the second, and none in the other direction. TCP needs both directions, so its connections between the two stall.
 #[when(expr = "I cut the link from {node} to {node}")]
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
-    let from = resolve_in_network(world, &from).await?;
-    let to = resolve_in_network(world, &to).await?;
+    let from = world.resolve(&from).await?;
+    let to = world.resolve(&to).await?;
     disturb(world, NetworkFault::Cut { from, to }).await
 }
 
@@ -157,8 +157,8 @@ async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepR
 /// Ends the cut of this link in this direction, and no other fault. Fails without such a cut, or if it has touched no packet.
 #[when(expr = "I heal the link from {node} to {node}")]
 async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
-    let from = resolve_in_network(world, &from).await?;
-    let to = resolve_in_network(world, &to).await?;
+    let from = world.resolve(&from).await?;
+    let to = world.resolve(&to).await?;
     let (cut, cluster) = (NetworkFault::Cut { from, to }, world.cluster()?);
     if !cluster.network_faults().borrow().contains(&cut) {
         return Err(StepError::mistake(format!("there is no {cut}")));
@@ -174,17 +174,8 @@ async fn heal(world: &mut TrellisWorld) -> StepResult {
     Ok(world.interruptible(healed).await??)
 }
 
-/// Like [`TrellisWorld::resolve`], but it also knows the nodes of dependencies.
-async fn resolve_in_network(world: &TrellisWorld, node: &NodeRef) -> StepResult<NodeName> {
-    let dependencies = world.cluster()?.dependency_nodes().await;
-    match node.name().filter(|name| dependencies.contains(name)) {
-        Some(name) => Ok(name.clone()),
-        None => world.resolve(node).await,
-    }
-}
-
 async fn impair(world: &TrellisWorld, node: &NodeRef, impairment: Impairment) -> StepResult {
-    let name = resolve_in_network(world, node).await?;
+    let name = world.resolve(node).await?;
     disturb(world, NetworkFault::Impair(name, impairment)).await
 }
 

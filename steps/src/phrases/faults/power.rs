@@ -4,8 +4,8 @@ use std::{str::FromStr, time::Duration};
 
 use cucumber::{Parameter, given, when};
 use trellis_bootstrap::Loss;
-use trellis_domain::Operation;
-use trellis_runtime::{CallFault, Fault as _};
+use trellis_domain::{NodeName, Operation};
+use trellis_runtime::{__private::Dependencies as _, CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
@@ -109,8 +109,8 @@ async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult 
 #[given(expr = "all earlier writes have reached the disks")]
 async fn write_back(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    for name in member_nodes(cluster, |_| true) {
-        cluster.write_back(&name).await?;
+    for name in traced_nodes(world)? {
+        cluster.of_node(&name).write_back(&name).await?;
     }
     Ok(())
 }
@@ -119,8 +119,8 @@ async fn write_back(world: &mut TrellisWorld) -> StepResult {
 #[given(expr = "the disks keep only what is synced")]
 async fn make_strict(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    for name in member_nodes(cluster, |_| true) {
-        cluster.make_disk_strict(&name).await?;
+    for name in traced_nodes(world)? {
+        cluster.of_node(&name).make_disk_strict(&name).await?;
     }
     Ok(())
 }
@@ -151,4 +151,19 @@ async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(world
         .interruptible(world.cluster()?.repair_disk(&name))
         .await??)
+}
+
+/// The members, and each dependency whose power or syncs a step of the scenario disturbs.
+fn traced_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeName>> {
+    let mut nodes = member_nodes(world.cluster()?, |_| true);
+    for planned in &world.attempt.plan.operations {
+        let is_traced = matches!(
+            planned.operation,
+            Operation::CutPower | Operation::DisturbSyncs | Operation::TraceFiles
+        );
+        if is_traced && world.is_dependency(&planned.node) && !nodes.contains(&planned.node) {
+            nodes.push(planned.node.clone());
+        }
+    }
+    Ok(nodes)
 }

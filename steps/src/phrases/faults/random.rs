@@ -3,15 +3,16 @@
 use std::str::FromStr;
 
 use cucumber::{Parameter, when};
-use trellis_scenario::{FaultKind, Schedule};
+use trellis_domain::NodeName;
+use trellis_scenario::{__private::Scope, FaultKind, Schedule};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Effect, OwnEffect, Topic, Within, declare, parameter},
+    phrase::{Effect, NodeRef, OwnEffect, StepArguments, Topic, Within, declare, parameter},
     world::TrellisWorld,
 };
 
-parameter!(FaultKinds);
+parameter!(FaultKinds, NodeNames);
 
 /// Some of the [kinds of random faults](../how-to/find-bugs.md#random-faults): `kills`, `kills, partitions and member changes`.
 #[derive(Debug, Clone, Parameter)]
@@ -31,25 +32,87 @@ impl FromStr for FaultKinds {
     }
 }
 
+/// One or more nodes by their names: `DB`, `DB, CACHE and NODE_2`.
+#[derive(Debug, Clone, Parameter)]
+#[param(
+    name = "node_names",
+    regex = "(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*)(?:(?:, | and )(?:\"[^\"]*\"|[A-Z][A-Z0-9_]*))*"
+)]
+pub(crate) struct NodeNames(Vec<NodeName>);
+
+impl FromStr for NodeNames {
+    type Err = trellis_domain::NameError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let names = text.split(", ").flat_map(|part| part.split(" and "));
+        names
+            .map(|name| name.trim_matches('"').parse())
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+}
+
 declare! {
-    Topic::Faults.phrase();
-    "I inject random {faults} for {duration}" => effects(|step| {
-        let FaultKinds(kinds) = step.get(0)?;
-        Schedule::check(&kinds, *step.get::<Within>(1)?)?;
-        let mut operations: Vec<_> = kinds.iter().flat_map(|it| it.operations()).collect();
-        // The nodes run again afterwards.
-        operations.sort_by_key(|it| **it == trellis_domain::Operation::Start);
-        Ok(operations.into_iter().copied().map(Effect::DoesToAll).collect())
-    }).also(|step| Ok(OwnEffect::InjectsRandom(step.get::<FaultKinds>(0)?.0))),
+    Topic::Faults.phrase().also(|step| Ok(OwnEffect::InjectsRandom(step.get::<FaultKinds>(0)?.0)));
+    "I inject random {faults} for {duration}" => effects(|step| injects(step, &Scope::Members)),
+    "I inject random {faults} for {duration}(,) including {node_names}" =>
+        effects(|step| injects(step, &Scope::Including(step.get::<NodeNames>(2)?.0))),
+    "I inject random {faults} for {duration}(,) only on {node_names}" =>
+        effects(|step| injects(step, &Scope::Only(step.get::<NodeNames>(2)?.0))),
+}
+
+fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
+    let FaultKinds(kinds) = step.get(0)?;
+    Schedule::check(&kinds, *step.get::<Within>(1)?)?;
+    scope.check(&kinds)?;
+    let effects = scope
+        .operations(&kinds)
+        .into_iter()
+        .map(|(operation, node)| match node {
+            Some(name) => Effect::Does(operation, NodeRef::Named(name.clone())),
+            None => Effect::DoesToAll(operation),
+        });
+    Ok(effects.collect())
 }
 
 /// Expands the seed of the run into [a schedule](../how-to/find-bugs.md#random-faults) with each of these kinds, writes it as steps to the folder of the scenario, and injects it into the managed nodes. The time does not count waits for a leader, or for nodes to be ready again. The cluster must be healthy before, and is healed after. `--seed` repeats the schedule.
 #[when(expr = "I inject random {faults} for {duration}")]
 async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -> StepResult {
+    inject_in(world, Scope::Members, kinds, duration).await
+}
+
+/// The same with these [dependencies](../how-to/dependencies.md#random-faults) among the victims. For example `I inject random kills and cuts for 30 seconds, including DB`.
+#[when(expr = "I inject random {faults} for {duration}(,) including {node_names}")]
+async fn inject_including(
+    world: &mut TrellisWorld,
+    kinds: FaultKinds,
+    duration: Within,
+    nodes: NodeNames,
+) -> StepResult {
+    inject_in(world, Scope::Including(nodes.0), kinds, duration).await
+}
+
+/// The same with no other victims than these members or dependencies. For example `I inject random power losses for 30 seconds, only on DB`.
+#[when(expr = "I inject random {faults} for {duration}(,) only on {node_names}")]
+async fn inject_only(
+    world: &mut TrellisWorld,
+    kinds: FaultKinds,
+    duration: Within,
+    nodes: NodeNames,
+) -> StepResult {
+    inject_in(world, Scope::Only(nodes.0), kinds, duration).await
+}
+
+async fn inject_in(
+    world: &mut TrellisWorld,
+    scope: Scope,
+    kinds: FaultKinds,
+    duration: Within,
+) -> StepResult {
     let source = world.attempt.steps.random;
     world.attempt.steps.random += 1;
     let context = world.observations()?.context(world.seed());
-    let schedule = Schedule::draw(&context, source, &kinds.0, *duration)?;
+    let schedule = scope.draw(&context, source, &kinds.0, *duration)?;
     let path = world
         .attempt
         .folder

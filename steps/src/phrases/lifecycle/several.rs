@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use cucumber::{Parameter, when};
 use trellis_domain::{NameError, NodeName, NodeState, Operation};
-use trellis_runtime::Cluster;
+use trellis_runtime::{__private::Dependencies as _, Cluster};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{STOPS, stop_nodes};
@@ -106,11 +106,11 @@ fn some(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> StepResult<Vec<Nod
 }
 
 async fn kill_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
-    let kill = async |cluster: Cluster, node: NodeName| cluster.kill(&node).await;
+    let kill = async |cluster: Cluster, node: NodeName| cluster.of_node(&node).kill(&node).await;
     Ok(cluster.on_all(nodes, kill).await.map(drop)?)
 }
 
 async fn pause_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
-    let pause = async |cluster: Cluster, node: NodeName| cluster.pause(&node).await;
+    let pause = async |cluster: Cluster, node: NodeName| cluster.of_node(&node).pause(&node).await;
     Ok(cluster.on_all(nodes, pause).await.map(drop)?)
 }

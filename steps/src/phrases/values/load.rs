@@ -6,7 +6,10 @@ use cucumber::{gherkin::Step, then, when};
 use quick_async_trait::async_trait;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::timeout;
-use trellis_scenario::{__private::kind_without_success, Context, Latency, Requests};
+use trellis_scenario::{
+    __private::{Aim, kind_without_success},
+    Context, Latency, NoFailedRequest, Requests,
+};
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
@@ -17,8 +20,8 @@ use super::{
 };
 use crate::{
     phrase::{
-        Companion, Count, Effect, Percent, Position, RequestText, StepArguments, Topic, VALUE,
-        Within, declare,
+        Companion, Count, Effect, NodesRef, Percent, Position, RequestText, StepArguments, Topic,
+        VALUE, Within, declare,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -28,14 +31,23 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 /// For the random decisions of transfers.
 const SEED: u64 = 0;
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
+const SENDING: Companion = Companion(&["I keep sending"]);
 
 declare! {
     Topic::Values.phrase();
-    "I keep sending {request} {count} times a second" => effects(sends).counts_as(&[LOAD]),
-    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD]).example(BODY),
-    "I keep sending {request} {count} times a second, expecting {int}" => effects(sends).counts_as(&[LOAD]),
+    "I keep sending {request} {count} times a second" => effects(sends).counts_as(&[LOAD, SENDING]),
+    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD, SENDING]).example(BODY),
+    "I keep sending {request} {count} times a second, expecting {int}" => effects(sends).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second, expecting {int}:" =>
-        effects(sends_body).counts_as(&[LOAD]).example(BODY),
+        effects(sends_body).counts_as(&[LOAD, SENDING]).example(BODY),
+    "I keep sending {request} {count} times a second to {nodes}" => effects(aims).counts_as(&[LOAD, SENDING]),
+    "I keep sending {request} {count} times a second to {nodes}:" =>
+        effects(aims_body).counts_as(&[LOAD, SENDING]).example(BODY),
+    "I keep sending {request} {count} times a second to {nodes}, expecting {int}" =>
+        effects(aims).counts_as(&[LOAD, SENDING]).variant(),
+    "I keep sending {request} {count} times a second to {nodes}, expecting {int}:" =>
+        effects(aims_body).counts_as(&[LOAD, SENDING]).example(BODY).variant(),
+    "no request has failed" => companions(&[(Position::Earlier, SENDING)]),
     "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
     "the cluster runs for {duration}" => passive(),
     "the slowest of {percent} of answers took less than {duration}" => effects(|step| {
@@ -49,6 +61,20 @@ fn sends(step: &StepArguments) -> Result<Vec<Effect>, String> {
 
 fn sends_body(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok([sends(step)?, body(step)?].concat())
+}
+
+fn aims(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let nodes: NodesRef = step.get(2)?;
+    let mut effects = sends(step)?;
+    match nodes.node() {
+        Some(node) => effects.push(Effect::Mentions(node)),
+        None => _ = nodes.to_string().parse::<Aim>()?,
+    }
+    Ok(effects)
+}
+
+fn aims_body(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok([aims(step)?, body(step)?].concat())
 }
 
 /// The workloads on one cluster, and their measurements.
@@ -129,10 +155,10 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request to all running nodes in turn until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. `{{ sequence }}` is a number that no other request has. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request in turn to the running nodes that have its port, until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. A node that never succeeded is named, also in a pass. `{{ sequence }}` is a number that no other request has. For example `I keep sending GET /health 20 times a second`.
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
-    start(world, &request, rate, None, None).await
+    start(world, &request, rate, None, None, None).await
 }
 
 /// The same with the text below as the body.
@@ -143,7 +169,7 @@ async fn keep_sending_body(
     rate: Count,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, None, step.docstring.as_deref()).await
+    start(world, &request, rate, None, None, step.docstring.as_deref()).await
 }
 
 /// Sends such load, and takes only this status for a success. For example `I keep sending GET /missing 20 times a second, expecting 404`.
@@ -154,7 +180,7 @@ async fn keep_expecting(
     rate: Count,
     status: i32,
 ) -> StepResult {
-    start(world, &request, rate, Some(status), None).await
+    start(world, &request, rate, None, Some(status), None).await
 }
 
 /// The same with the text below as the body.
@@ -170,6 +196,71 @@ async fn keep_sending_body_expecting(
         world,
         &request,
         rate,
+        None,
+        Some(status),
+        step.docstring.as_deref(),
+    )
+    .await
+}
+
+/// Sends such load only to one node, or to every node of a kind. A node keeps its load when it is upgraded to another kind, or loses its role. For example `I keep sending GET /products 20 times a second to the proxy node`.
+#[when(expr = "I keep sending {request} {count} times a second to {nodes}")]
+async fn keep_sending_to(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    nodes: NodesRef,
+) -> StepResult {
+    start(world, &request, rate, Some(nodes), None, None).await
+}
+
+/// The same with the text below as the body.
+#[when(expr = "I keep sending {request} {count} times a second to {nodes}:")]
+async fn keep_sending_body_to(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    nodes: NodesRef,
+    step: &Step,
+) -> StepResult {
+    start(
+        world,
+        &request,
+        rate,
+        Some(nodes),
+        None,
+        step.docstring.as_deref(),
+    )
+    .await
+}
+
+/// Sends load to these nodes, and takes only this status for a success.
+#[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}")]
+async fn keep_expecting_of(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    nodes: NodesRef,
+    status: i32,
+) -> StepResult {
+    start(world, &request, rate, Some(nodes), Some(status), None).await
+}
+
+/// The same with the text below as the body.
+#[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}:")]
+async fn keep_sending_body_expecting_of(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    rate: Count,
+    nodes: NodesRef,
+    status: i32,
+    step: &Step,
+) -> StepResult {
+    start(
+        world,
+        &request,
+        rate,
+        Some(nodes),
         Some(status),
         step.docstring.as_deref(),
     )
@@ -180,6 +271,7 @@ async fn start(
     world: &mut TrellisWorld,
     request: &RequestText,
     rate: Count,
+    nodes: Option<NodesRef>,
     status: Option<i32>,
     body: Option<&str>,
 ) -> StepResult {
@@ -194,6 +286,12 @@ async fn start(
     }
     if let Some(status) = status {
         requests = requests.expecting(status);
+    }
+    if let Some(nodes) = nodes {
+        requests = requests.to(match nodes.node() {
+            Some(node) => world.resolve(&node).await?.to_string(),
+            None => nodes.to_string(),
+        });
     }
     let goal = format!("a success for {requests}");
     let (shared, workload) = (Arc::clone(context), requests.clone());
@@ -244,11 +342,20 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     Ok(())
 }
 
-/// Evaluates all requests of `I keep sending` that are due by now. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node must have had a request, and there must be so many that one may be too slow: 100 for 99 %, and at least 10. The limit may not exceed the 10 seconds for which a request waits. A failure names the slow nodes, or Trellis if its own lateness leaves the result unknown. For example `the slowest of 99.9 % of answers took less than 200 ms`.
+/// Evaluates all requests of `I keep sending` that are due by now. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node that the load is meant for must have had a request, and there must be so many that one may be too slow: 100 for 99 %, and at least 10. The limit may not exceed the 10 seconds for which a request waits. A failure names the slow nodes, or Trellis if its own lateness leaves the result unknown. For example `the slowest of 99.9 % of answers took less than 200 ms`.
 #[then(expr = "the slowest of {percent} of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
     let load = current_load(world)?;
     let latency = Latency::of(percent.0, *within);
     let checked = world.interruptible(latency.check(&load.context)).await?;
+    world.passed(load.report(checked)?)
+}
+
+/// Fails if a request of `I keep sending` has failed, timed out, or found no running node. It waits for the requests that have no answer yet. No fault excuses a failure, so aim the load at a node that stays up, such as a proxy. Every running node that the load is meant for must have had a request.
+#[then(expr = "no request has failed")]
+async fn none_failed(world: &mut TrellisWorld) -> Verdict {
+    let load = current_load(world)?;
+    let claim = NoFailedRequest::default();
+    let checked = world.interruptible(claim.check(&load.context)).await?;
     world.passed(load.report(checked)?)
 }
