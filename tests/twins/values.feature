@@ -246,3 +246,21 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
       And all nodes hang
       And the cluster runs for 2 seconds
       Then the slowest of 99 % of answers took less than 1 second
+
+    # fails with: requests failed
+    @false
+    Scenario: The target of the load is killed
+      When I keep sending GET /state 10 times a second to NODE_1
+      And no request has failed
+      And I kill NODE_1
+      And the cluster runs for 1 second
+      Then no request has failed
+
+    # fails with: no answer within
+    @silent @violation
+    Scenario: The target of the load hangs
+      When I keep sending GET /state 10 times a second to NODE_1
+      And no request has failed
+      And NODE_1 hangs
+      And the cluster runs for 1 second
+      Then no request has failed

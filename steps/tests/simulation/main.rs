@@ -5,6 +5,7 @@
 
 mod backend;
 mod play;
+mod products;
 mod responses;
 mod runtime;
 mod spelling;
