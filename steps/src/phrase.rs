@@ -39,6 +39,6 @@ pub(crate) use role::{Article, RoleRef};
 pub use subject::Subject;
 pub(crate) use subject::{CHAIN, FAUCET, KEY_VALUE, VALUE, unsupported};
 pub use table::rows_of;
-pub(crate) use table::{cell, table_of};
+pub(crate) use table::{cell, cells_of, table_of};
 pub(crate) use topic::Topic;
 pub(crate) use value_parameters::{ConditionText, NodesRef, RequestText, ValueText};

@@ -1,27 +1,31 @@
 //! The phrases that an application file defines: their mistakes, and the steps that they stand for.
 
 mod arguments;
+mod call;
+mod columns;
 mod trie;
 
 use std::{
     collections::{HashMap, HashSet},
-    slice,
     sync::Arc,
 };
 
 use cucumber::gherkin::{Step, StepType};
 use regex::Regex;
-use serde_json::Value;
 use trellis_apps::{AppFile, WrittenPhrase};
 
-use self::arguments::{Argument, Named, Parameter, filled, parameters_of, stray};
-use self::trie::Trie;
+use self::{
+    arguments::{ARGUMENTS_MAX, Parameter, parameters_of, stray},
+    call::{Call, has_data},
+    columns::Column,
+    trie::Trie,
+};
 use super::{
     examples::sample_step,
     problem::{FeatureText, Problem},
 };
 use crate::{
-    phrase::{Effect, Index, Recorded, StepArguments, arguments, compile, parsed_steps},
+    phrase::{Index, compile, parsed_steps},
     world::{Definition, Definitions, Expansion, Found, InnerStep},
 };
 
@@ -45,16 +49,8 @@ pub(crate) struct OwnPhrase {
     parameters: Vec<Parameter>,
     regex: Regex,
     steps: Vec<Step>,
-}
-
-/// A use of a phrase whose steps are being added.
-struct Call<'a> {
-    phrase: &'a OwnPhrase,
-    step: Step,
-    arguments: Vec<Argument<'a>>,
-    remaining: slice::Iter<'a, Step>,
-    /// The number of steps before its first one.
-    begin: usize,
+    columns: Vec<Column>,
+    each_row: Vec<Step>,
 }
 
 /// The texts of steps whose phrases had no mistake, each with the number of steps that it stands for.
@@ -96,7 +92,7 @@ impl OwnPhrases {
         self.all.iter()
     }
 
-    /// The phrase of the step `text`, if it has one of these.
+    /// The phrase of the step `text`, if it has one of these. It comes before a shipped phrase, so that a new phrase of a release breaks no suite.
     ///
     /// # Errors
     /// Another phrase matches too.
@@ -111,9 +107,9 @@ impl OwnPhrases {
             return Ok(None);
         };
         let other = match Definitions::get().find(text) {
-            Found::One(definition, _) => Some(&definition.expression),
-            Found::Ambiguous(all) => Some(&all[0].expression),
-            Found::Undefined(_) => matching.next().map(|it| &it.written.expression),
+            Found::One(definition, _) if !definition.is_shipped() => Some(&definition.expression),
+            Found::Ambiguous(all) if !all[0].is_shipped() => Some(&all[0].expression),
+            _ => matching.next().map(|it| &it.written.expression),
         };
         other.map_or(Ok(Some(found)), |other| {
             let own = &found.written.expression;
@@ -157,7 +153,8 @@ impl OwnPhrases {
             position: step.position,
             ..it
         };
-        let mut calls = vec![Call::new(phrase, step.clone(), 0)?];
+        let is_sample = tried.is_some();
+        let mut calls = vec![Call::new(phrase, step.clone(), 0, is_sample)?];
         let mut open = HashSet::from([&phrase.written.expression]);
         let mut steps = Vec::new();
         let mut skipped = 0;
@@ -166,7 +163,7 @@ impl OwnPhrases {
             if count > STEPS_MAX {
                 return Err(format!("stands for more than {STEPS_MAX} steps"));
             }
-            let Some(template) = call.remaining.next() else {
+            let Some(template) = call.next_template() else {
                 if let Some(tried) = &mut tried {
                     tried.insert(call.step.value.clone(), count - call.begin);
                 }
@@ -174,14 +171,14 @@ impl OwnPhrases {
                 calls.pop();
                 continue;
             };
-            let inline = with_data_of(&call.step, filled(template, &call.arguments, 0).0);
+            let inline = call.inline(template);
             let shown = inline.value.clone();
             let known = tried.as_ref().and_then(|it| it.get(&shown));
             if let Some(length) = known.filter(|_| !has_data(&inline)) {
                 skipped += length;
                 continue;
             }
-            let named = with_most_named(template, &call.step, &call.arguments);
+            let named = call.with_most_named(template);
             let (definition, step, arguments) = if let Some(named) = named {
                 named
             } else if let Some(inner) = self
@@ -196,7 +193,7 @@ impl OwnPhrases {
                         .collect();
                     return Err(format!("never ends: {} -> {name}", outer.join(" -> ")));
                 }
-                calls.push(Call::new(inner, inline, count)?);
+                calls.push(Call::new(inner, inline, count, is_sample)?);
                 continue;
             } else {
                 (self.definition_of(&shown)?, inline, Vec::new())
@@ -208,6 +205,7 @@ impl OwnPhrases {
                     step,
                     arguments,
                     shown,
+                    row: calls.iter().find_map(|it| it.row),
                 },
             ));
         }
@@ -246,26 +244,13 @@ impl OwnPhrases {
             value,
             table,
             docstring,
-            ..phrase.steps[0].clone()
+            ..phrase
+                .steps
+                .first()
+                .unwrap_or_else(|| &phrase.each_row[0])
+                .clone()
         };
         self.steps_of(phrase, &step, Some(tried)).map(drop)
-    }
-}
-
-impl<'a> Call<'a> {
-    fn new(phrase: &'a OwnPhrase, step: Step, begin: usize) -> Result<Self, String> {
-        if has_data(&step) && !phrase.steps.iter().any(lacks_data) {
-            return Err("takes no table or doc string".to_owned());
-        }
-        let values = arguments(&phrase.regex, &step.value);
-        let values = phrase.parameters.iter().zip(values);
-        Ok(Self {
-            phrase,
-            arguments: values.map(Argument::from).collect(),
-            step,
-            remaining: phrase.steps.iter(),
-            begin,
-        })
     }
 }
 
@@ -275,34 +260,87 @@ impl OwnPhrase {
         let regex = compile(&expression).ok_or(
             "is not a valid expression; its parameters must be those of the step reference, such as {count}, {node} or {string}, and `(`, `{` and `/` need a backslash",
         )?;
-        let steps = written.steps.iter().map(|text| {
-            let steps = parsed_steps(&format!("Given {}", text.trim())).ok();
-            let step = steps.and_then(|steps| <[Step; 1]>::try_from(steps).ok());
-            step.map(|[step]| step)
-                .ok_or_else(|| format!("has an entry that is not one step: {text:?}"))
-        });
-        let steps: Vec<Step> = steps.collect::<Result<_, _>>()?;
-        if steps.is_empty() {
-            return Err("has no steps".to_owned());
-        }
-        if let Some(name) = stray(&written.steps, &parameters) {
-            return Err(format!(
-                "has no parameter {{{name}}}; if you mean that text, write {{ {name} }}"
-            ));
-        }
-        if let Some(unused) = parameters.iter().find(|it| !it.is_in(&written.steps)) {
-            return Err(format!(
-                "does not use {{{}}} in any of its steps",
-                unused.name
-            ));
-        }
-        Ok(Self {
+        let phrase = Self {
             written: written.clone(),
             expression,
             parameters,
             regex,
-            steps,
-        })
+            steps: parsed(&written.steps)?,
+            columns: written
+                .columns
+                .iter()
+                .map(|it| Column::read(it))
+                .collect::<Result<_, _>>()?,
+            each_row: parsed(&written.each_row)?,
+        };
+        phrase.check_parameters()?;
+        phrase.check_columns()?;
+        Ok(phrase)
+    }
+
+    fn check_parameters(&self) -> Result<(), String> {
+        let texts = [&self.written.steps[..], &self.written.each_row].concat();
+        if texts.is_empty() {
+            return Err("has no steps".to_owned());
+        }
+        let columns = self.columns.iter().map(|it| &it.parameter);
+        let all: Vec<Parameter> = self.parameters.iter().chain(columns).cloned().collect();
+        if all.len() > ARGUMENTS_MAX {
+            return Err(format!(
+                "has more than {ARGUMENTS_MAX} parameters and columns"
+            ));
+        }
+        let mut names = HashSet::new();
+        if let Some(second) = all.iter().find(|it| !names.insert(&it.name)) {
+            return Err(format!("has {{{}}} twice; rename one of them", second.name));
+        }
+        if let Some(name) = stray(&texts, &all) {
+            return Err(format!(
+                "has no parameter {{{name}}}; if you mean that text, write {{ {name} }}"
+            ));
+        }
+        match self.parameters.iter().find(|it| !it.is_in(&texts)) {
+            Some(unused) => Err(format!(
+                "does not use {{{}}} in any of its steps",
+                unused.name
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn check_columns(&self) -> Result<(), String> {
+        if self.columns.is_empty() && !self.each_row.is_empty() {
+            return Err("has `each_row`, but no `columns`".to_owned());
+        }
+        let lines = self.steps.iter().map(|it| it.value.clone());
+        let doc_strings = self.steps.iter().filter_map(|it| it.docstring.clone());
+        let texts: Vec<String> = lines.chain(doc_strings).collect();
+        match self.columns.iter().find(|it| it.parameter.is_in(&texts)) {
+            Some(column) => Err(format!(
+                "uses the column {{{}}} in a step that runs once; move that step to `each_row`",
+                column.parameter.name
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// What it does, for lists and editors.
+    pub(crate) fn meaning(&self) -> String {
+        let parts = [
+            (
+                "Takes a table with the columns",
+                &self.written.columns,
+                ", ",
+            ),
+            ("Stands for", &self.written.steps, "; "),
+            ("For each row", &self.written.each_row, "; "),
+        ];
+        let lines: Vec<String> = parts
+            .into_iter()
+            .filter(|(_, items, _)| !items.is_empty())
+            .map(|(title, items, separator)| format!("{title}: {}", items.join(separator)))
+            .collect();
+        lines.join("\n")
     }
 
     /// A step of this phrase; `None` for a parameter type of another crate.
@@ -311,51 +349,12 @@ impl OwnPhrase {
     }
 }
 
-fn has_data(step: &Step) -> bool {
-    step.table.is_some() || step.docstring.is_some()
-}
-
-fn lacks_data(step: &Step) -> bool {
-    step.value.ends_with(':') && !has_data(step)
-}
-
-/// `step` with the table or doc string of `outer`, if it lacks one. Its arguments are inserted already, so nothing in these is taken for a parameter.
-fn with_data_of(outer: &Step, mut step: Step) -> Step {
-    if lacks_data(&step) {
-        step.table.clone_from(&outer.table);
-        step.docstring.clone_from(&outer.docstring);
-    }
-    step
-}
-
-/// `template` with as many `arguments` as possible as recorded values. One that cannot be, as in `NODE_{count}`, must not keep the others from it.
-fn with_most_named(
-    template: &Step,
-    outer: &Step,
-    arguments: &[Argument<'_>],
-) -> Option<(&'static Definition, Step, Named)> {
-    let mut subsets: Vec<u32> = (1..1 << arguments.len()).collect();
-    subsets.sort_by_key(|it| it.count_zeros());
-    subsets.into_iter().find_map(|subset| {
-        let (step, named) = filled(template, arguments, subset);
-        let step = with_data_of(outer, step);
-        Some((recalling(&step, &named)?, step, named))
-    })
-}
-
-/// The definition of `step`, if that takes each of the `named` arguments as a recorded value, and so as data.
-fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definition> {
-    named.first()?;
-    let Found::One(definition, values) = Definitions::get().find(&step.value) else {
-        return None;
-    };
-    let effects = definition
-        .effects_of(&StepArguments {
-            step,
-            values: &values,
-        })
-        .ok()?;
-    let recalls =
-        |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
-    named.iter().all(recalls).then_some(definition)
+fn parsed(texts: &[String]) -> Result<Vec<Step>, String> {
+    let steps = texts.iter().map(|text| {
+        let steps = parsed_steps(&format!("Given {}", text.trim())).ok();
+        let step = steps.and_then(|steps| <[Step; 1]>::try_from(steps).ok());
+        step.map(|[step]| step)
+            .ok_or_else(|| format!("has an entry that is not one step: {text:?}"))
+    });
+    steps.collect()
 }

@@ -86,7 +86,7 @@ fn listed(apps: &[&SuiteApp], words: &str) -> Vec<Listed> {
                     expression: phrase.expression.clone(),
                     topic: OTHERS,
                     example: phrase.example(),
-                    meaning: Some(format!("Stands for: {}", phrase.written.steps.join("; "))),
+                    meaning: Some(phrase.meaning()),
                     is_usable: true,
                 });
             }

@@ -210,7 +210,7 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
             record_argument(world, name, value)?;
         }
         let ran = world.run_defined(&inner.step).await;
-        ran.map_err(|error| error.within(format!("in its step `{}`", inner.shown)))?;
+        ran.map_err(|error| inner.failure(step, &error))?;
     }
     Ok(())
 }

@@ -13,6 +13,19 @@ pub fn rows_of<const N: usize>(
     rows(table_of(step), columns)
 }
 
+/// Like [`rows_of`], for columns that are known only at run time.
+pub(crate) fn cells_of(step: &Step, columns: &[&str]) -> Result<Vec<Vec<String>>, String> {
+    let table = table_of(step);
+    let positions = positions(table, columns)?;
+    let cells = |row: &Vec<String>| {
+        positions
+            .iter()
+            .map(|at| row[*at].trim().to_owned())
+            .collect()
+    };
+    Ok(table[1..].iter().map(cells).collect())
+}
+
 /// All rows of the step's table, including the header; empty if it has no table.
 pub(crate) fn table_of(step: &Step) -> &[Vec<String>] {
     step.table.as_ref().map_or(&[], |table| &table.rows)

@@ -3,6 +3,7 @@
 use cucumber::gherkin::Step;
 use regex::Regex;
 use serde_json::Value;
+use trellis_sessions::StepError;
 
 /// One use of such a phrase.
 #[derive(Debug)]
@@ -24,4 +25,20 @@ pub(crate) struct InnerStep {
     pub(crate) arguments: Vec<(String, Value)>,
     /// Its text with these in their places, for messages.
     pub(crate) shown: String,
+    /// The index of the row of the data table for which it runs.
+    pub(crate) row: Option<usize>,
+}
+
+impl InnerStep {
+    /// Where it is in its phrase, for messages.
+    pub(crate) fn origin(&self) -> String {
+        let row = self.row.map(|index| format!(", for row {}", index + 1));
+        format!("in its step `{}`{}", self.shown, row.unwrap_or_default())
+    }
+
+    /// Its `error` as that of the `outer` step. Overviews show only the first line, so that line has the words of the feature.
+    pub(crate) fn failure(&self, outer: &Step, error: &StepError) -> StepError {
+        let phrase = outer.value.trim_end_matches(':');
+        error.with_text(format!("{phrase}: {error}\n{}", self.origin()))
+    }
 }

@@ -2,7 +2,30 @@
 
 use std::{collections::HashMap, path::PathBuf, sync::Arc};
 
+use schemars::JsonSchema;
+use serde::Deserialize;
+
 use super::source::Source;
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a list of steps, or a table with the list `columns` and the lists `each_row` or `steps`"
+)]
+pub(super) enum RawPhrase {
+    Steps(Vec<String>),
+    WithTable {
+        /// The columns of the data table, such as "name" or "price:int". Steps refer to a cell as `{name}`.
+        columns: Vec<String>,
+        /// Steps that run once. A row of their tables that refers to a column is repeated for each row of the data table.
+        #[serde(default)]
+        steps: Vec<String>,
+        /// Steps that run for each row of the data table, after `steps`.
+        #[serde(default)]
+        each_row: Vec<String>,
+    },
+}
 
 /// A phrase that an application file defines as a list of steps.
 #[derive(Clone)]
@@ -12,6 +35,10 @@ pub struct WrittenPhrase {
     pub expression: String,
     /// Its steps, without keywords.
     pub steps: Vec<String>,
+    /// The columns of its data table, each with an optional type as in `price:int`.
+    pub columns: Vec<String>,
+    /// The steps that follow `steps` for each row of its data table.
+    pub each_row: Vec<String>,
     /// The file that defines it.
     pub file: PathBuf,
     /// The text of that file.
@@ -26,17 +53,27 @@ impl WrittenPhrase {
         let mut entries: Vec<_> = source.raw.phrases.iter().collect();
         entries.sort_by_key(|(_, steps)| steps.span().start);
         let mut files = HashMap::<_, (Arc<str>, Vec<usize>)>::new();
-        let phrases = entries.into_iter().map(|(expression, steps)| {
-            let (file, text, span) = source.locate(steps.span());
+        let phrases = entries.into_iter().map(|(expression, raw)| {
+            let (file, text, span) = source.locate(raw.span());
             let (text, line_ends) = files.entry(file).or_insert_with(|| {
                 (
                     text.into(),
                     text.match_indices('\n').map(|it| it.0).collect(),
                 )
             });
+            let (columns, steps, each_row) = match raw.get_ref().clone() {
+                RawPhrase::Steps(steps) => (Vec::new(), steps, Vec::new()),
+                RawPhrase::WithTable {
+                    columns,
+                    steps,
+                    each_row,
+                } => (columns, steps, each_row),
+            };
             Self {
                 expression: expression.clone(),
-                steps: steps.get_ref().clone(),
+                steps,
+                columns,
+                each_row,
                 file: file.to_owned(),
                 text: Arc::clone(text),
                 line: line_ends.partition_point(|end| *end < span.start) + 1,

@@ -103,7 +103,7 @@ pub(super) struct RawFile {
     /// Patterns of log lines.
     pub(super) alarms: RawAlarms,
     /// Your own phrases, such as "I publish {count} messages on {node}", each with the steps that it stands for.
-    pub(super) phrases: BTreeMap<String, Spanned<Vec<String>>>,
+    pub(super) phrases: BTreeMap<String, Spanned<super::phrases::RawPhrase>>,
     /// Kinds of nodes. Each field of a kind replaces that of the file; `values` and `env` are merged.
     pub(super) kinds: BTreeMap<String, Spanned<Self>>,
     /// In a kind: the kinds whose nodes must be ready before its own start.

@@ -46,13 +46,83 @@ fn a_phrase_runs_its_steps_and_its_arguments_stay_data() {
     assert_steps(&trellis, steps, 1, &["at And it began with"]);
 }
 
+const TABLES: &str = r#"
+[phrases."{node} repeats:"]
+columns = ["said", "how often:int", "heard"]
+each_row = ['I run "printf <%s> {said} {how_often}" on {node}', "the answer is {heard}"]
+
+[phrases."the record has:"]
+columns = ["field:word", "value", "comment"]
+steps = ["the answer has:\n| /id = 1 |\n| /{field} = {value} |"]
+"#;
+
+#[test]
+fn a_phrase_repeats_its_steps_for_each_row() {
+    let trellis = with_phrases(TABLES);
+    let steps = |last_row: &str| {
+        format!(
+            "Given a cluster of 1 node
+            Then NODE_1 repeats:
+              | heard           | said       | how often |
+              | <it's \"a\"><1> | it's \"a\" | 1         |
+              {last_row}"
+        )
+    };
+    assert_steps(&trellis, &steps("| <b><2> | b | 2 |"), 0, &["1 passed"]);
+    assert_steps(&trellis, &steps("| <b><2> | b | 3 |"), 1, &["for row 2"]);
+    assert_steps(
+        &trellis,
+        &steps("| <b><2> | b | x |"),
+        2,
+        &["row 2 has \"x\""],
+    );
+    for (table, expected) in [
+        ("", "needs a table with the columns said, how often, heard"),
+        ("| said | how often | heard |", "at least one row"),
+        (
+            "| said | how often | heard | more |\n| a | 1 | b | c |",
+            "this one has",
+        ),
+    ] {
+        let steps = format!("Given a cluster of 1 node\nThen NODE_1 repeats:\n{table}");
+        assert_steps(&trellis, &steps, 2, &[expected]);
+    }
+}
+
+#[test]
+fn a_phrase_passes_on_the_columns_that_it_chooses() {
+    let trellis = with_phrases(TABLES);
+    trellis.write("apps/record.json", r#"{"id": 1, "a": "x = y", "b": "z"}"#);
+    for (value, code, expected) in [("z", 0, "1 passed"), ("x = y", 1, "kind: violation")] {
+        let steps = format!(
+            r#"Given a cluster of 1 node
+            When I run "cat {{{{ app.dir }}}}/record.json" on NODE_1
+            Then the record has:
+              | field | value   | comment |
+              | a     | x = y   | first   |
+              | b     | {value} | second  |"#
+        );
+        assert_steps(&trellis, &steps, code, &[expected]);
+    }
+}
+
+#[test]
+fn a_phrase_comes_before_a_shipped_one_with_the_same_words() {
+    let trellis = with_phrases(
+        "[phrases]\n'no request has failed' = ['NODE_1 is running']\n'I pause {node}' = ['I stop {node}']",
+    );
+    let steps = "Given a cluster of 2 nodes\nWhen I pause NODE_2\nThen NODE_2 is stopped\nAnd no request has failed";
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
+
 #[test]
 fn a_failure_and_the_reports_show_the_phrase_and_its_step() {
     let trellis = with_phrases(PHRASES);
     let steps = "Given a sleeper\nThen NODE_1 repeats \"a b\" as \"c\"";
     let parts = [
         "at Then NODE_1 repeats",
-        "| in its step `the answer is \"c\"`: expected",
+        "| NODE_1 repeats \"a b\" as \"c\": expected",
+        "| in its step `the answer is \"c\"`",
     ];
     assert_steps(&trellis, steps, 1, &parts);
     let read = |file| fs::read_to_string(trellis.path("target/trellis/latest").join(file)).unwrap();
@@ -65,7 +135,7 @@ fn a_failure_and_the_reports_show_the_phrase_and_its_step() {
     let (_, message) = junit.split_once("<failure message=\"").unwrap();
     let (message, _) = message.split_once('"').unwrap();
     assert!(
-        message.contains("| no active fault | NODE_1 running | the answer was"),
+        message.contains("| no active fault | NODE_1 running |"),
         "{message}"
     );
 }
@@ -133,8 +203,28 @@ fn a_mistake_in_a_phrase_is_refused_at_its_line_even_if_no_feature_uses_it() {
             "clashes",
         ),
         (
-            "'I pause {node}' = ['I stop {node}']",
-            "clashes with another",
+            "'a:' = { columns = ['n:nod'], each_row = ['I stop {n}'] }",
+            "whose type is unknown",
+        ),
+        (
+            "'a:' = { columns = ['n:node'], steps = ['I stop {n}'] }",
+            "move that step to `each_row`",
+        ),
+        (
+            "'a:' = { columns = ['n:node'], each_row = ['I stpo {n}'] }",
+            "undefined step",
+        ),
+        (
+            "'a:' = { columns = ['name'], each_row = ['the answer is \"{nmae}\"'] }",
+            "has no parameter {nmae}",
+        ),
+        (
+            "'a {node}:' = { columns = ['node'], each_row = ['I stop {node}'] }",
+            "has {node} twice",
+        ),
+        (
+            "'a:' = { columns = [], each_row = ['I stop NODE_1'] }",
+            "but no `columns`",
         ),
         ("'one' = ['I kil NODE_1']", "did you mean: I kill {node}"),
         ("'one' = []", "has no steps"),

@@ -1,12 +1,13 @@
 //! Inserts the arguments of a phrase into its steps, so that none is read as syntax.
 
-use std::sync::LazyLock;
+use std::{mem, sync::LazyLock};
 
 use cucumber::gherkin::Step;
 use regex::{Captures, Regex};
 use serde_json::Value;
 use trellis_apps::__private::written_number;
 
+use super::columns::Row;
 use crate::phrase::compile;
 
 /// `{name}` or `{name:type}`, unless it is escaped or part of a template.
@@ -16,19 +17,22 @@ static BRACES: LazyLock<Regex> = LazyLock::new(|| {
 });
 /// A step may be tried with each subset of the arguments.
 const PARAMETERS_MAX: usize = 8;
+/// The most parameters and columns together.
+pub(super) const ARGUMENTS_MAX: usize = 16;
 /// The words after which a condition has its literal.
 const OPERATORS: [&str; 8] = ["=", "!=", "<", "<=", ">", ">=", "containing", "matching"];
 
 /// Arguments by the names under which a step refers to them.
 pub(super) type Named = Vec<(String, Value)>;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Parameter {
     pub(super) name: String,
     /// The name of its type.
-    kind: String,
+    pub(super) kind: String,
 }
 
+#[derive(Clone)]
 pub(super) struct Argument<'a> {
     parameter: &'a Parameter,
     value: String,
@@ -122,15 +126,23 @@ pub(super) fn stray<'a>(steps: &'a [String], parameters: &[Parameter]) -> Option
 /// `template` with the `arguments`, and those of them that it refers to like recorded values.
 ///
 /// One that stands alone is written as in a feature. One within a text, a path, a condition or a body gets a name if its bit is set in `may_name`, and is otherwise inserted there.
-pub(super) fn filled(template: &Step, arguments: &[Argument<'_>], may_name: u32) -> (Step, Named) {
+/// A row of its table that refers to a column is repeated for each of `rows`, whose cells count as further arguments.
+pub(super) fn filled(
+    template: &Step,
+    arguments: &[Argument<'_>],
+    rows: &[Row<'_>],
+    may_name: u32,
+) -> (Step, Named) {
     let mut named = Vec::new();
-    let mut fill = |text: &str, is_line: bool| {
+    let mut fill = |text: &str, is_line: bool, row: Option<usize>| {
+        let cells = row.map_or(&[][..], |row| &rows[row]);
+        let arguments: Vec<_> = arguments.iter().chain(cells).collect();
         let insert = |found: &Captures<'_>| {
-            let is_it = |it: &Argument<'_>| found[0] == format!("{{{}}}", it.parameter.name);
+            let is_it = |it: &&Argument<'_>| found[0] == format!("{{{}}}", it.parameter.name);
             let Some(index) = arguments.iter().position(is_it) else {
                 return found[0].to_owned();
             };
-            let (argument, place) = (&arguments[index], found.get_match().range());
+            let (argument, place) = (arguments[index], found.get_match().range());
             let (before, after) = (&text[..place.start], &text[place.end..]);
             let quote = open_quote(before).filter(|_| is_line);
             let stands_alone = before.chars().next_back().is_none_or(|it| it == ' ')
@@ -144,7 +156,7 @@ pub(super) fn filled(template: &Step, arguments: &[Argument<'_>], may_name: u32)
                 (false, None) if is_line && stands_alone => argument.written(),
                 (_, None) if is_line && stands_alone && !is_literal => argument.written(),
                 (true, _) => {
-                    let name = format!("_argument_{index}");
+                    let name = format!("_argument_{}", row.unwrap_or(0) * ARGUMENTS_MAX + index);
                     named.push((name.clone(), argument.typed()));
                     format!("{{{{{name}}}}}")
                 }
@@ -155,10 +167,20 @@ pub(super) fn filled(template: &Step, arguments: &[Argument<'_>], may_name: u32)
         BRACES.replace_all(text, insert).into_owned()
     };
     let mut step = template.clone();
-    step.value = fill(&step.value, true);
-    let cells = step.table.iter_mut().flat_map(|it| &mut it.rows).flatten();
-    for text in cells.chain(&mut step.docstring) {
-        *text = fill(text, false);
+    step.value = fill(&step.value, true, None);
+    if let Some(text) = &mut step.docstring {
+        *text = fill(text, false, None);
+    }
+    if let Some(table) = &mut step.table {
+        for cells in mem::take(&mut table.rows) {
+            let mut columns = rows.first().into_iter().flatten();
+            let fill_row = |row| cells.iter().map(|text| fill(text, false, row)).collect();
+            if columns.any(|it| it.parameter.is_in(&cells)) {
+                table.rows.extend((0..rows.len()).map(Some).map(fill_row));
+            } else {
+                table.rows.extend([None].map(fill_row));
+            }
+        }
     }
     (step, named)
 }

@@ -45,7 +45,7 @@ impl Planner<'_> {
     ) -> Vec<(&'static Definition, Step)> {
         let ((file, line), mut defined) = (&expansion.place, Vec::new());
         for inner in &expansion.steps {
-            self.origin = Some(format!("in its step `{}` ({file}:{line})", inner.shown));
+            self.origin = Some(format!("{} ({file}:{line})", inner.origin()));
             for (name, value) in &inner.arguments {
                 for effect in value.as_str().into_iter().flat_map(recalls) {
                     self.effect(effect, &inner.step);
