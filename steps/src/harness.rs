@@ -5,10 +5,11 @@
 mod annotations;
 mod board;
 mod bundle;
+pub(crate) mod editor;
 mod empty;
 mod execute;
 mod faults;
-pub(crate) mod glue;
+mod glue;
 mod hooks;
 #[doc(hidden)]
 pub mod legacy;

@@ -22,9 +22,9 @@ mod world;
 #[doc(hidden)]
 #[expect(deprecated)]
 pub use harness::legacy::{CfgsyncCommands, HarnessOptions};
-pub use harness::{Harness, RemoteRun, glue::editor_glue};
+pub use harness::{Harness, RemoteRun, editor::editor_glue};
 #[doc(hidden)]
-pub use harness::{glue::editor_glue_with, legacy, phrases::topics};
+pub use harness::{editor::editor_glue_with, legacy, phrases::topics};
 pub use phrase::{
     Count, Effect, ExternalRow, NodeRef, ParameterType, Reads, Recorded, StepArguments,
     StepEffects, Subject, Within, foreign_names, rows_of,
@@ -37,8 +37,11 @@ pub use trellis_sessions::kv;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict};
 
-/// For the tests of Trellis. It can change in any release.
+/// For the command and the tests of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::harness::play::play;
+    pub use crate::harness::{
+        editor::{EDITOR_FILE, editor_file},
+        play::play,
+    };
 }

@@ -212,7 +212,7 @@ impl Trellis {
         let arguments = Arguments::from_arg_matches(&matches);
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
-            Command::Init(arguments) => init::run(&arguments),
+            Command::Init(arguments) => init::run(self, &arguments),
             Command::Schema(arguments) => schema::run(&arguments),
             Command::Help(arguments) => help::run(&arguments),
             Command::Completions(arguments) => help::completions(&arguments),

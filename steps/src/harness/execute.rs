@@ -40,6 +40,7 @@ impl Harness {
         settings: Settings,
         screen: &Screen,
     ) -> Result<ExitCode, HarnessError> {
+        self.renew_editor_file(options, screen);
         if let Some(word) = &options.steps {
             return self.list_phrases(options, settings, word, screen);
         }
@@ -141,11 +142,7 @@ impl Harness {
         );
         // A project may have no features yet.
         let checked = checked.unwrap_or_default();
-        let described = self.cluster_files.as_ref().map(|it| it.application());
-        let is_own = |app: &&SuiteApp| {
-            let is_generic = described.as_ref().is_some_and(|it| it.name() == app.name());
-            is_named(app, &checked) || !(app.must_be_named || is_generic)
-        };
+        let is_own = |app: &&SuiteApp| self.is_own(app) || is_named(app, &checked);
         let mut apps: Vec<&SuiteApp> = match options.run.app {
             Some(_) => self.apps.loaded().take(1).collect(),
             None => self.apps.loaded().filter(is_own).collect(),
@@ -156,6 +153,12 @@ impl Harness {
         }
         phrases::list(&apps, word, screen)?;
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// Whether `app` belongs to the project even if no feature names it.
+    pub(super) fn is_own(&self, app: &SuiteApp) -> bool {
+        let described = self.cluster_files.as_ref().map(|it| it.application());
+        !app.must_be_named && described.is_none_or(|it| it.name() != app.name())
     }
 
     /// Hands the checked features to a harness in the cluster.

@@ -1,77 +1,14 @@
-//! Describes the step definitions of this program to Cucumber's tools: to editors, and in the events of a run.
+//! Describes the step definitions of this program to Cucumber's tools, in the events of a run.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    ops::Range,
-};
+use std::{collections::HashMap, ops::Range};
 
-use cucumber::codegen::inventory;
 use regex::Regex;
-use trellis_apps::AppFile;
 use trellis_report::{Event, StepDefinition, StepMatch};
 
 use crate::{
-    check::OwnPhrases,
-    phrase::{ParameterType, compile},
+    phrase::compile,
     world::{Definition, Definitions, Expansion, Found, ScenarioPlan, ScenarioRef},
 };
-
-const HEADER: &str = "\
-// The phrases of the trellis command, for editors. This file is not compiled.
-// `trellis init --editor` replaces it; `trellis steps` explains the phrases.
-";
-
-/// A Rust file with all parameter types and phrases of this program, in the form that Cucumber's language service reads.
-pub fn editor_glue() -> String {
-    editor_glue_with(&[])
-}
-
-/// The same with the phrases of these application files.
-#[doc(hidden)]
-pub fn editor_glue_with(files: &[AppFile]) -> String {
-    // The service undoes only the escape of the backslash. It reads `\"` as a regular expression does.
-    let doubled = |text: &str| text.replace('\\', "\\\\");
-    let parameter = |it: &ParameterType| {
-        let regex = doubled(it.regex).replace('"', "\\\"");
-        format!(
-            "#[param(name = \"{}\", regex = \"{regex}\")]\nstruct Parameter;\n",
-            it.name
-        )
-    };
-    let step = |key: &str, pattern: &str| {
-        let pattern = doubled(pattern);
-        let literal = if pattern.contains('"') {
-            format!("r#\"{pattern}\"#")
-        } else {
-            format!("\"{pattern}\"")
-        };
-        format!("#[given({key} = {literal})]\nfn step() {{}}\n")
-    };
-    // Sorted, so that the file changes only with the phrases.
-    let parameters = inventory::iter::<ParameterType>.into_iter();
-    let parameters: BTreeSet<String> = parameters.map(parameter).collect();
-    let defined = Definitions::get().all().map(|definition| {
-        if has_exact_expression(definition) {
-            step("expr", &definition.expression)
-        } else {
-            step("regex", &portable(definition.regex()))
-        }
-    });
-    let mut steps: BTreeSet<String> = defined.collect();
-    for file in files {
-        steps.extend(
-            OwnPhrases::of(file)
-                .0
-                .all()
-                .map(|it| step("expr", &it.expression)),
-        );
-    }
-    let items = [HEADER.to_owned()]
-        .into_iter()
-        .chain(parameters)
-        .chain(steps);
-    items.collect::<Vec<_>>().join("\n")
-}
 
 /// Makes the events that say which definitions the steps of a run match.
 #[derive(Default)]
@@ -146,13 +83,9 @@ impl StepMatcher {
 
 fn recorded(definition: &Definition) -> StepDefinition {
     let mut recorded = StepDefinition::default();
-    // A test shows that shipped expressions are exact, which spares each run their compilation.
-    recorded.is_regex = !definition.is_shipped() && !has_exact_expression(definition);
-    recorded.pattern = if recorded.is_regex {
-        portable(definition.regex())
-    } else {
-        definition.expression.clone()
-    };
+    let regex = regular_expression(definition);
+    recorded.is_regex = regex.is_some();
+    recorded.pattern = regex.unwrap_or_else(|| definition.expression.clone());
     definition.location.path.clone_into(&mut recorded.file);
     recorded.line = definition.location.line as usize;
     recorded
@@ -163,6 +96,13 @@ fn recorded_own(phrase: &Expansion) -> StepDefinition {
     recorded.pattern.clone_from(&phrase.expression);
     (recorded.file, recorded.line) = phrase.place.clone();
     recorded
+}
+
+/// The regular expression of `definition`, if tools cannot use its Cucumber expression.
+pub(super) fn regular_expression(definition: &Definition) -> Option<String> {
+    // A test shows that shipped expressions are exact, which spares each run their compilation.
+    (!definition.is_shipped() && !has_exact_expression(definition))
+        .then(|| portable(definition.regex()))
 }
 
 /// Whether tools can use its expression: it is not a regular expression, and its parameter types are registered.
@@ -196,4 +136,20 @@ fn arguments(regex: &Regex, text: &str) -> Vec<Range<usize>> {
         }
     }
     arguments
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shipped_expressions_are_exact() {
+        for definition in Definitions::get().all().filter(|it| it.is_shipped()) {
+            assert!(
+                has_exact_expression(definition),
+                "{}",
+                definition.expression
+            );
+        }
+    }
 }

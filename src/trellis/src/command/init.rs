@@ -7,7 +7,7 @@ use std::{fs, path::Path};
 use clap::Args;
 use trellis_systems::Starter;
 
-use super::{console::print_progress, exit::Failure, schema::FileKind};
+use super::{Trellis, console::print_progress, exit::Failure, schema::FileKind};
 
 const SETTINGS: &str = r#"# Defaults for the options of `trellis test --help`.
 [run]
@@ -32,9 +32,9 @@ pub(crate) struct Arguments {
     editor: bool,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure> {
     let Some(program) = &arguments.program else {
-        return editor::write_files();
+        return editor::write_files(trellis);
     };
     let known = Starter::find(program);
     let file = Path::new(program).file_name().unwrap_or_default();
@@ -76,7 +76,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         fs::write(path, text)?;
         print_progress(format_args!("wrote {path}"));
     }
-    editor::write_files()?;
+    editor::write_files(trellis)?;
     if has_settings && !tables.is_empty() {
         print_progress(format_args!(
             "\nAdd this to your trellis.toml, where it applies to all features:\n{tables}"

@@ -3,6 +3,7 @@
 use std::{ffi::OsString, process::ExitCode};
 
 use clap::Args;
+use trellis_steps::Harness;
 
 use super::{OUT, StateArguments, Trellis};
 
@@ -30,6 +31,19 @@ pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments
     // Options that were written before `test`.
     all.extend(state.to_arguments());
     all.extend(arguments.arguments);
+    let harness = harness(trellis);
+    #[cfg(feature = "kubernetes")]
+    let harness = {
+        let arguments = all[1..].to_vec();
+        harness.launcher(move |run| {
+            super::inside::run(&run, &arguments).unwrap_or_else(super::Failure::exit)
+        })
+    };
+    harness.run_with(all)
+}
+
+/// The harness for the project in the working directory.
+pub(super) fn harness(trellis: Trellis) -> Harness {
     let mut harness = crate::harness(FEATURES)
         .command("trellis test")
         .standalone()
@@ -40,12 +54,5 @@ pub(crate) fn run(trellis: Trellis, state: &StateArguments, arguments: Arguments
     for (name, make) in trellis.deployers {
         harness = harness.deployer(name, make);
     }
-    #[cfg(feature = "kubernetes")]
-    let harness = {
-        let arguments = all[1..].to_vec();
-        harness.launcher(move |run| {
-            super::inside::run(&run, &arguments).unwrap_or_else(super::Failure::exit)
-        })
-    };
-    harness.run_with(all)
+    harness
 }

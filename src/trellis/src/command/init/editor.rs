@@ -7,35 +7,29 @@ use jsonc_parser::{
     ParseOptions,
     cst::{CstInputValue, CstNode, CstRootNode},
 };
-use trellis_apps::AppFile;
+use trellis_steps::__private::{EDITOR_FILE, editor_file};
 
 use crate::command::{
+    Trellis,
     console::print_progress,
     exit::{FAILED, Failure},
     schema::FileKind,
+    test,
 };
 
-const GLUE: &str = ".trellis/steps.rs";
 const SETTINGS: &str = ".vscode/settings.json";
 /// The lists of the Cucumber extension, each with the entry that it needs.
 const ENTRIES: [(&str, &str); 2] = [
     ("cucumber.features", "features/**/*.feature"),
-    ("cucumber.glue", GLUE),
+    ("cucumber.glue", EDITOR_FILE),
 ];
 
 /// Replaces the files in `.trellis`, and adds what is missing to the settings of VS Code.
-pub(super) fn write_files() -> Result<(), Failure> {
+pub(super) fn write_files(trellis: Trellis) -> Result<(), Failure> {
     let schemas = FileKind::value_variants().iter();
     let schemas = schemas.map(|kind| (kind.path(), kind.schema()));
-    // A run reports the mistakes of a file.
-    let files = fs::read_dir("apps")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|it| it.path());
-    let files = files.filter(|it| it.extension().is_some_and(|it| it == "toml"));
-    let files: Vec<AppFile> = files.filter_map(|it| AppFile::load(&it).ok()).collect();
-    for (path, text) in schemas.chain([(GLUE, trellis_steps::editor_glue_with(&files))]) {
+    let phrases = editor_file(test::harness(trellis));
+    for (path, text) in schemas.chain([(EDITOR_FILE, phrases)]) {
         write(path, &text)
             .map_err(|error| Failure::new(FAILED, format!("cannot write {path}: {error}")))?;
     }

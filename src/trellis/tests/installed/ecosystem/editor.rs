@@ -22,11 +22,9 @@ fn the_editor_finds_all_shipped_phrases_and_a_misspelt_one() {
         return;
     }
     let trellis = trellis();
-    trellis.ok(&["init", "server"]);
-    assert!(
-        !read(&trellis, GLUE).contains("(regex = "),
-        "a shipped phrase has no exact expression"
-    );
+    // A project without applications gets all phrases.
+    trellis.ok(&["init", "--editor"]);
+    fs::create_dir_all(trellis.path("features")).unwrap();
     for starter in fs::read_dir(repository().join("src/systems/features")).unwrap() {
         let starter = starter.unwrap();
         fs::copy(
@@ -51,6 +49,35 @@ fn the_editor_finds_all_shipped_phrases_and_a_misspelt_one() {
     });
     trellis.write(SETTINGS, &settings.to_string());
     script("editor.mjs", [&trellis.path(""), Path::new("")]).assert(0, &[": 0 problems"]);
+}
+
+#[test]
+fn a_run_keeps_the_phrases_that_fit_the_project_up_to_date() {
+    let trellis = trellis();
+    trellis.ok(&["init", "sleep"]);
+    let phrases = read(&trellis, GLUE);
+    assert!(phrases.contains("I pause {node}") && !phrases.contains("wallet {string}"));
+    let is_updated = || {
+        let printed = trellis.call(&["test", "--list", "features/sleep.feature"]);
+        printed.assert(0, &[]);
+        printed.err.contains("updated the phrases")
+    };
+    assert!(!is_updated());
+
+    let app = read(&trellis, "apps/sleep.toml");
+    trellis.write(
+        "apps/sleep.toml",
+        &format!("{app}[phrases]\n'I order tea' = ['I stop NODE_1']"),
+    );
+    trellis.write_scenario("Given the application is \"devchain\"");
+    assert!(is_updated());
+    let phrases = read(&trellis, GLUE);
+    assert!(phrases.contains("I order tea") && phrases.contains("wallet {string}"));
+
+    trellis.write(GLUE, "// The team's own file.");
+    assert!(!is_updated());
+    fs::remove_file(trellis.path(GLUE)).unwrap();
+    assert!(!is_updated());
 }
 
 #[test]

@@ -1,0 +1,152 @@
+//! The file from which editors complete and check steps, in the form that Cucumber's language service reads.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+};
+
+use cucumber::codegen::inventory;
+use trellis_apps::AppFile;
+
+use super::{Harness, glue::regular_expression, options::HarnessOptions, screen::Screen};
+use crate::{
+    check::{OwnPhrases, Selection},
+    phrase::{ParameterType, meaning},
+    world::{Definition, Definitions, SuiteApp},
+};
+
+/// The place of the file in a project.
+pub const EDITOR_FILE: &str = ".trellis/steps.rs";
+const FIRST_LINE: &str =
+    "// The phrases of the trellis command, for editors. This file is not compiled.";
+
+/// A Rust file with all parameter types and phrases of this program, in the form that Cucumber's language service reads.
+pub fn editor_glue() -> String {
+    editor_glue_with(&[])
+}
+
+/// The same with the phrases of these application files.
+#[doc(hidden)]
+pub fn editor_glue_with(files: &[AppFile]) -> String {
+    file_text(Definitions::get().all(), files)
+}
+
+/// The text of the file for the project of `harness`. It has all phrases if the project cannot be read; a run says why.
+pub fn editor_file(mut harness: Harness) -> String {
+    let of_project = |mut options: HarnessOptions| {
+        options.complete(&harness.features).ok()?;
+        harness.load_apps(&options).ok()?;
+        harness.editor_text()
+    };
+    let options = HarnessOptions::parse_as("trellis", ["trellis".into()]);
+    options
+        .ok()
+        .and_then(of_project)
+        .unwrap_or_else(editor_glue)
+}
+
+impl Harness {
+    /// Updates the file, if `trellis init` has written one.
+    pub(super) fn renew_editor_file(&self, options: &HarnessOptions, screen: &Screen) {
+        // A test program has other steps than the command, and `--apps` names the files of another project.
+        if !self.is_standalone || options.given_apps.is_some() {
+            return;
+        }
+        let path = self.features.with_file_name(EDITOR_FILE);
+        if let Ok(old) = fs::read_to_string(&path)
+            && old.starts_with(FIRST_LINE)
+            && let Some(new) = self.editor_text()
+            && !old.lines().eq(new.lines())
+            // The run does not need the file, and its checkout may be read-only.
+            && fs::write(&path, new).is_ok()
+        {
+            screen.error_line(format_args!(
+                "note: updated the phrases for editors in {EDITOR_FILE}"
+            ));
+        }
+    }
+
+    /// It depends on all features, and not on those that a run selects. `None` without an application.
+    fn editor_text(&self) -> Option<String> {
+        let (features, _) = Selection::default()
+            .files(&self.features)
+            .unwrap_or_default();
+        let texts: Vec<String> = features
+            .iter()
+            .flat_map(|it| fs::read_to_string(&it.file))
+            .collect();
+        let is_named = |name: &str| texts.iter().any(|text| text.contains(name));
+        self.apps.load_shipped(is_named).ok()?;
+        let apps: Vec<&SuiteApp> = self
+            .apps
+            .loaded()
+            .filter(|app| self.is_own(app) || is_named(app.name().as_str()))
+            .collect();
+        let usable = Definitions::get()
+            .all()
+            .filter(|phrase| apps.iter().any(|app| phrase.is_usable_with(app)));
+        let files: Vec<_> = apps.iter().map(|app| app.file()).collect();
+        (!apps.is_empty()).then(|| file_text(usable, files.iter().map(|file| &**file)))
+    }
+}
+
+fn file_text<'a>(
+    definitions: impl Iterator<Item = &'static Definition>,
+    files: impl IntoIterator<Item = &'a AppFile>,
+) -> String {
+    // Sorted, so that the file changes only with the phrases.
+    let parameters: BTreeSet<String> = inventory::iter::<ParameterType>().map(parameter).collect();
+    let mut steps = BTreeMap::new();
+    for definition in definitions {
+        let item = match regular_expression(definition) {
+            Some(regex) => step("regex", &regex),
+            None => step("expr", &definition.expression),
+        };
+        steps.insert(item, meaning(&definition.expression));
+    }
+    for file in files {
+        // Without their steps, which may contain a password.
+        steps.extend(
+            OwnPhrases::of(file)
+                .0
+                .all()
+                .map(|it| (step("expr", &it.expression), None)),
+        );
+    }
+    let steps = steps.into_iter().map(|(item, meaning)| match meaning {
+        Some(meaning) => format!("/// {meaning}\n{item}"),
+        None => item,
+    });
+    let header = format!(
+        "{FIRST_LINE}\n// `trellis test` and `trellis init --editor` keep it up to date.\n"
+    );
+    let items: Vec<String> = [header]
+        .into_iter()
+        .chain(parameters)
+        .chain(steps)
+        .collect();
+    items.join("\n")
+}
+
+fn parameter(parameter: &ParameterType) -> String {
+    let regex = escaped(parameter.regex).replace('"', "\\\"");
+    format!(
+        "#[param(name = \"{}\", regex = \"{regex}\")]\nstruct Parameter;\n",
+        parameter.name
+    )
+}
+
+fn step(key: &str, pattern: &str) -> String {
+    let pattern = escaped(pattern);
+    let literal = if pattern.contains('"') {
+        format!("r#\"{pattern}\"#")
+    } else {
+        format!("\"{pattern}\"")
+    };
+    format!("#[given({key} = {literal})]\nfn step() {{}}\n")
+}
+
+/// The service undoes only the escape of the backslash. It reads `\"` as a regular expression does.
+fn escaped(text: &str) -> String {
+    text.replace('\\', "\\\\")
+}
