@@ -1,6 +1,7 @@
 //! `trellis init`: writes the first files for a program.
 
 mod editor;
+mod web;
 
 use std::{fs, path::Path};
 
@@ -21,7 +22,7 @@ apps = "apps"
 /// The folder `.trellis` gets the JSON Schemas and the phrases with which editors complete and check the files, and `.vscode/settings.json` names the phrases.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path. Known systems: cometbft, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
+    /// The program that runs a node: a name on `PATH`, or a path. `web` writes an example of a web service with a database. Known systems: cometbft, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
     #[arg(required_unless_present = "editor")]
     program: Option<String>,
     /// Name of the application [default: that of the program]
@@ -30,6 +31,18 @@ pub(crate) struct Arguments {
     /// Only write the files for editors, as after an upgrade
     #[arg(long, conflicts_with_all = ["program", "name"])]
     editor: bool,
+}
+
+/// What `trellis init` writes and says.
+struct Project {
+    /// Each with its path.
+    files: Vec<(String, String)>,
+    /// Further lines for `[run]`, if `trellis.toml` is new.
+    run_settings: String,
+    /// The tables that it needs in `trellis.toml`.
+    tables: &'static str,
+    /// What the user does next.
+    next: String,
 }
 
 pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure> {
@@ -48,20 +61,21 @@ pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure
             "{error}; choose a name with --name"
         )));
     }
-    let app = known.map_or_else(|| template(program), |known| known.file.to_owned());
-    let app = format!("#:schema ../{}\n{app}", FileKind::Application.path());
-    let first = known.and_then(|known| known.feature(&name));
-    let mut files = vec![
-        (format!("apps/{name}.toml"), app),
-        (
-            format!("features/{name}.feature"),
-            first.unwrap_or_else(|| feature(&name)),
-        ),
-    ];
-    let tables = known.map_or("", |it| it.settings);
+    let Project {
+        mut files,
+        run_settings,
+        tables,
+        next,
+    } = match program.as_str() {
+        "web" => web::project(&name),
+        _ => project(program, known, &name),
+    };
     let has_settings = Path::new("trellis.toml").exists();
     if !has_settings {
-        let settings = format!("#:schema {}\n{SETTINGS}{tables}", FileKind::Settings.path());
+        let settings = format!(
+            "#:schema {}\n{SETTINGS}{run_settings}{tables}",
+            FileKind::Settings.path()
+        );
         files.push(("trellis.toml".to_owned(), settings));
     }
     let existing = files.iter().find(|(path, _)| Path::new(path).exists());
@@ -82,17 +96,40 @@ pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure
             "\nAdd this to your trellis.toml, where it applies to all features:\n{tables}"
         ));
     }
-    match known {
-        Some(known) if known.is_complete => print_progress("\nNext, run:"),
-        Some(_) => print_progress(format_args!(
-            "\nNext, add the files that the comments in apps/{name}.toml ask for, and run:"
-        )),
-        None => print_progress(format_args!(
-            "\nNext, edit apps/{name}.toml to pass the listen address to {program}, and run:"
-        )),
-    }
-    print_progress("  trellis test");
+    print_progress(format_args!("\n{next}"));
     Ok(())
+}
+
+/// An application file and a first feature for one program.
+fn project(program: &str, known: Option<&Starter>, name: &str) -> Project {
+    let app = known.map_or_else(|| template(program), |known| known.file.to_owned());
+    let first = known.and_then(|known| known.feature(name));
+    let before_run = match known {
+        Some(known) if known.is_complete => String::new(),
+        Some(_) => format!("add the files that the comments in apps/{name}.toml ask for, and "),
+        None => format!("edit apps/{name}.toml to pass the listen address to {program}, and "),
+    };
+    Project {
+        files: vec![
+            application_file(name, &app),
+            (
+                format!("features/{name}.feature"),
+                first.unwrap_or_else(|| feature(name)),
+            ),
+        ],
+        run_settings: String::new(),
+        tables: known.map_or("", |it| it.settings),
+        next: format!("Next, {before_run}run:\n  trellis test"),
+    }
+}
+
+/// The path of an application file, and its `text` with a link to the schema.
+fn application_file(name: &str, text: &str) -> (String, String) {
+    let schema = FileKind::Application.path();
+    (
+        format!("apps/{name}.toml"),
+        format!("#:schema ../{schema}\n{text}"),
+    )
 }
 
 /// An application file with comments, for an unknown program.

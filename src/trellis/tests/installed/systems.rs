@@ -4,7 +4,7 @@ use std::fs;
 
 use test_support::{
     copy_program,
-    machine::{has, has_etcd},
+    machine::{has, has_etcd, has_namespaces},
     trellis_command::TrellisCommand,
 };
 
@@ -76,4 +76,31 @@ fn nats_is_upgraded_under_writes() {
         copy_program(newer, trellis.path(".nats/bin/nats-server"));
         assert_passes(&trellis);
     }
+}
+
+#[test]
+fn only_a_lost_reply_shows_the_bug_of_the_web_example() {
+    let Some(trellis) = web_example() else {
+        return;
+    };
+    let failure = [
+        "FAILED  features/web.feature:38: The reply of the database is lost",
+        "| no cart was ordered twice: expected",
+        "kind: violation",
+        "4 passed, 1 failed, 0 skipped",
+    ];
+    trellis.call(&["test"]).assert(1, &failure);
+    trellis
+        .call(&["test", "--app", "web-fixed"])
+        .assert(0, &["5 passed, 0 failed, 0 skipped"]);
+    trellis.assert_clean();
+}
+
+/// The project of `trellis init web`, if this machine can run it.
+pub(super) fn web_example() -> Option<TrellisCommand> {
+    let postgres = ["/usr/lib/postgresql/15/bin/postgres", "--version"];
+    let can_run = has(&postgres, "apt-get install postgresql-15")
+        && has(&["python3", "--version"], "apt-get install python3")
+        && has_namespaces();
+    can_run.then(|| initialised("web"))
 }

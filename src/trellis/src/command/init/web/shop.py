@@ -1,0 +1,126 @@
+"""A small shop with a bug. It is an example to test, and not safe for real use.
+
+usage: shop.py api ADDRESS | worker | proxy ADDRESS REPLICA...
+"""
+
+import contextlib
+import hmac
+import http.client
+import json
+import logging
+import os
+import random
+import sys
+import time
+import uuid
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+from urllib.parse import parse_qsl
+
+from database import query
+
+Response = tuple[int, dict[str, str], object]
+SESSION = "session=" + hmac.new(b"the key of the example", b"customer", "sha256").hexdigest()
+
+
+def place_order(cart: str, product: str) -> Any:
+    if os.environ["FIXED"] != "yes":
+        # The bug: if only the reply is lost, `query` inserts the order a second time.
+        return query("insert into orders (cart, product) values ($1, $2) returning *", cart, product)[0]
+    # The fix: all attempts have the same id, so a second one finds the first order.
+    sql = """insert into orders (id, cart, product) values ($1, $2, $3)
+             on conflict (id) do update set id = excluded.id returning *"""
+    return query(sql, uuid.uuid4(), cart, product)[0]
+
+
+class Handler(BaseHTTPRequestHandler):
+    def respond(self, body: bytes) -> Response:
+        raise NotImplementedError
+
+    def do_GET(self) -> None:
+        try:
+            status, headers, value = self.respond(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+        except (KeyError, ValueError) as error:
+            status, headers, value = 400, {}, {"error": repr(error)}
+        except (OSError, http.client.HTTPException) as error:
+            status, headers, value = 503, {}, {"error": repr(error)}
+        body = json.dumps(value).encode()
+        self.send_response(status)
+        for name, text in {**headers, "Content-Type": "application/json", "Content-Length": str(len(body))}.items():
+            self.send_header(name, text)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_POST = do_GET
+
+    def handle(self) -> None:
+        # A client may give up before its response.
+        with contextlib.suppress(ConnectionError):
+            super().handle()
+
+
+class Api(Handler):
+    def respond(self, body: bytes) -> Response:
+        route = f"{self.command} {self.path}"
+        if route == "GET /version":
+            return 200, {}, {"version": int(os.environ["VERSION"])}
+        if route == "GET /products":
+            return 200, {}, query("select * from products order by name")
+        if route == "POST /products":
+            product = json.loads(body)
+            return 201, {}, query("insert into products values ($1, $2) returning *", product["name"], product["price"])[0]
+        if route == "POST /login" and dict(parse_qsl(body.decode())) == {"user": "customer", "password": "open sesame"}:
+            return 200, {"Set-Cookie": f"{SESSION}; HttpOnly"}, {"user": "customer"}
+        if self.headers["Cookie"] != SESSION:
+            return 401, {}, {"error": "not logged in"}
+        if route == "GET /orders":
+            return 200, {}, query("select * from orders")
+        if route == "POST /orders":
+            wanted = json.loads(body)
+            order = place_order(wanted["cart"], wanted["product"])
+            return 201, {"Location": f"/orders/{order['id']}"}, order
+        found = query("select * from orders where id::text = $1", route.removeprefix("GET /orders/"))
+        return (200, {}, found[0]) if found else (404, {}, {"error": "not found"})
+
+
+class Proxy(Handler):
+    def respond(self, body: bytes) -> Response:
+        replicas = sys.argv[3:]
+        random.shuffle(replicas)
+        for replica in replicas:
+            try:
+                return self.forward(replica, body)
+            except (OSError, http.client.HTTPException) as error:
+                # A POST that has reached a replica must not be repeated.
+                if self.command != "GET" and not isinstance(error, ConnectionRefusedError):
+                    raise
+        raise ConnectionError("no replica is available")
+
+    def forward(self, replica: str, body: bytes) -> Response:
+        with contextlib.closing(http.client.HTTPConnection(replica, timeout=10)) as connection:
+            connection.request(self.command, self.path, body, dict(self.headers.items()))
+            response = connection.getresponse()
+            headers = {name: text for name, text in response.getheaders() if name in ("Location", "Set-Cookie")}
+            return response.status, headers, json.load(response)
+
+
+def ship_orders() -> None:
+    logging.info("waiting for orders")
+    while True:
+        with contextlib.suppress(ConnectionError):
+            for order in query("update orders set status = 'shipped' where status = 'paid' returning id"):
+                logging.info("shipped %s", order["id"])
+        time.sleep(0.5)
+
+
+def serve(handler: type[Handler]) -> None:
+    host, port = sys.argv[2].rsplit(":", 1)
+    ThreadingHTTPServer((host, int(port)), handler).serve_forever()
+
+
+if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
+    if sys.argv[1] == "worker":
+        ship_orders()
+    else:
+        serve(Proxy if sys.argv[1] == "proxy" else Api)
