@@ -12,7 +12,9 @@ use trellis_domain::{
 
 use crate::{
     Application, BootstrapError, LogTail, NodeControl, Probe, Progress, SharedInventory,
-    UnknownField, in_one_line,
+    UnknownField,
+    blind_spots::{refused_calls, with_refused_calls},
+    in_one_line,
 };
 
 /// The default deadline for one probe.
@@ -180,9 +182,10 @@ impl ReadinessBarrier<'_> {
         };
         let report = tokio::select! {
             biased;
-            report = control.exited(node.name()) => Box::new(report),
+            report = control.exited(node.name()) => report,
             result = ready => return result,
         };
+        let report = Box::new(with_refused_calls(control, node, report).await);
         let node = node.name().clone();
         Err(BootstrapError::Exited { node, report })
     }
@@ -254,6 +257,11 @@ impl ReadinessBarrier<'_> {
                 let stray: Vec<String> = stray.iter().map(ToString::to_string).collect();
                 if !stray.is_empty() {
                     seen = format!("{seen}; it listens on {} instead", stray.join(", "));
+                }
+                if let Ok(handle) = self.inventory.node(&node)
+                    && let Some(refused) = refused_calls(control, &handle).await
+                {
+                    seen = format!("{seen}; {refused}");
                 }
             }
             described.push(NodeReadiness {

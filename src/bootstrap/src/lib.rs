@@ -8,6 +8,7 @@ mod application;
 mod attach;
 pub mod backend;
 mod barrier;
+mod blind_spots;
 mod cluster_files;
 mod cluster_hooks;
 mod compatibility;
@@ -96,6 +97,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
     pub use crate::disruption::{disruption, is_disruption};
     use crate::{DynError, Loss, Supervisor};
 

@@ -315,6 +315,7 @@ impl Cluster {
             }
             Box::pin(self.confirm_crash_points()).await;
             Box::pin(self.confirm_interferences()).await;
+            Box::pin(self.show_refused_calls()).await;
             self.show_excused_ends();
         }
         end(&self.inner.tasks).await;

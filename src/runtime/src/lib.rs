@@ -47,4 +47,9 @@ pub mod __private {
         excuses::{Excuses, Symptom},
         run::dependency_as,
     };
+
+    /// Says which power loss in `cluster` or its dependencies may have left unsynced writes, if any.
+    pub fn incomplete_power_loss(cluster: &crate::Cluster) -> Option<String> {
+        cluster.timeline().view().incomplete_power_loss.clone()
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::NodeControl;
+use trellis_bootstrap::{__private::with_refused_calls, NodeControl};
 use trellis_domain::{NodeInventory, NodeName, NodeState};
 
 use crate::{Cluster, recording::NodeRecord};
@@ -36,6 +36,7 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
             report = control.exited(&node) => report,
             _ = changes.wait_for(started_again) => continue,
         };
+        let report = with_refused_calls(&*control, &handle, report).await;
         let marked = inventory.update(|nodes| {
             let now = nodes.node(&node)?;
             if now.incarnation == incarnation && now.state != NodeState::Stopped {

@@ -6,6 +6,7 @@
 
 mod app;
 pub mod chain;
+mod durability;
 mod error;
 pub mod kv;
 mod legacy;
@@ -29,6 +30,7 @@ pub use waiter::Waiter;
 pub mod __private {
     pub use crate::app::needed_nodes;
     pub use crate::chain::finality::settle_finality;
+    pub use crate::durability::require_complete_power_losses;
     pub use crate::error::{
         background_failure, error_of_panic, fail_in_background, fail_with_all, not_ready,
     };

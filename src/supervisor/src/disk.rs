@@ -5,12 +5,14 @@
 //!
 //! A call is first [inspected](Disk::inspect), which changes nothing, so that a crash point can stop it. Then it is [entered](Disk::enter), and some are [left](Disk::leave).
 
+mod blocks;
 mod changes;
 mod entry;
 mod files;
 mod folders;
 mod inspect;
 mod log;
+mod mapped;
 mod operation;
 mod outcome;
 mod rules;
@@ -21,7 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use self::{files::Folder, folders::Folders, log::Log};
+use self::{entry::Entry, files::Folder, folders::Folders, log::Log};
 pub(crate) use self::{
     inspect::Inspected,
     operation::Operation,
@@ -131,10 +133,12 @@ impl Disk {
         }
         if self.writes == 0 {
             let data = self.folder.path().to_owned();
-            return Err(match log.unfollowed_mappings().into_iter().next() {
-                Some(example) => SupervisorError::OnlyMapped { example },
-                None => SupervisorError::NoWrites { data },
-            });
+            return Err(
+                match log.names(Entry::has_large_mapping).into_iter().next() {
+                    Some(example) => SupervisorError::OnlyMapped { example },
+                    None => SupervisorError::NoWrites { data },
+                },
+            );
         }
         let undone = log.undo(cut, loss, &self.folder, folders.is_some())?;
         Ok(Undone {

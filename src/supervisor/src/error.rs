@@ -47,14 +47,14 @@ pub enum SupervisorError {
     },
     /// The node changed its data only through mappings of large files.
     #[error(
-        "the node writes only through mappings of files of more than 32 MiB, such as {}, which a power loss cannot undo; configure it to use write calls, or kill it instead",
+        "the node writes only through mappings of files with more than 32 MiB of data, such as {}, which a power loss cannot undo; configure it to use write calls, or kill it instead",
         example.display()
     )]
     OnlyMapped {
         /// One of the mapped files, relative to the data folder.
         example: PathBuf,
     },
-    /// The undo log outgrew its limit. Only earlier releases return it; now the oldest writes are written back.
+    /// The undo log outgrew its limit. Only earlier releases return it; now see [`Undone::incomplete`](crate::Undone::incomplete).
     #[error(
         "no write was undone, because the node overwrote more than {limit_mib} MiB without a sync; write less before the power loss"
     )]

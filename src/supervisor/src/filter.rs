@@ -4,7 +4,7 @@
 
 use libc::{
     BPF_ABS, BPF_ALU, BPF_AND, BPF_JEQ, BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, BPF_W,
-    SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_TRACE, SECCOMP_RET_USER_NOTIF, sock_filter,
+    SECCOMP_RET_ALLOW, SECCOMP_RET_TRACE, SECCOMP_RET_USER_NOTIF, sock_filter,
 };
 
 use crate::{
@@ -12,8 +12,12 @@ use crate::{
     abi::{self, call},
 };
 
-/// Calls that would change files out of the supervisor's sight.
-const REFUSED: [u32; 3] = [call::IO_URING_SETUP, call::IO_SETUP, call::OPENAT2];
+/// Calls that would change files out of the supervisor's sight, with their names. It fails them with `ENOSYS`.
+pub(crate) const REFUSED: [(u32, &str); 3] = [
+    (call::IO_URING_SETUP, "io_uring_setup"),
+    (call::IO_SETUP, "io_setup"),
+    (call::OPENAT2, "openat2"),
+];
 
 /// These cause a [notification](crate::notification) in place of a stop, unless they have the mark.
 pub(crate) const FREQUENT_CALLS: [u32; 6] = [
@@ -86,7 +90,6 @@ pub(crate) fn compile(scope: &Scope, notifies: bool) -> Vec<sock_filter> {
 type Rule = Vec<sock_filter>;
 
 fn disk_rules(notifies: bool) -> Vec<Rule> {
-    let refusal = SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned();
     let shared_file = Condition::Masked {
         argument: 3,
         mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS).cast_unsigned(),
@@ -115,7 +118,7 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
         }
     }
     rules.extend(OTHER_DISK_CALLS.map(|number| trace(number, &[])));
-    rules.extend(REFUSED.map(|number| rule(number, &[], refusal)));
+    rules.extend(REFUSED.map(|(number, _)| trace(number, &[])));
     rules.extend(abi::CLONE_REQUESTS.map(|request| trace(call::IOCTL, &[equals(1, request)])));
     rules.extend([
         trace(call::MSYNC, &valid_sync),

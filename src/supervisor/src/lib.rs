@@ -65,3 +65,9 @@ pub use model::{
 };
 pub use platform::check;
 pub use supervisor::Supervisor;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::{model::BlindSpots, supervisor::blind_spots};
+}

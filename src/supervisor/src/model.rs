@@ -1,6 +1,6 @@
 //! The settings of a supervisor, and its reports.
 
-use std::{fmt, path::PathBuf, str::FromStr, time::Duration};
+use std::{collections::BTreeSet, fmt, path::PathBuf, str::FromStr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -57,12 +57,25 @@ pub struct Undone {
     pub oldest: Option<Duration>,
     /// Always empty. In earlier releases, the files that a synchronous write had kept whole.
     pub exempt: Vec<PathBuf>,
-    /// Files that were mapped writably, and are too large for their stores to be undone.
+    /// Files that were mapped writably, and have too much data for their stores to be undone.
     pub mapped: Vec<PathBuf>,
+    /// Files that may have kept unsynced writes: the `mapped` ones, and those whose earlier content could not be saved.
+    #[serde(default)]
+    pub incomplete: Vec<PathBuf>,
     /// Under the [strict rules](crate::Supervisor::make_strict), the names whose creation, rename or deletion was undone.
     pub names: Vec<PathBuf>,
     /// The number of writes to the data folder since the supervisor started.
     pub writes: u64,
+}
+
+/// What a supervisor could not follow.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BlindSpots {
+    /// The system calls that it has refused.
+    pub refused: BTreeSet<String>,
+    /// [`Undone::incomplete`] of the last power loss.
+    pub incomplete: Vec<PathBuf>,
 }
 
 /// A file that lost writes.

@@ -20,6 +20,7 @@ pub(crate) enum Request {
     Fired,
     Disarm,
     TakeCalls,
+    BlindSpots,
     SetSyncs(Syncs),
     DisturbedSyncs,
     SetClock(i64),

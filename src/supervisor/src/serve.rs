@@ -100,6 +100,7 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
         Request::Fired => protocol::send(output, &Answer::Ok(tracer.points.fired())),
         Request::Disarm => protocol::send(output, &Answer::Ok(tracer.disarm()?)),
         Request::TakeCalls => protocol::send(output, &Answer::Ok(tracer.points.take_counts())),
+        Request::BlindSpots => protocol::send(output, &Answer::Ok(&tracer.blind_spots)),
         Request::Forget => {
             tracer.forget();
             protocol::send(output, &Answer::Ok(()))

@@ -16,6 +16,7 @@ use crate::{
     CallCount, ClockReport, CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
     error::During as _,
     launch::{self, Hook, require_entry},
+    model::BlindSpots,
     protocol::{self, Request},
 };
 
@@ -186,6 +187,11 @@ impl Supervisor {
         let mut connection = connection.unwrap_or_else(PoisonError::into_inner);
         connection.exchange(request).during(action)?
     }
+}
+
+/// What `supervisor` could not follow.
+pub fn blind_spots(supervisor: &Supervisor) -> Result<BlindSpots, SupervisorError> {
+    supervisor.ask("report what it could not follow", &Request::BlindSpots)
 }
 
 impl Connection {

@@ -125,6 +125,38 @@ pub(crate) fn allow_call(listener: BorrowedFd<'_>, id: u64) -> io::Result<()> {
     checked(unsafe { libc::ioctl(listener.as_raw_fd(), request, &raw const answer) }).map(drop)
 }
 
+/// Whether the block at `offset` of a file has been written. It first writes back the cached changes of the file.
+pub(crate) fn is_in_written_extent(file: BorrowedFd<'_>, offset: u64) -> io::Result<bool> {
+    /// `struct fiemap`, followed by one `struct fiemap_extent`.
+    #[derive(Default)]
+    #[repr(C)]
+    struct Map {
+        start: u64,
+        length: u64,
+        flags: u32,
+        found: u32,
+        capacity: u32,
+        reserved: u32,
+        extent_place: [u64; 5],
+        extent_flags: u32,
+        extent_reserved: [u32; 3],
+    }
+    const FS_IOC_FIEMAP: c_ulong = 0xc020_660b;
+    const FLAG_SYNC: u32 = 1;
+    const EXTENT_UNWRITTEN: u32 = 0x800;
+    let mut map = Map {
+        start: offset,
+        length: 1,
+        flags: FLAG_SYNC,
+        capacity: 1,
+        ..Map::default()
+    };
+    let file = c_long::from(file.as_raw_fd());
+    // SAFETY: the kernel writes the header and at most `capacity` extents, which is the layout of `map`.
+    checked(unsafe { libc::syscall(libc::SYS_ioctl, file, FS_IOC_FIEMAP, &raw mut map) })?;
+    Ok(map.found > 0 && map.extent_flags & EXTENT_UNWRITTEN == 0)
+}
+
 /// Blocks `SIGCHLD`, and returns a non-blocking descriptor that receives it.
 pub(crate) fn child_signals() -> io::Result<OwnedFd> {
     // SAFETY: zeroes are a valid signal set, and it outlives the calls. No handler is installed. The new descriptor has no other owner.

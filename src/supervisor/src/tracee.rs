@@ -11,7 +11,7 @@ use std::{
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 use crate::{
-    abi::{Call, Register, Registers},
+    abi::{self, Call, Register, Registers},
     sys,
 };
 
@@ -39,6 +39,14 @@ impl Tracee {
             registers[register] = value;
         }
         self.set_registers(registers)
+    }
+
+    /// Skips the call that the thread is entering, and makes it return this error.
+    pub(crate) fn fail_call(self, error: i32) -> io::Result<()> {
+        self.set(&[
+            (Register::Number, u64::MAX),
+            (Register::Result, abi::failure(error)),
+        ])
     }
 
     /// Whether a thread that was stopped has been killed since, which explains any failure to inspect it.

@@ -23,6 +23,7 @@ use crate::{
     clock::{self, Clock},
     disk::Disk,
     error::During as _,
+    model::BlindSpots,
     notification::Mark,
     points::Points,
     restart,
@@ -47,6 +48,7 @@ pub(crate) struct Tracer {
     clock: Option<Clock>,
     syncs: SyncQueue,
     pub(crate) points: Points,
+    pub(crate) blind_spots: BlindSpots,
     /// When the power was cut, until the undo.
     frozen: Option<Instant>,
 }
@@ -84,6 +86,7 @@ impl Tracer {
             clock: clock.during("prepare a clock")?,
             syncs: SyncQueue::default(),
             points: Points::default(),
+            blind_spots: BlindSpots::default(),
             frozen: None,
         })
     }
@@ -115,7 +118,9 @@ impl Tracer {
         if has_run {
             disk.on_end();
         }
-        disk.undo(cut, loss)
+        let undone = disk.undo(cut, loss)?;
+        self.blind_spots.incomplete.clone_from(&undone.incomplete);
+        Ok(undone)
     }
 
     pub(crate) fn arm(&mut self, point: CrashPoint) -> Result<(), SupervisorError> {

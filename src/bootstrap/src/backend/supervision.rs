@@ -103,7 +103,7 @@ fn describe(undone: &Undone) -> String {
             &replacements,
             "replaced without a sync, which ext4 usually hides",
         ),
-        (&undone.mapped, "kept what was stored in large mappings"),
+        (&undone.incomplete, "could not undo all writes"),
     ] {
         if !files.is_empty() {
             // Writing to a string cannot fail.
@@ -113,7 +113,7 @@ fn describe(undone: &Undone) -> String {
     text
 }
 
-fn names<'a>(paths: impl ExactSizeIterator<Item = &'a PathBuf>) -> String {
+pub(crate) fn names<'a>(paths: impl ExactSizeIterator<Item = &'a PathBuf>) -> String {
     let more = paths.len().saturating_sub(SHOWN_MAX);
     let names = paths.take(SHOWN_MAX).map(|it| it.display().to_string());
     let more = (more > 0).then(|| format!("{more} more"));

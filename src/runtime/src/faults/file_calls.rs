@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::{CallCount, DynError, NodeAction, Supervisor};
+use trellis_bootstrap::{__private::refused_calls, CallCount, DynError, NodeAction, Supervisor};
 use trellis_domain::{NodeName, Operation};
 use trellis_report::Fact;
 
@@ -69,6 +69,22 @@ impl Cluster {
     /// As for [`Cluster::list_file_calls`].
     pub async fn make_disk_strict(&self, name: &NodeName) -> Result<(), OperationError> {
         self.supervise(name, Supervisor::make_strict).await
+    }
+
+    /// A node that falls back to other calls is tested on another path than in production.
+    pub(crate) async fn show_refused_calls(&self) {
+        let Some(fleet) = &self.inner.fleet else {
+            return;
+        };
+        let inventory = self.inventory().snapshot();
+        for node in inventory.nodes() {
+            if let Some(refused) = refused_calls(&**fleet.control(), node).await {
+                let name = node.name();
+                self.tell(format!(
+                    "note: {name}: {refused}; the code that uses them was not tested"
+                ));
+            }
+        }
     }
 
     pub(super) async fn record_calls(

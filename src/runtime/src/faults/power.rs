@@ -4,7 +4,10 @@ use std::{fmt, slice};
 
 use futures::future::{join_all, try_join_all};
 use quick_async_trait::async_trait;
-use trellis_bootstrap::{__private::undo_as, Loss};
+use trellis_bootstrap::{
+    __private::{incomplete_files, undo_as},
+    Loss,
+};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit};
 
@@ -141,6 +144,10 @@ impl Cluster {
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
         self.timeline().explain_downtime(name, "power loss");
         self.progress().note(&format!("{name}: {result}"));
+        if let Some(files) = incomplete_files(&**control, permit.node()).await {
+            let problem = format!("the power loss of {name} could not undo all writes to {files}");
+            self.timeline().set_incomplete_power_loss(problem);
+        }
         Ok(undone?.is_some())
     }
 }

@@ -8,7 +8,7 @@ use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_runtime::__private::{Excuses, Symptom};
 
 use super::{KvSession, findings::Found, patience::Purpose, verify::Failure};
-use crate::{Needs, StepError, StepResult};
+use crate::{Needs, StepError, StepResult, durability::require_complete_power_losses};
 
 /// Each search for gaps reads the whole history, so the next one waits until that has grown by one part in so many.
 const GROWTH_PARTS: u64 = 200;
@@ -224,6 +224,7 @@ impl KvSession {
 
     /// The successful operations of the clients that were judged.
     pub(super) fn evidence(&self) -> StepResult<Evidence> {
+        require_complete_power_losses(self.cluster())?;
         let history: &History = &self.recorder.history();
         let answers = history
             .judged_counts()

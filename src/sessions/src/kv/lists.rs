@@ -7,7 +7,7 @@ use trellis_consistency::{Anomaly, ClientKind, Isolation, Violation};
 use trellis_domain::Evidence;
 
 use super::{KvSession, findings::Found, patience::Purpose};
-use crate::StepResult;
+use crate::{StepResult, durability::require_complete_power_losses};
 
 /// The time for final reads that only count the losses behind a known violation.
 const COUNTED_WITHIN: Duration = Duration::from_secs(10);
@@ -92,7 +92,9 @@ impl KvSession {
                 .into_iter()
                 .chain(invented.into_iter().map(Found::Violation)),
         )?;
-        Ok(self.cluster().with_left_out(read?))
+        let evidence = read?;
+        require_complete_power_losses(self.cluster())?;
+        Ok(self.cluster().with_left_out(evidence))
     }
 
     /// The first violation of each kind so far. Transactions are held to the strongest level.

@@ -17,7 +17,7 @@ use super::{
     haste::{Haste, TRIAL},
     patience::{Patience, Purpose, Readers},
 };
-use crate::{Needs, StepError, StepResult};
+use crate::{Needs, StepError, StepResult, durability::require_complete_power_losses};
 
 /// The number of concurrent reads.
 const CONCURRENT_READS_MAX: usize = 16;
@@ -52,7 +52,9 @@ impl KvSession {
     /// The lost writes; replicas that are not equal in time; or no acknowledged write at all.
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
         let read = self.read_everywhere(Purpose::Copies, within).await;
-        Ok(read.map_err(|failure| self.report(failure))?.0)
+        let (count, _) = read.map_err(|failure| self.report(failure))?;
+        require_complete_power_losses(self.cluster())?;
+        Ok(count)
     }
 
     /// Like [`KvSession::verify_everywhere`], for an assertion, and also of lists and logs. The evidence is one read of each key from each running node.
@@ -86,6 +88,7 @@ impl KvSession {
     async fn confirm_keys(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
         let read = self.read_everywhere(purpose, within).await;
         let (count, evidence) = read.map_err(|failure| self.report(failure))?;
+        require_complete_power_losses(self.cluster())?;
         let nodes = match evidence.sources().count() {
             all if all == self.running().len() => "every running node".to_owned(),
             some => format!("{some} of the running nodes"),
@@ -177,6 +180,7 @@ impl KvSession {
         };
         let readers = readers.map_err(|failure| self.report(failure))?;
         self.require_values(&readers, Read::Linearizable).await?;
+        require_complete_power_losses(self.cluster())?;
         readers.evidence(acknowledged.keys.len() * readers.served.len(), began)
     }
 

@@ -20,7 +20,7 @@ pub(super) struct Change {
     pub(super) kind: Kind,
     /// It may reach beyond what the call has really written.
     pub(super) range: Range<u64>,
-    /// The earlier content of the beginning of that range. The rest was beyond the end of the file.
+    /// The earlier content of the beginning of that range. The rest was zero, or beyond the end of the file.
     pub(super) earlier: Vec<u8>,
     pub(super) size_before: u64,
 }

@@ -10,16 +10,16 @@ use std::{
     time::Instant,
 };
 
-use rustix::fs::{OFlags, fcntl_setfl};
+use rustix::fs::{Advice, OFlags, fadvise, fcntl_setfl};
 
 use super::{
+    blocks::{self, is_zero, read},
     changes::{Change, Changes, Kind, PAGE_BYTES, index, overlap, pages, whole_pages},
     files::{self, Folder, Inode, Stamp},
+    mapped::SparseCopy,
 };
 
-/// The size of a mapped file that is still compared with a copy at each of its syncs.
-const MAPPED_BYTES_MAX: u64 = 32 << 20;
-/// The earlier content that one call may save. A larger overwrite counts as written back.
+/// The earlier content that one call may save. A larger overwrite cannot be undone.
 const SAVED_BYTES_MAX: u64 = 128 << 20;
 
 #[derive(Debug)]
@@ -31,6 +31,8 @@ pub(super) struct Entry {
     /// `None` outside the data folder, into which it may still be moved.
     pub(super) name: Option<PathBuf>,
     pub(super) changes: Changes,
+    /// Stands for the unsynced changes whose earlier content is not kept, until they are durable.
+    unsaved: Option<Change>,
     pub(super) mapping: Mapping,
     /// Whether it has a shared one that may still become writable.
     pub(super) has_read_only_mapping: bool,
@@ -45,7 +47,7 @@ pub(super) struct Entry {
 pub(super) enum Mapping {
     None,
     /// With its content when it was last looked at, and the time of the last look at all of it.
-    Followed(Vec<u8>, Instant),
+    Followed(SparseCopy, Instant),
     TooLarge,
 }
 
@@ -70,6 +72,7 @@ impl Entry {
             reader: None,
             name,
             changes: Changes::default(),
+            unsaved: None,
             mapping: Mapping::None,
             has_read_only_mapping: false,
             is_replacement: false,
@@ -85,6 +88,16 @@ impl Entry {
         self.changes.is_empty()
             && matches!(self.mapping, Mapping::None)
             && !self.has_read_only_mapping
+            && self.unsaved.is_none()
+    }
+
+    pub(super) fn has_large_mapping(&self) -> bool {
+        matches!(self.mapping, Mapping::TooLarge)
+    }
+
+    /// Whether it may have unsynced writes that [`Entry::restore`] would leave.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.has_large_mapping() || self.unsaved.is_some()
     }
 
     /// Adds a call that is about to change `range` of the file, which has this `size`. Returns its number.
@@ -97,12 +110,13 @@ impl Entry {
     ) -> io::Result<u64> {
         self.scan(&range, counter)?;
         let (saved, number) = (overlap(&range, &(0..size)), counter.next());
-        if saved.end.saturating_sub(saved.start) > SAVED_BYTES_MAX {
-            self.commit(|_| true);
-            return Ok(number);
-        }
+        let is_saved = can_save(&saved);
         let change = Change {
-            earlier: self.read(&saved)?,
+            earlier: if is_saved {
+                self.read(&saved)?
+            } else {
+                Vec::new()
+            },
             at: Instant::now(),
             size_before: size,
             number,
@@ -111,10 +125,74 @@ impl Entry {
         };
         counter.bytes += change.bytes();
         self.changes.add(change);
+        if !is_saved {
+            self.give_up(|_| true);
+        }
         Ok(number)
     }
 
+    /// The parts of `range` whose blocks are durable, in a file of this `size`. A direct write anywhere else needs a sync,
+    /// because the file system must first record that the block has data.
+    pub(super) fn durable_blocks(
+        &mut self,
+        range: &Range<u64>,
+        size: u64,
+    ) -> io::Result<Vec<Range<u64>>> {
+        let range = overlap(range, &(0..size));
+        let mut parts: Vec<Range<u64>> = Vec::new();
+        if range.is_empty() || !can_save(&range) {
+            return Ok(parts);
+        }
+        let whole = whole_pages(&range);
+        let file = opened(&mut self.reader, &self.handle)?;
+        let mut durable = read(file, &whole)?;
+        let mut unsynced = BTreeSet::new();
+        for change in self.changes.iter().rev() {
+            change.undo_in(&mut durable, whole.start);
+            unsynced.extend(pages(&overlap(&change.range, &whole), size));
+        }
+        for (offset, page) in pages(&range, size).zip(durable.chunks(index(PAGE_BYTES))) {
+            // The file system also reports a block as written if an unsynced write has filled it.
+            if is_zero(page) && (unsynced.contains(&offset) || !blocks::is_written(file, offset)) {
+                continue;
+            }
+            let part = overlap(&range, &(offset..offset + PAGE_BYTES));
+            match parts.last_mut() {
+                Some(last) if last.end == part.start => last.end = part.end,
+                _ => parts.push(part),
+            }
+        }
+        Ok(parts)
+    }
+
+    /// Releases the changes that are `due`, which must be the oldest ones, although they are not durable.
+    pub(super) fn give_up(&mut self, is_due: impl Fn(&Change) -> bool) {
+        let due = self
+            .changes
+            .iter()
+            .filter(|it| it.kind != Kind::Dropped && is_due(it));
+        let unsaved = due.fold(self.unsaved.take(), |all, change| {
+            let all = all.as_ref().unwrap_or(change);
+            Some(Change {
+                number: all.number.max(change.number),
+                at: all.at.max(change.at),
+                range: all.range.start.min(change.range.start)..all.range.end.max(change.range.end),
+                earlier: Vec::new(),
+                ..*change
+            })
+        });
+        self.commit(is_due);
+        self.unsaved = unsaved;
+    }
+
+    /// Treats all changes as durable, also the dropped ones.
+    pub(super) fn forget(&mut self) {
+        self.changes = Changes::default();
+        self.unsaved = None;
+    }
+
     pub(super) fn commit(&mut self, is_due: impl Fn(&Change) -> bool) {
+        self.unsaved.take_if(|it| is_due(it));
         let was_empty = self.changes.is_empty();
         self.changes.commit(is_due, || size_of_file(&self.handle));
         self.is_replacement &= was_empty || !self.changes.is_empty();
@@ -123,15 +201,22 @@ impl Entry {
     /// Makes the pages of `range` durable, as they were before the call with the number `before`.
     pub(super) fn commit_pages(&mut self, range: &Range<u64>, before: u64) {
         let (pages, size) = (whole_pages(range), self.size());
+        self.unsaved
+            .take_if(|it| it.number < before && overlap(&it.range, &pages) == it.range);
         self.changes
             .commit_range(&pages, before, pages.end.min(size));
     }
 
     pub(super) fn map(&mut self) -> io::Result<()> {
         if matches!(self.mapping, Mapping::None) {
-            self.mapping = match self.size() {
-                size if size > MAPPED_BYTES_MAX => Mapping::TooLarge,
-                size => Mapping::Followed(self.read(&(0..size))?, Instant::now()),
+            let all = 0..self.size();
+            let file = opened(&mut self.reader, &self.handle)?;
+            // Allocated space counts as data once it is cached, so reading ahead would make each scan longer.
+            let _ = fadvise(file, 0, None, Advice::Random);
+            let mut copy = SparseCopy::default();
+            self.mapping = match copy.update(file, &all)? {
+                Some(_) => Mapping::Followed(copy, Instant::now()),
+                None => Mapping::TooLarge,
             };
         }
         Ok(())
@@ -141,39 +226,31 @@ impl Entry {
     ///
     /// It also finds the pages of write calls once more, which does no harm.
     pub(super) fn scan(&mut self, range: &Range<u64>, counter: &mut Counter) -> io::Result<u64> {
-        if !matches!(self.mapping, Mapping::Followed(..)) {
-            return Ok(0);
-        }
-        let (size, now) = (self.size(), Instant::now());
-        if size > MAPPED_BYTES_MAX {
-            self.mapping = Mapping::TooLarge;
-            self.commit(|_| true);
-            return Ok(0);
-        }
-        let range = overlap(&whole_pages(range), &(0..size));
-        let content = self.read(&range)?;
         let Mapping::Followed(copy, seen) = &mut self.mapping else {
             return Ok(0);
         };
-        copy.resize(index(size), 0);
-        let mut found = 0;
-        for (offset, page) in pages(&range, size).zip(content.chunks(index(PAGE_BYTES))) {
-            let known = &mut copy[index(offset)..][..page.len()];
-            if known != page {
-                let change = Change {
-                    number: counter.next(),
-                    // The earliest time, so that no store is lost that is old enough.
-                    at: *seen,
-                    kind: Kind::Write,
-                    range: offset..offset + page.len() as u64,
-                    earlier: known.to_vec(),
-                    size_before: size,
-                };
-                counter.bytes += change.bytes();
-                self.changes.add(change);
-                known.copy_from_slice(page);
-                found += 1;
-            }
+        let size = size_of_file(&self.handle);
+        let now = Instant::now();
+        let range = overlap(&whole_pages(range), &(0..size));
+        copy.truncate(size);
+        let Some(stores) = copy.update(opened(&mut self.reader, &self.handle)?, &range)? else {
+            self.mapping = Mapping::TooLarge;
+            self.commit(|_| true);
+            return Ok(0);
+        };
+        let found = stores.len() as u64;
+        for store in stores {
+            let change = Change {
+                number: counter.next(),
+                // The earliest time, so that no store is lost that is old enough.
+                at: *seen,
+                kind: Kind::Write,
+                range: store.range,
+                earlier: store.earlier,
+                size_before: size,
+            };
+            counter.bytes += change.bytes();
+            self.changes.add(change);
         }
         if range == (0..size) {
             *seen = now;
@@ -183,7 +260,7 @@ impl Entry {
 
     pub(super) fn resized(&mut self, number: u64, size: u64) {
         if let Mapping::Followed(copy, _) = &mut self.mapping {
-            copy.truncate(index(size));
+            copy.truncate(size);
         }
         self.changes.resized(number, size);
     }
@@ -236,33 +313,29 @@ impl Entry {
     }
 
     fn read(&mut self, range: &Range<u64>) -> io::Result<Vec<u8>> {
-        match &mut self.reader {
-            _ if range.is_empty() => Ok(Vec::new()),
-            Some(file) => read(file, range),
-            none => {
-                let file = none.insert(files::open_held(&self.handle, false)?);
-                // Otherwise each read after a write changes the inode. Only the file's owner may ask for it.
-                let _ = fcntl_setfl(&*file, OFlags::NOATIME);
-                read(file, range)
-            }
+        if range.is_empty() {
+            return Ok(Vec::new());
+        }
+        read(opened(&mut self.reader, &self.handle)?, range)
+    }
+}
+
+fn opened<'a>(reader: &'a mut Option<File>, handle: &OwnedFd) -> io::Result<&'a File> {
+    match reader {
+        Some(file) => Ok(file),
+        none => {
+            let file = none.insert(files::open_held(handle, false)?);
+            // Otherwise each read after a write changes the inode. Only the file's owner may ask for it.
+            let _ = fcntl_setfl(&*file, OFlags::NOATIME);
+            Ok(file)
         }
     }
+}
+
+fn can_save(range: &Range<u64>) -> bool {
+    range.end.saturating_sub(range.start) <= SAVED_BYTES_MAX
 }
 
 fn size_of_file(handle: &OwnedFd) -> u64 {
     Inode::of(handle).map_or(0, |it| it.size)
-}
-
-/// Shorter than `range` if another thread is truncating the file.
-fn read(file: &File, range: &Range<u64>) -> io::Result<Vec<u8>> {
-    let mut content = vec![0; index(range.end - range.start)];
-    let mut length = 0;
-    while length < content.len() {
-        match file.read_at(&mut content[length..], range.start + length as u64)? {
-            0 => break,
-            bytes => length += bytes,
-        }
-    }
-    content.truncate(length);
-    Ok(content)
 }

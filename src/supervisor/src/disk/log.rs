@@ -8,14 +8,14 @@ use std::{
 };
 
 use super::{
-    changes::{Change, Changes},
+    changes::Change,
     entry::{Counter, Entry, Mapping},
     files::{self, FileId, Folder, Inode, Stamp},
     outcome,
 };
 use crate::{Loss, SupervisorError, Undone, UndoneFile, error::During as _, tracee::if_found};
 
-/// With more memory in use, the oldest changes are written back early, as Linux does.
+/// With more memory in use, the oldest changes are given up.
 const BYTES_MAX: usize = 256 << 20;
 /// So many files without changes keep their entries, since finding a file again costs more than the rest of a write.
 const CLEAN_MAX: usize = 64;
@@ -89,7 +89,13 @@ impl Log {
                 return;
             }
             age /= 2;
-            self.commit_until(now.checked_sub(age).unwrap_or(now));
+            self.give_up_until(now.checked_sub(age).unwrap_or(now));
+        }
+    }
+
+    pub(super) fn give_up_until(&mut self, limit: Instant) {
+        for entry in self.files.values_mut() {
+            entry.give_up(|it| it.at <= limit);
         }
     }
 
@@ -123,7 +129,7 @@ impl Log {
     /// Also forgets what was dropped.
     pub(super) fn forget(&mut self) {
         for entry in self.files.values_mut() {
-            entry.changes = Changes::default();
+            entry.forget();
         }
         self.release_clean();
     }
@@ -165,10 +171,10 @@ impl Log {
         }
     }
 
-    pub(super) fn unfollowed_mappings(&self) -> Vec<PathBuf> {
-        let entries = self.files.values();
-        let large = entries.filter(|it| matches!(it.mapping, Mapping::TooLarge));
-        let mut names: Vec<PathBuf> = large.filter_map(|it| it.name.clone()).collect();
+    /// The selected files in the data folder.
+    pub(super) fn names(&self, is_selected: fn(&Entry) -> bool) -> Vec<PathBuf> {
+        let selected = self.files.values().filter(|it| is_selected(it));
+        let mut names: Vec<PathBuf> = selected.filter_map(|it| it.name.clone()).collect();
         names.sort();
         names
     }
@@ -182,7 +188,8 @@ impl Log {
         may_return: bool,
     ) -> Result<Undone, SupervisorError> {
         let mut undone = Undone {
-            mapped: self.unfollowed_mappings(),
+            mapped: self.names(Entry::has_large_mapping),
+            incomplete: self.names(Entry::is_incomplete),
             ..Undone::default()
         };
         let mut entries: Vec<Entry> = self.files.into_values().collect();

@@ -1,10 +1,10 @@
 //! The effect of each file operation on the undo log.
 
-use std::io;
+use std::{io, ops::Range, time::Instant};
 
 use super::{
     Disk, Inspected,
-    changes::{Kind, overlap},
+    changes::Kind,
     entry::Mapping,
     files::{FileId, Inode},
     folders::NameChange,
@@ -21,6 +21,8 @@ pub(crate) struct Pending(Exit);
 #[derive(Debug)]
 enum Exit {
     SynchronousWrite(FileId, Effect),
+    /// To a mapped file, with the parts that are durable.
+    DirectWrite(FileId, Vec<Range<u64>>),
     /// With the number of the call.
     Resize(FileId, Resize, u64),
     UnknownOpen(u64),
@@ -38,7 +40,7 @@ pub(crate) struct SyncCall {
 impl Pending {
     /// Whether the call has changed its file by then, and only waits for the disk.
     pub(crate) fn is_sync(&self) -> bool {
-        matches!(self.0, Exit::SynchronousWrite(..))
+        matches!(self.0, Exit::SynchronousWrite(..) | Exit::DirectWrite(..))
     }
 }
 
@@ -70,7 +72,7 @@ impl Disk {
                 Ok(Some(Exit::UnknownOpen(self.log.counter.next())))
             }
             Action::UnknownTruncation { opens: false } => {
-                self.commit_all(u64::MAX);
+                self.log.give_up_until(Instant::now());
                 Ok(None)
             }
             Action::Rename(change, inodes) => Ok(Some(Exit::Rename(change, inodes))),
@@ -96,6 +98,7 @@ impl Disk {
             Exit::Resize(file, resize, number) => self.end_resize(file, &resize, number, result),
             _ if result < 0 => Ok(()),
             Exit::SynchronousWrite(file, effect) => self.end_write(tracee, file, &effect),
+            Exit::DirectWrite(file, parts) => self.end_direct_write(file, &parts),
             Exit::UnknownOpen(number) => {
                 let descriptor = i32::try_from(result).unwrap_or(-1);
                 self.track_descriptor(tracee, descriptor)
@@ -174,17 +177,34 @@ impl Disk {
         let Some((entry, counter)) = self.log.get_mut(inode.id) else {
             return Ok(None);
         };
-        let number = entry.add(Kind::Write, effect.range.clone(), inode.size, counter)?;
         let is_direct = effect.is_direct && self.folders.is_none() && !self.is_failing;
-        // A scan would take a direct write for a store.
-        if effect.is_synchronous || is_direct && !matches!(entry.mapping, Mapping::None) {
+        let durable = if is_direct && !effect.is_synchronous {
+            entry.durable_blocks(&effect.range, inode.size)?
+        } else {
+            Vec::new()
+        };
+        entry.add(Kind::Write, effect.range.clone(), inode.size, counter)?;
+        if effect.is_synchronous {
             return Ok(Some(Exit::SynchronousWrite(inode.id, effect)));
         }
-        if is_direct {
-            let overwritten = overlap(&effect.range, &(0..inode.size));
-            entry.changes.commit_range(&overwritten, number + 1, 0);
+        if durable.is_empty() {
+            return Ok(None);
         }
-        Ok(None)
+        // A later scan would take a direct write for a store.
+        if !matches!(entry.mapping, Mapping::None) {
+            return Ok(Some(Exit::DirectWrite(inode.id, durable)));
+        }
+        self.end_direct_write(inode.id, &durable).map(|()| None)
+    }
+
+    fn end_direct_write(&mut self, file: FileId, durable: &[Range<u64>]) -> io::Result<()> {
+        if let Some((entry, counter)) = self.log.get_mut(file) {
+            for part in durable {
+                entry.scan(part, counter)?;
+                entry.changes.commit_range(part, u64::MAX, 0);
+            }
+        }
+        Ok(())
     }
 
     fn end_write(&mut self, tracee: Tracee, file: FileId, effect: &Effect) -> io::Result<()> {

@@ -5,7 +5,7 @@ use std::{io, mem, path::PathBuf};
 use super::{State, Tracer, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
-    abi::{self, Call, Register},
+    abi::{Call, Register},
     disk::{Inspected, Operation, Pending},
     notification::Listener,
     syncs::Waiting,
@@ -191,8 +191,7 @@ impl Tracer {
             return Ok(State::Running);
         };
         if self.syncs.fails(&due) {
-            let skip = (Register::Number, u64::MAX);
-            tracee.set(&[skip, (Register::Result, abi::failure(libc::EIO))])?;
+            tracee.fail_call(libc::EIO)?;
         }
         match &due.sync {
             Some(sync) if self.syncs.is_failing() => disk.fail(sync),

@@ -12,6 +12,7 @@ use super::{State, Tracer};
 use crate::{
     clock,
     disk::Operation,
+    filter::REFUSED,
     notification, restart,
     sys::{self, Control},
     tracee::Tracee,
@@ -87,6 +88,10 @@ impl Tracer {
             && let Some(operation) = Operation::of(&call)
         {
             return Ok(self.on_file_call(tracee, operation));
+        }
+        if let Some((_, name)) = REFUSED.iter().find(|(number, _)| *number == call.number) {
+            self.blind_spots.refused.insert((*name).to_owned());
+            return tracee.fail_call(libc::ENOSYS).map(|()| State::Running);
         }
         let pending = self
             .clock

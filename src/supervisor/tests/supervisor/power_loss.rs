@@ -2,12 +2,12 @@
 
 use std::{
     fs,
-    os::unix::fs::{PermissionsExt as _, symlink},
+    os::unix::fs::{FileExt as _, PermissionsExt as _, symlink},
     time::Instant,
 };
 
 use rustix::process::geteuid;
-use trellis_supervisor::{SupervisorError, Undone};
+use trellis_supervisor::{__private::blind_spots, SupervisorError, Undone};
 
 use crate::{
     child::{Action, Use},
@@ -83,6 +83,93 @@ fn a_direct_write_is_durable_only_where_it_overwrites() {
 
     assert_eq!(losses(&rig.cut_power(node).unwrap()), [("file", 4096)]);
     assert!(rig.text("file").starts_with("y\n"));
+}
+
+#[test]
+fn a_direct_write_needs_a_sync_unless_its_block_is_durable() {
+    let direct =
+        "yes | dd of=file bs=4096 count=2 iflag=fullblock status=none oflag=direct conv=notrunc";
+    let zeros = "dd if=/dev/zero of=file bs=4096 count=1 status=none conv=notrunc";
+    for (space, before, after, lost) in [
+        ("truncate -s", "true", "true", 8192),
+        ("fallocate -l", "cat file", "true", 8192),
+        ("fallocate -l", direct, "true", 8192),
+        ("fallocate -l", zeros, "true", 8192),
+        ("fallocate -l", &format!("{zeros},fsync"), "true", 4096),
+        ("fallocate -l", "true", "sync file", 0),
+    ] {
+        let rig = Rig::new();
+        let script = format!(
+            "{space} 64K file; sync file; {before}; {direct} && {after}; echo $? >&0; read end"
+        );
+        let mut node = rig.shell(&script);
+        if node.line().unwrap() != "0" {
+            return eprintln!("skipped, since this file system has no O_DIRECT");
+        }
+
+        rig.cut_power(node).unwrap();
+
+        assert_eq!(rig.text("file").find('\0'), Some(8192 - lost), "{script}");
+    }
+}
+
+#[test]
+fn a_mapping_is_followed_by_its_data_and_not_by_its_size() {
+    for space in [Use::Resize(2 << 30), Use::Allocate(300 << 20), Use::Nothing] {
+        let rig = Rig::new();
+        let is_filled = matches!(space, Use::Nothing);
+        fs::write(
+            rig.path("map"),
+            vec![0; usize::from(is_filled) * (40 << 20)],
+        )
+        .unwrap();
+        let mut node = rig.start();
+        node.run(&open("map", space));
+        node.run(&open(
+            "map",
+            Use::Store {
+                byte: 1,
+                sync: false,
+            },
+        ));
+        node.run(&open("map", Use::Pwrite(39 << 20, vec![2])));
+        node.run(&fsync("map"));
+        node.run(&open(
+            "map",
+            Use::Store {
+                byte: 3,
+                sync: false,
+            },
+        ));
+
+        let undone = rig.cut_power(node).unwrap();
+
+        assert_eq!(losses(&undone), [("map", 1)]);
+        assert!(undone.incomplete.is_empty());
+        let mut first = [0];
+        fs::File::open(rig.path("map"))
+            .unwrap()
+            .read_exact_at(&mut first, 0)
+            .unwrap();
+        assert_eq!(first, [1]);
+    }
+}
+
+#[test]
+fn a_mapping_with_too_much_data_is_reported() {
+    let rig = Rig::new();
+    fs::write(rig.path("map"), vec![1; 33 << 20]).unwrap();
+    let mut node = rig.start();
+    node.run(&append("manifest", "1"));
+    node.run(&open(
+        "map",
+        Use::Store {
+            byte: 2,
+            sync: false,
+        },
+    ));
+
+    assert_eq!(rig.cut_power(node).unwrap().incomplete, ["map".to_owned()]);
 }
 
 #[test]
@@ -199,6 +286,12 @@ fn nothing_starts_or_writes_between_the_cut_and_the_undo() {
 fn a_call_that_would_hide_a_truncation_is_not_implemented() {
     let rig = Rig::new();
     assert_eq!(rig.start().attempt(&Action::Openat2), Err(libc::ENOSYS));
+    assert!(
+        blind_spots(&rig.supervisor)
+            .unwrap()
+            .refused
+            .contains("openat2")
+    );
 }
 
 #[test]
@@ -223,8 +316,7 @@ fn a_node_without_write_calls_is_refused() {
         Err(SupervisorError::NoWrites { data: rig.path("") })
     );
 
-    let large = fs::File::create(rig.path("map")).unwrap();
-    large.set_len(33 << 20).unwrap();
+    fs::write(rig.path("map"), vec![1; 33 << 20]).unwrap();
     let mut node = rig.start();
     node.run(&open(
         "map",

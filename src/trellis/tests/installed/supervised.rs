@@ -90,6 +90,40 @@ fn a_power_loss_keeps_a_file_that_a_command_has_changed_while_the_node_was_down(
 }
 
 #[test]
+fn a_write_that_cannot_be_undone_makes_a_claim_about_losses_inconclusive() {
+    let file = r#"
+        program = "sh"
+        args = ["-c", """cd {{ node.data }}
+        [ -e large ] || { truncate -s 129M large; dd if=/dev/zero of=large bs=129M count=1 iflag=fullblock conv=notrunc; }
+        echo up; exec sleep 1000"""]
+        ready = ["log up"]
+        [client]
+        write = "run sh -c 'printf %s $1 >$0; sync $0 ${0%/*}' {{ node.data }}/{{ key }} {{ value }}"
+        read = { request = "run sh -c '[ ! -e $0 ] || cat $0' {{ node.data }}/{{ key }}", text = true }"#;
+    let steps = "Given a cluster of 1 node
+        And the disks keep only what is synced
+        When I write 2 keys
+        And I cut the power of NODE_1
+        And I start NODE_1
+        Then no acknowledged write is lost";
+    let parts = ["kind: inconclusive", "could not undo all writes to large"];
+    assert_steps(&with_file(file), steps, 1, &parts);
+    let synced = file.replace("notrunc", "notrunc,fsync");
+    assert_steps(&with_file(&synced), steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_refused_call_is_named_in_a_failure_and_in_a_pass() {
+    let refused = "Trellis refused its calls of io_setup";
+    let steps = "Given a cluster of 1 node\nWhen I cut the power of NODE_1";
+    for (reaction, code, before) in [("exit 7", 1, "exit code 7;"), ("true", 0, "note: NODE_1:")] {
+        let call = format!("perl -e 'exit(syscall(206, 0, 0) < 0)' || {reaction}; echo up");
+        let trellis = with_file(&WRITER.replace("echo up", &call));
+        assert_steps(&trellis, steps, code, &[&format!("{before} {refused}")]);
+    }
+}
+
+#[test]
 fn a_fault_without_an_effect_fails_the_scenario() {
     let trellis = with_file(SLEEPER);
     for (steps, message) in [

@@ -8,7 +8,7 @@ use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
-    __private::wrong_read,
+    __private::{require_complete_power_losses, wrong_read},
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
@@ -149,6 +149,7 @@ async fn expect_read(
     let found = found?;
     let text = match (found.as_deref(), expected) {
         (found, _) if found == expected => {
+            require_complete_power_losses(world.cluster()?)?;
             return world.passed(Evidence::of(
                 answerers.get(&name).or(answerers.first()).unwrap_or(&name),
             ));

@@ -1,0 +1,65 @@
+//! Reads a file, and asks its file system which of its blocks have data.
+
+use std::{
+    fs::File,
+    io,
+    ops::Range,
+    os::{fd::AsFd as _, unix::fs::FileExt as _},
+};
+
+use rustix::{
+    fs::{SeekFrom, seek},
+    io::Errno,
+};
+
+use super::changes::{PAGE_BYTES, index, overlap, whole_pages};
+use crate::sys;
+
+/// The content of a page in a hole.
+pub(super) static ZEROS: [u8; 4096] = [0; 4096];
+
+/// Shorter than `range` if another thread is truncating the file.
+pub(super) fn read(file: &File, range: &Range<u64>) -> io::Result<Vec<u8>> {
+    let mut content = vec![0; index(range.end - range.start)];
+    let mut length = 0;
+    while length < content.len() {
+        match file.read_at(&mut content[length..], range.start + length as u64)? {
+            0 => break,
+            bytes => length += bytes,
+        }
+    }
+    content.truncate(length);
+    Ok(content)
+}
+
+pub(super) fn is_zero(page: &[u8]) -> bool {
+    *page == ZEROS[..page.len()]
+}
+
+/// The runs of pages in `range` that may have data, on the disk or in the cache. All other pages read as zeros.
+pub(super) fn with_data(file: &File, range: &Range<u64>) -> Vec<Range<u64>> {
+    let mut runs = Vec::new();
+    let mut next = range.start;
+    while next < range.end {
+        let start = match seek(file, SeekFrom::Data(next)) {
+            Err(Errno::NXIO) => break,
+            found => found.unwrap_or(next),
+        };
+        if start >= range.end {
+            break;
+        }
+        let end = seek(file, SeekFrom::Hole(start)).unwrap_or(range.end);
+        // The node may have punched a hole between the two calls.
+        let run = whole_pages(&(start..end.max(start + 1)));
+        next = run.end;
+        runs.push(overlap(&run, range));
+    }
+    runs
+}
+
+/// Whether the page at `offset` has been written, and so is neither a hole nor merely allocated.
+pub(super) fn is_written(file: &File, offset: u64) -> bool {
+    // A seek also finds allocated space that was only read, except on tmpfs, which has no map of extents.
+    sys::is_in_written_extent(file.as_fd(), offset)
+        .unwrap_or_else(|_| !with_data(file, &(offset..offset + PAGE_BYTES)).is_empty())
+}
