@@ -269,6 +269,7 @@ fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)
 }
 
 fn announced(header: &str) -> Result<Header, String> {
+    let header = header.trim_start_matches('\u{feff}');
     let fields: serde_json::Value = serde_json::from_str(header).unwrap_or_default();
     let version = fields["version"]
         .as_u64()
@@ -281,7 +282,7 @@ fn announced(header: &str) -> Result<Header, String> {
     match serde_json::from_value(fields) {
         Ok(Line::History(header)) => Ok(header),
         Err(error) if version.is_some() => Err(format!("invalid header: {error}")),
-        _ => Err(r#"expected a header such as {"type":"history","version":1,"lines":100}"#.into()),
+        _ => Err(r#"expected a header such as {"type":"history","version":1,"lines":100}; a history of Jepsen or Elle must be EDN, in a file whose name ends in .edn"#.into()),
     }
 }
 

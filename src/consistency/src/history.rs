@@ -38,6 +38,8 @@ pub struct History {
     pub(crate) forbids_doubles: bool,
     /// If it was imported, its times are the positions of events, and this is the line of each.
     pub(crate) source_lines: Vec<usize>,
+    /// If it was imported, the value that [`ABSENT`] stands for, unless that is `nil`.
+    pub(crate) initial_value: Option<SmolStr>,
     len: usize,
 }
 
@@ -332,10 +334,15 @@ impl History {
 
     pub(crate) fn operation(&self, key: usize, entry: &Entry) -> Operation {
         let (key, register) = self.keys.get_index(key).expect("keys are never removed");
-        let text = |number| register.text(number).cloned();
+        let text = |number| {
+            register
+                .text(number)
+                .or(self.initial_value.as_ref())
+                .cloned()
+        };
         let value = || text(entry.value()).unwrap_or_default();
         let action = match entry.kind {
-            Kind::Write if entry.is_delete() => Action::Delete,
+            Kind::Write if entry.is_delete() && self.initial_value.is_none() => Action::Delete,
             Kind::Write => Action::Write { value: value() },
             Kind::Read => Action::Read {
                 value: text(entry.value()),

@@ -3,15 +3,22 @@
 //! The position of an event is its time, since `:time` can be absent or constant.
 
 mod edn;
+mod notes;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, VecDeque};
+use std::{
+    collections::{HashMap, VecDeque},
+    str::FromStr,
+};
 
 use indexmap::IndexSet;
-use smol_str::SmolStr;
+use smol_str::{SmolStr, format_smolstr};
 
-use self::edn::{Edn, NIL, Reader};
+use self::{
+    edn::{Edn, NIL, Reader},
+    notes::Notes,
+};
 use crate::{
     Action, FormatError, History, ListAction, OPERATIONS_MAX, Operation, Outcome, history::small,
 };
@@ -20,6 +27,21 @@ use crate::{
 const PARTS_MAX: usize = 4096;
 /// The key of a history with a single register.
 const REGISTER: &str = "register";
+/// What an error says about the workloads that are read.
+const WORKLOADS: &str = "Trellis checks the workloads cas-register and list-append";
+
+/// The value with which each register begins.
+#[derive(Debug, Clone)]
+pub struct InitialValue(SmolStr);
+
+/// The operation for which a process waits.
+struct Invocation<'a> {
+    index: usize,
+    function: &'a str,
+    /// Its `:key`.
+    key: Option<SmolStr>,
+    time: Option<i128>,
+}
 
 /// A history that is being read.
 #[derive(Default)]
@@ -27,8 +49,8 @@ struct Import<'a> {
     history: History,
     /// The operations from the earliest one that has no answer yet.
     recent: VecDeque<Operation>,
-    /// The index and the `:f` of the operation for which each process waits.
-    waiting: HashMap<&'a str, (usize, &'a str)>,
+    waiting: HashMap<&'a str, Invocation<'a>>,
+    notes: Notes<'a>,
     /// The processes that are not numbers.
     named: IndexSet<&'a str>,
     /// Whether operations have the key [`REGISTER`], and whether they are transactions.
@@ -41,19 +63,42 @@ impl History {
     /// # Errors
     /// Invalid EDN, another kind of operation, or a history past the limits.
     pub fn from_edn(text: &str) -> Result<Self, FormatError> {
-        let mut reader = Reader::new(text);
-        let mut import = Import::default();
-        let at = |line, problem| FormatError { line, problem };
-        let closing = opening(&mut reader).map_err(|it| at(reader.line, it))?;
-        while has_event(&mut reader, closing).map_err(|it| at(reader.line, it))? {
-            let line = reader.line;
-            let event = reader.event().map_err(|it| at(reader.line, it))?;
-            import.add(&event, line).map_err(|it| at(line, it))?;
-            import.enter_while(|it| it.end_us.is_some())?;
-        }
-        import.enter_while(|_| true)?;
-        Ok(import.history)
+        import_edn(text, None).map(|(history, _)| history)
     }
+}
+
+impl FromStr for InitialValue {
+    type Err = &'static str;
+
+    fn from_str(written: &str) -> Result<Self, Self::Err> {
+        let mut reader = Reader::new(written);
+        match reader.event().and_then(|value| text(&value)) {
+            Ok(value) if reader.is_at_end() == Ok(true) => Ok(Self(value)),
+            _ => {
+                Err(r#"expected one value as the history writes it, such as 0, :empty or '"text"'"#)
+            }
+        }
+    }
+}
+
+/// As [`History::from_edn`], with notes about assumptions that may be wrong.
+pub fn import_edn(
+    text: &str,
+    initial: Option<InitialValue>,
+) -> Result<(History, Vec<String>), FormatError> {
+    let mut reader = Reader::new(text);
+    let mut import = Import::default();
+    import.history.initial_value = initial.map(|it| it.0);
+    let at = |line, problem| FormatError { line, problem };
+    let closing = opening(&mut reader).map_err(|it| at(reader.line, it))?;
+    while has_event(&mut reader, closing).map_err(|it| at(reader.line, it))? {
+        let line = reader.line;
+        let event = reader.event().map_err(|it| at(reader.line, it))?;
+        import.add(&event, line).map_err(|it| at(line, it))?;
+        import.enter_while(|it| it.end_us.is_some())?;
+    }
+    import.enter_while(|_| true)?;
+    Ok((import.history, import.notes.into_texts()))
 }
 
 /// Takes the bracket around all events, if there is one, and returns its counterpart.
@@ -95,11 +140,27 @@ impl<'a> Import<'a> {
             return Ok(());
         }
         let function = word(":f")?;
+        let named_key = field(":key")
+            .filter(|it| **it != NIL)
+            .map(key_text)
+            .transpose()?;
         let position = self.history.source_lines.len() as u64;
         self.history.source_lines.push(line);
         let outcome = match word(":type")? {
             ":invoke" => {
-                return self.invoke(process, function, field(":value").unwrap_or(&NIL), position);
+                let invocation = Invocation {
+                    index: self.history.len() + self.recent.len(),
+                    function,
+                    key: named_key,
+                    time: word(":time").ok().and_then(|it| it.parse().ok()),
+                };
+                self.notes.invoked(fields, invocation.time, line);
+                return self.invoke(
+                    process,
+                    invocation,
+                    field(":value").unwrap_or(&NIL),
+                    position,
+                );
             }
             ":ok" => Outcome::Ok,
             ":fail" => Outcome::Failed,
@@ -110,8 +171,8 @@ impl<'a> Import<'a> {
                 ));
             }
         };
-        let index = match self.waiting.remove(process) {
-            Some((index, invoked)) if invoked == function => index,
+        let invocation = match self.waiting.remove(process) {
+            Some(invocation) if invocation.function == function => invocation,
             None if outcome != Outcome::Ok => return Ok(()),
             _ => {
                 return Err(format!(
@@ -119,7 +180,11 @@ impl<'a> Import<'a> {
                 ));
             }
         };
-        let operation = &mut self.recent[index - self.history.len()];
+        if named_key.is_some() && named_key != invocation.key {
+            return Err("the result has another `:key` than its invocation".to_owned());
+        }
+        self.notes.completed(invocation.time);
+        let operation = &mut self.recent[invocation.index - self.history.len()];
         operation.outcome = outcome;
         operation.end_us = Some(position);
         if outcome == Outcome::Ok
@@ -128,15 +193,17 @@ impl<'a> Import<'a> {
                 Action::Read { .. } | Action::Transaction { .. }
             )
         {
-            let (key, action) =
-                action(function, field(":value").ok_or("a result needs `:value`")?)?;
+            let (key, action) = action(
+                &invocation,
+                field(":value").ok_or("a result needs `:value`")?,
+            )?;
             if key != operation.key {
                 return Err("the result has another key than its invocation; a read of key 1 is invoked as [1 nil]".to_owned());
             }
             operation.action = action;
         } else if outcome == Outcome::Ok
             && let Some(value) = field(":value").filter(|it| **it != NIL)
-            && let Ok((key, action)) = action(function, value)
+            && let Ok((key, action)) = action(&invocation, value)
             && key == operation.key
         {
             // As in Knossos, the completion says what was written.
@@ -148,20 +215,19 @@ impl<'a> Import<'a> {
     fn invoke(
         &mut self,
         process: &'a str,
-        function: &'a str,
+        invocation: Invocation<'a>,
         value: &Edn<'_>,
         position: u64,
     ) -> Result<(), String> {
-        let (key, action) = action(function, value)?;
+        let (key, action) = action(&invocation, value)?;
         let shape = [key == REGISTER, key.is_empty()];
         if *self.shape.get_or_insert(shape) != shape {
-            return Err("a history has one register, registers with keys, or transactions; this one mixes them. A read of key 1 is invoked as [1 nil]".to_owned());
+            return Err("a history has one register, registers with keys, or transactions; this one mixes them. A read of key 1 is invoked as [1 nil], or with `:key 1`".to_owned());
         }
-        let index = self.history.len() + self.recent.len();
-        if index >= OPERATIONS_MAX {
+        if invocation.index >= OPERATIONS_MAX {
             return Err(format!("a history has at most {OPERATIONS_MAX} operations"));
         }
-        if self.waiting.insert(process, (index, function)).is_some() && process == "nil" {
+        if self.waiting.insert(process, invocation).is_some() && process == "nil" {
             return Err("operations that overlap need `:process`".to_owned());
         }
         let client = match process {
@@ -185,20 +251,29 @@ impl<'a> Import<'a> {
                     .admit(ops)
                     .map_err(|problem| FormatError { line, problem })?;
             }
-            self.history.push_with_absence(&operation, Some("nil"));
+            // To the checkers, absence is the value that a register has before its first write.
+            let initial = self.history.initial_value.clone();
+            self.history
+                .push_with_absence(&operation, initial.as_deref().or(Some("nil")));
         }
         Ok(())
     }
 }
 
 /// The key and the action of an event.
-fn action(function: &str, value: &Edn<'_>) -> Result<(SmolStr, Action), String> {
+fn action(invocation: &Invocation<'_>, value: &Edn<'_>) -> Result<(SmolStr, Action), String> {
+    let function = invocation.function;
     // `jepsen.independent` pairs each value with a key.
-    let (key, own) = match pair(value) {
+    let (paired, own) = match pair(value) {
         Some([key @ Edn::Scalar(_), own]) if function != ":cas" || pair(own).is_some() => {
-            (text(key)?, own)
+            (Some(text(key)?), own)
         }
-        _ => (REGISTER.into(), value),
+        _ => (None, value),
+    };
+    let key = match (invocation.key.clone(), paired) {
+        (Some(named), Some(paired)) if named != paired => format_smolstr!("{named} {paired}"),
+        (Some(key), _) | (None, Some(key)) => key,
+        (None, None) => REGISTER.into(),
     };
     let action = match (function, value) {
         (":read", _) => Action::Read {
@@ -212,6 +287,12 @@ fn action(function: &str, value: &Edn<'_>) -> Result<(SmolStr, Action), String> 
                 value: text(new)?,
             }
         }
+        (":txn" | "nil", _) if invocation.key.is_some() => {
+            return Err(
+                "cannot check a transaction with `:key`; each of its parts must name its whole key"
+                    .to_owned(),
+            );
+        }
         (":txn" | "nil", Edn::List(parts)) if parts.len() <= PARTS_MAX => {
             let ops = parts.iter().map(part).collect::<Result<_, _>>()?;
             return Ok((SmolStr::default(), Action::Transaction { ops }));
@@ -223,7 +304,7 @@ fn action(function: &str, value: &Edn<'_>) -> Result<(SmolStr, Action), String> 
         }
         _ => {
             return Err(format!(
-                "cannot check the operation {function:.40}; expected :read, :write, :cas or :txn"
+                "cannot check the operation {function:.40}; expected :read, :write, :cas or :txn. {WORKLOADS}"
             ));
         }
     };
@@ -250,7 +331,7 @@ fn part(part: &Edn<'_>) -> Result<ListAction, String> {
         }),
         (":r", Edn::Scalar("nil")) => Ok(ListAction::read(&key)),
         (name, _) => Err(format!(
-            "cannot check this {name:.40} in a transaction; {expected}"
+            "cannot check this {name:.40} in a transaction; {expected}. {WORKLOADS}"
         )),
     }
 }
@@ -265,7 +346,27 @@ fn pair<'a>(value: &'a Edn<'a>) -> Option<&'a [Edn<'a>; 2]> {
 fn scalar<'a>(value: &Edn<'a>) -> Result<&'a str, String> {
     match value {
         Edn::Scalar(text) => Ok(text),
-        _ => Err("found a collection; expected a number, a string or a keyword".to_owned()),
+        _ => Err(format!(
+            "found a collection; expected a number, a string or a keyword. {WORKLOADS}"
+        )),
+    }
+}
+
+/// The same text for equal values of `:key`.
+fn key_text(key: &Edn<'_>) -> Result<SmolStr, String> {
+    let joined = |items: &[Edn<'_>]| {
+        let texts: Result<Vec<SmolStr>, String> = items.iter().map(key_text).collect();
+        texts.map(|it| it.join(" "))
+    };
+    match key {
+        Edn::Scalar(_) => text(key),
+        Edn::List(items) => Ok(format_smolstr!("[{}]", joined(items)?)),
+        Edn::Map(items) => {
+            let mut entries: Vec<String> = items.chunks(2).map(joined).collect::<Result<_, _>>()?;
+            entries.sort();
+            Ok(format_smolstr!("{{{}}}", entries.join(", ")))
+        }
+        Edn::Set => Err("cannot use a set as `:key`; write it as a sorted vector".to_owned()),
     }
 }
 

@@ -46,3 +46,9 @@ pub use queues::Undelivered;
 pub use series::Interval;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::jepsen::{InitialValue, import_edn};
+}

@@ -139,9 +139,17 @@ impl Violation {
             .iter()
             .enumerate()
             .map(|(index, it)| match self.places.get(index) {
-                Some(place) => format!("{place}  {}", it.summary()),
+                Some(place) => format!("{place}  {}", self.quoted_once(it.summary())),
                 None => it.to_string(),
             })
+    }
+
+    /// An imported string keeps its quotes, so that `"1"` differs from `1`. In `text` it has got a second pair.
+    fn quoted_once(&self, text: String) -> String {
+        if self.places.is_empty() {
+            return text;
+        }
+        text.replace(r#""\""#, "\"").replace(r#"\"""#, "\"")
     }
 
     fn write_cycle(&self, f: &mut fmt::Formatter<'_>, term: &str) -> fmt::Result {
@@ -173,7 +181,8 @@ impl fmt::Display for Violation {
         let term = self.term.as_ref().map(|it| format!(" ({it})"));
         let term = term.unwrap_or_default();
         if self.reasons.is_empty() {
-            let ((name, meaning), key) = (self.anomaly.texts(), &self.key);
+            let (name, meaning) = self.anomaly.texts();
+            let key = self.quoted_once(format!("{:?}", self.key));
             let meaning = match (self.anomaly, &self.operations[0].action) {
                 (Anomaly::LostWrite, Action::Delete) => "it was deleted, and is back",
                 (Anomaly::DoubledWrite, Action::Enqueue { .. }) => {
@@ -188,7 +197,7 @@ impl fmt::Display for Violation {
             };
             write!(
                 f,
-                "the history shows {name}{term} of {noun} {key:?}: {meaning}"
+                "the history shows {name}{term} of {noun} {key}: {meaning}"
             )?;
             for operation in self.shown_operations() {
                 write!(f, "\n  {operation}")?;

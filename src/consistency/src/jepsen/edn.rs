@@ -48,7 +48,18 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn event(&mut self) -> Result<Edn<'a>, String> {
-        self.value(0)
+        let event = self.value(0)?;
+        self.check_size().map(|()| event)
+    }
+
+    fn check_size(&self) -> Result<(), String> {
+        if self.read > EVENT_BYTES_MAX {
+            return Err(format!(
+                "an event has more than {} MiB",
+                EVENT_BYTES_MAX >> 20
+            ));
+        }
+        Ok(())
     }
 
     /// The next byte after blanks, comments and discarded values.
@@ -72,16 +83,9 @@ impl<'a> Reader<'a> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Edn<'a>, String> {
-        if depth > DEPTH_MAX {
-            return Err(format!("values are nested more than {DEPTH_MAX} deep"));
-        }
+        check_depth(depth)?;
         self.peek(depth)?;
-        if self.read > EVENT_BYTES_MAX {
-            return Err(format!(
-                "an event has more than {} MiB",
-                EVENT_BYTES_MAX >> 20
-            ));
-        }
+        self.check_size()?;
         match self.rest.as_bytes() {
             [] => Err("the file ends before its last bracket; it may be cut off".to_owned()),
             [byte @ (b')' | b']' | b'}'), ..] => Err(format!("unexpected `{}`", char::from(*byte))),
@@ -105,6 +109,7 @@ impl<'a> Reader<'a> {
     }
 
     fn items(&mut self, opening: usize, closing: u8, depth: usize) -> Result<Vec<Edn<'a>>, String> {
+        check_depth(depth + 1)?;
         self.take(opening);
         let mut items = Vec::new();
         while self.peek(depth + 1)? != Some(closing) {
@@ -143,6 +148,13 @@ impl<'a> Reader<'a> {
         self.rest = rest;
         taken
     }
+}
+
+fn check_depth(depth: usize) -> Result<(), String> {
+    if depth > DEPTH_MAX {
+        return Err(format!("values are nested more than {DEPTH_MAX} deep"));
+    }
+    Ok(())
 }
 
 fn is_blank(byte: u8) -> bool {

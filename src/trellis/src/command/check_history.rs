@@ -7,7 +7,10 @@ use std::{
 };
 
 use clap::Args;
-use trellis_sessions::kv::consistency::{Anomaly, ClientKind, Gap, History, Isolation};
+use trellis_sessions::kv::consistency::{
+    __private::{InitialValue, import_edn},
+    Action, Anomaly, ClientKind, Gap, History, Isolation, Outcome, Violation,
+};
 
 use super::{
     console::print_result,
@@ -30,6 +33,9 @@ pub(crate) struct Arguments {
     /// The level that its transactions must have, such as "snapshot isolated" [default: the one that the scenario claimed, or serializable]
     #[arg(long, value_name = "LEVEL")]
     isolation: Option<Isolation>,
+    /// The value with which each register of a file in EDN begins, such as 0 [default: nil]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    initial_value: Option<InitialValue>,
 }
 
 /// What the checker of a history says.
@@ -37,6 +43,8 @@ struct Judgement {
     /// Such as `linearizable`.
     property: String,
     violations: Vec<String>,
+    /// A value that no operation has written, and that a register may have had from the start.
+    likely_initial: Option<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -44,11 +52,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .file
         .extension()
         .is_some_and(|it| it.eq_ignore_ascii_case("edn"));
-    let history = if is_imported {
-        import(&arguments.file)?
+    let (history, mut notes) = if is_imported {
+        import(&arguments.file, arguments.initial_value.clone())?
     } else {
-        read(&arguments.file)?
+        (read(&arguments.file)?, Vec::new())
     };
+    if arguments.initial_value.is_some() && !(is_imported && history.kind() == ClientKind::Keys) {
+        return Err(Failure::usage(
+            "--initial-value needs a history of registers in EDN",
+        ));
+    }
     let mut lines: Vec<String> = Vec::new();
     let mut successes = 0;
     for (node, counts) in history.counts_since(0) {
@@ -65,6 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let Judgement {
         property,
         violations,
+        likely_initial,
     } = judge(&history, arguments.isolation, &mut lines)?;
     let lost = history.lost_writes();
     lines.extend(history.losses().map(|it| it.to_string()));
@@ -84,8 +98,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         ));
     }
     if is_imported && violations.is_empty() && successes < FEW_SUCCESSES {
-        lines.push("note: the history is small, so it says little about its system".to_owned());
+        notes.push("the history is small, so it says little about its system".to_owned());
     }
+    if let Some(value) = likely_initial.filter(|_| is_imported) {
+        notes.push(format!(
+            "{value} was seen before any write had ended; if the registers begin with it, pass that value as --initial-value"
+        ));
+    }
+    lines.extend(notes.iter().map(|note| format!("note: {note}")));
     print_result(readable::text(&lines.join("\n")))?;
     // The rules of evidence belong to the claim of a scenario.
     let gap = match history.unchecked_keys().next() {
@@ -109,7 +129,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Err(Failure::new(FAILED, problem))
 }
 
-fn import(path: &Path) -> Result<History, Failure> {
+/// Also returns the notes of the reader.
+fn import(path: &Path, initial: Option<InitialValue>) -> Result<(History, Vec<String>), Failure> {
     let shown = path.display();
     let unreadable = |error| Failure::usage(format!("cannot read {shown}: {error}"));
     let file = File::open(path).map_err(unreadable)?;
@@ -136,7 +157,7 @@ fn import(path: &Path) -> Result<History, Failure> {
             "{shown}: line {line}: invalid UTF-8; save the file in that encoding"
         ))
     })?;
-    History::from_edn(text)
+    import_edn(text, initial)
         .map_err(|error| Failure::usage(readable::text(&format!("{shown}: {error}")).into_owned()))
 }
 
@@ -198,5 +219,28 @@ fn judge(
     Ok(Judgement {
         property,
         violations,
+        likely_initial: of_keys.iter().find_map(|it| likely_initial(history, it)),
+    })
+}
+
+/// The phantom value of `violation`, if it was seen before any write of its key had ended.
+fn likely_initial(history: &History, violation: &Violation) -> Option<String> {
+    if violation.anomaly != Anomaly::PhantomValue {
+        return None;
+    }
+    let of_key = history
+        .operations()
+        .filter(|it| it.key == violation.key && it.outcome == Outcome::Ok);
+    let writes = of_key.filter(|it| !matches!(it.action, Action::Read { .. }));
+    let written_us = writes.filter_map(|it| it.end_us).min().unwrap_or(u64::MAX);
+    let mut early = violation
+        .operations
+        .iter()
+        .filter(|it| it.begin_us < written_us);
+    early.find_map(|operation| match &operation.action {
+        Action::Read { value: Some(seen) } | Action::Cas { old: seen, .. } => {
+            Some(seen.to_string())
+        }
+        _ => None,
     })
 }
