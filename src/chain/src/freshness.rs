@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A head is old after so many mean intervals. With random intervals, two gaps in a billion are longer.
-const OLD_AFTER_INTERVALS: u32 = 20;
+pub(crate) const OLD_AFTER_INTERVALS: u32 = 20;
 
 /// What a node shows of how current its tip is. By default nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -19,9 +19,16 @@ pub struct Freshness {
     pub has_own_clock: bool,
     /// The number of blocks that it says it has yet to download; `u64::MAX` if it gives no number.
     pub blocks_to_download: u64,
+    /// The slots since the tip show that it is not old, although their length, and so its age, is unknown.
+    pub(crate) is_recent_in_slots: bool,
 }
 
 impl Freshness {
+    /// Whether it shows how old the tip is.
+    pub(crate) fn is_dated(&self) -> bool {
+        self.age.is_some() || self.is_recent_in_slots
+    }
+
     /// The age of the tip, if that exceeds `least` and the usual gaps between blocks.
     pub(crate) fn old_age(&self, least: Duration) -> Option<Duration> {
         let interval = self.interval.or(self.is_steady.then_some(Duration::ZERO))?;

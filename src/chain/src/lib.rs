@@ -89,5 +89,5 @@ pub use crate::{
 pub mod __private {
     pub use node_http::__private::Refusal;
 
-    pub use crate::{freshness::mean_block_time, optional_call::OptionalCall};
+    pub use crate::{freshness::mean_block_time, model::NO_BLOCK, optional_call::OptionalCall};
 }

@@ -78,6 +78,9 @@ pub struct Head {
     pub mode: Mode,
 }
 
+/// Stands for the tip of a node that has no block yet, at height 0. No block has this id.
+pub const NO_BLOCK: BlockId = BlockId::from_bytes([0xfe; 32]);
+
 impl Head {
     /// Stands for the LIB of a node without a final block. No block has this id.
     pub const NOTHING_FINAL: BlockId = BlockId::from_bytes([0xff; 32]);

@@ -1,6 +1,8 @@
 //! What a comparison of two nodes needs to know of their blocks and networks.
 
-use crate::{error::SourceError, graph::BlockRef, id::BlockId, source::ChainSource};
+use crate::{
+    error::SourceError, graph::BlockRef, id::BlockId, model::NO_BLOCK, source::ChainSource,
+};
 
 /// The number of lists of ancestors that are requested for one block.
 pub(crate) const LISTS_MAX: usize = 8;
@@ -27,6 +29,11 @@ impl BlockPosition {
             slot: None,
             parent: None,
         }
+    }
+
+    /// Whether it is the tip of a node that has no block yet.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.id == NO_BLOCK
     }
 
     pub(crate) fn block_ref(&self) -> BlockRef {

@@ -48,6 +48,7 @@ pub struct SyncCheck {
     /// How long a majority of the peers may have no new block; `None` for chains with rare blocks.
     ///
     /// With it, a head that is older than this, and than 20 usual intervals, confirms no node.
+    /// A head whose age no node gives confirms one only after the chain has grown.
     pub stall_after: Option<Duration>,
     /// The time between two reports, and between two requests for the head of a node.
     pub interval: Duration,

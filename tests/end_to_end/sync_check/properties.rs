@@ -99,6 +99,7 @@ fn worlds(app: &str) -> Vec<(&'static str, Vec<Node>, u8)> {
 
 /// The exit code, the last line, and the number of requests.
 async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usize) {
+    let has_times = app != "substrate";
     let app = trellis::applications().find(app).unwrap();
     let chain = app.chain.unwrap();
     let (requests, mut tasks, mut sources) =
@@ -139,10 +140,10 @@ async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usiz
         sources.push(chain.source_at(config).unwrap());
     }
     let peers = sources.split_off(1);
-    let end = chain
-        .sync_check(sources, peers, Duration::from_secs(20), None)
-        .conclude(|_| {})
-        .await;
+    let mut check = chain.sync_check(sources, peers, Duration::from_secs(20), None);
+    // These chains never grow, so a steady one passes only by its times.
+    check.stall_after = check.stall_after.filter(|_| has_times);
+    let end = check.conclude(|_| {}).await;
     let code = match end.report.progress.verdict.verdict {
         Verdict::Synced => 0,
         Verdict::NoTarget(_) => 3,

@@ -58,6 +58,9 @@ pub enum ChainError {
     /// The result is not what the entry must give.
     #[error("{0}")]
     Unexpected(String),
+    /// The node has no head, since its chain is still empty.
+    #[error("the node has no block yet")]
+    NoBlock,
     /// A redirect that must not be followed, with its status and its target.
     #[error("the node redirects with status {0}")]
     Redirected(u16, Option<Url>),
@@ -110,11 +113,22 @@ impl ChainClient {
     /// The id of the head.
     pub async fn head(&self) -> Asked<String> {
         let received = self.send(&self.table.head, &[], Duration::ZERO).await?;
-        let id = values::id(self.result(&self.table.head, &received).await?)?;
-        id.ok_or_else(|| {
-            let (status, text) = (received.answer.status, shown(&received));
-            ChainError::Unexpected(format!("no id in the answer {status}: {text}"))
-        })
+        let request = &self.table.head;
+        if let Some(id) = values::id(self.result(request, &received).await?)? {
+            return Ok(id);
+        }
+        // Only the whole filter tells an empty value from a misspelt key.
+        if received.answer.is_success
+            && !received.body().trim().is_empty()
+            && !json::is_missing(&received.value(request, ANSWER_WITHIN).await?)
+        {
+            return Err(ChainError::NoBlock);
+        }
+        let status = received.answer.status;
+        let text = shown(&received);
+        Err(ChainError::Unexpected(format!(
+            "no id in the answer {status}: {text}"
+        )))
     }
 
     /// The id of the last final block; `None` if there is none yet, or no request for it.

@@ -58,10 +58,10 @@ impl LogosSource {
         info.map_err(|kind| self.http.error(format!("GET {call}"), kind))
     }
 
-    /// When the chain begins, in milliseconds since 1970; `None` on nodes before 0.2.1.
+    /// When the chain begins, in milliseconds since 1970; `None` on nodes that do not report it, such as those before 0.2.1.
     pub async fn genesis_time_unix_ms(&self) -> Result<Option<u64>, SourceError> {
         let time = if_supported(self.get::<standing::TimeInfo>("/time/info").await)?;
-        Ok(time.map(|time| time.genesis_time_unix_ms))
+        Ok(time.and_then(|time| time.genesis_time_unix_ms))
     }
 
     /// The id of the genesis block; `None` if the node no longer has the blocks after it.

@@ -14,9 +14,8 @@ use crate::{
     error::SourceError,
     graph::{Entry, Graph},
     id::BlockId,
-    model::Block,
+    model::{Block, NO_BLOCK},
     source::ChainSource,
-    view::NodeView,
 };
 
 /// The deadline for fetching blocks in one cycle. The next cycle continues.
@@ -32,11 +31,13 @@ type Served<T> = Result<T, Arc<str>>;
 
 /// Fetches the heads of all running nodes and their ancestors, as far as the deadline allows.
 pub(super) async fn new_blocks(start: StartAt, sources: &[Source], state: &mut ChainState) {
-    let running = |node: &&Source| {
+    let has_blocks = |node: &&Source| {
         let view = state.nodes.get(node.name.as_str());
-        view.is_some_and(NodeView::is_running)
+        view.filter(|it| it.is_running())
+            .and_then(|it| it.reported.as_ref())
+            .is_some_and(|head| head.tip != NO_BLOCK)
     };
-    let nodes: Vec<&Source> = sources.iter().filter(running).collect();
+    let nodes: Vec<&Source> = sources.iter().filter(has_blocks).collect();
     let deadlines = nodes.iter();
     let deadlines = deadlines.map(|node| state.paces.extend(FETCH_WITHIN, &node.name));
     let Some(within) = deadlines.max() else {

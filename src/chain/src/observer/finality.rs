@@ -21,7 +21,7 @@ use super::{
 use crate::{
     graph::{BlockRef, Entry, Graph},
     id::BlockId,
-    model::{Block, Head},
+    model::{Block, Head, NO_BLOCK},
     source::ChainSource,
 };
 
@@ -264,7 +264,7 @@ fn position_in(
         .map_or(head.height, |it| it.height);
     if height < block.height {
         let kept = at(&id, height).or_else(|| pruned.below(graph.chain(&id).last()?, height));
-        let is_beside = kept.is_some_and(|theirs| theirs != head.tip);
+        let is_beside = head.tip != NO_BLOCK && kept.is_some_and(|theirs| theirs != head.tip);
         return Some(if is_beside {
             Position::Beside(None)
         } else {

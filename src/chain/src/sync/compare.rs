@@ -53,7 +53,10 @@ pub(super) struct Chain<'a> {
 impl Chain<'_> {
     /// Whether it has `block`; `None` if it is too short, or the node does not tell.
     pub(super) async fn has(&self, block: &BlockPosition) -> Result<Option<bool>, SourceError> {
-        if block.height > self.tip.height {
+        if block.is_empty() {
+            return Ok(Some(true));
+        }
+        if block.height > self.tip.height || self.tip.is_empty() {
             return Ok(None);
         }
         if let Some(id) = self.tip.id_at(block.height) {

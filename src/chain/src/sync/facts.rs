@@ -13,6 +13,7 @@ use crate::{
     Freshness,
     error::SourceError,
     graph::BlockRef,
+    id::BlockId,
     position::{BlockPosition, NetworkIdentity},
     source::ChainSource,
 };
@@ -60,8 +61,12 @@ pub(super) struct PeerFacts {
     pub(super) node: NodeFacts,
     /// Why one of its headers is invalid.
     pub(super) forged: Option<Arc<str>>,
-    /// That of its last head.
+    /// That of its last head, with the age from another node if it gives none.
     pub(super) freshness: Freshness,
+    /// The head whose age it has given itself.
+    pub(super) dated: Option<BlockId>,
+    /// Its height when the check began.
+    pub(super) initial_height: u64,
     pub(super) first_head: FirstHead,
     /// For each local node, until when it counts as merely the faster of the two.
     pub(super) caught_until: Vec<Option<Instant>>,
@@ -107,6 +112,8 @@ impl SharedFacts {
             node: NodeFacts::new(source),
             forged: None,
             freshness: Freshness::default(),
+            dated: None,
+            initial_height: 0,
             first_head: FirstHead::default(),
             caught_until: vec![None; locals.len()],
             heads: VecDeque::new(),
@@ -165,6 +172,15 @@ impl Facts {
         peer.heads.truncate(HEADS_KEPT);
     }
 
+    /// What the peers that answer say about the age of `block`.
+    pub(super) fn ages_of(&self, block: BlockId) -> Vec<Freshness> {
+        let knowing = self
+            .peers
+            .iter()
+            .filter(|it| it.dated == Some(block) && !it.node.is_failing);
+        knowing.map(|it| it.freshness).collect()
+    }
+
     pub(super) fn is_each_node_asked(&self) -> bool {
         let peers = self.peers.iter().map(|peer| &peer.node);
         peers.chain(&self.locals).all(|node| node.is_asked)
@@ -215,6 +231,10 @@ impl NodeFacts {
     /// Gives it back the head from before a single error. A second call undoes that.
     pub(super) fn toggle_last_error(&mut self) {
         self.head = self.head.xor(self.before_error);
+    }
+
+    pub(super) fn has_no_block(&self) -> bool {
+        self.head.is_some_and(|it| it.is_empty())
     }
 
     pub(super) fn has_grown(&self) -> bool {

@@ -19,6 +19,9 @@ pub(super) struct Heads {
     replaced: Option<BlockId>,
     /// The number of lower heads since the highest.
     lower: usize,
+    count: usize,
+    /// The highest of its first row of heads. A rise within that row may only be a change from a stale node to another.
+    pub(super) initial_height: u64,
 }
 
 /// How a head relates to the earlier ones.
@@ -34,6 +37,10 @@ pub(super) enum Move {
 
 impl Heads {
     pub(super) fn add(&mut self, head: &BlockPosition) -> Move {
+        self.count += 1;
+        if self.count <= self.in_a_row() {
+            self.initial_height = self.initial_height.max(head.height);
+        }
         let highest = self.highest.unwrap_or(head.block_ref());
         if head.height < highest.height && self.lower < LOWER_MAX {
             (self.lower, self.is_uneven) = (self.lower + 1, true);

@@ -247,7 +247,10 @@ impl<'a> Judge<'a> {
             None => LocalState::NoTarget,
             Some(blocks) => (self.confirmed(index))
                 .or_else(|| self.forked(index, head.height))
-                .or((blocks > self.check.lag_max).then_some(LocalState::Behind { blocks }))
+                .or(
+                    (blocks > self.check.lag_max || head.is_empty() && blocks > 0)
+                        .then_some(LocalState::Behind { blocks }),
+                )
                 .unwrap_or(LocalState::Undecided),
         };
         match state {

@@ -49,7 +49,7 @@ impl<'a> Local<'a> {
             let began = Instant::now();
             let is_news = identity.answers == 0;
             if let Some(chain) = self.chain_after(began).await {
-                let answer = identity.send(chain.source, true).await;
+                let answer = identity.send(chain.source, !chain.tip.is_empty()).await;
                 let node = &mut self.facts.lock().locals[self.index];
                 match answer {
                     Ok(network) => node.network = network.or(node.network.take()),

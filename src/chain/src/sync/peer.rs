@@ -14,6 +14,7 @@ use super::{
     pursuit::Pursuit,
 };
 use crate::{
+    Freshness,
     error::{SourceError, SourceErrorKind},
     position::BlockPosition,
     source::ChainSource,
@@ -127,7 +128,7 @@ impl<'a> Peer<'a> {
         if moved == Move::Lower {
             return Ok(is_counting);
         }
-        let mut voted = self.check_head(&peer).await;
+        let mut voted = self.check_head(&peer, &locals).await;
         let is_checked = voted.is_ok();
         for (index, local) in &locals {
             voted = voted.and(
@@ -159,6 +160,7 @@ impl<'a> Peer<'a> {
         let tip = source.tip_position().await?;
         let was_uneven = self.heads.is_uneven;
         let moved = self.heads.add(&tip);
+        self.write(|peer| peer.initial_height = self.heads.initial_height);
         if moved != Move::Lower {
             self.facts.lock().peer_answered(self.index, tip);
         }
@@ -223,16 +225,32 @@ impl<'a> Peer<'a> {
         }
         // Each node has the genesis block, and the one that makes a block has it first.
         own > 0
+            && !local.tip.is_empty()
             && (theirs <= own.saturating_add(self.check.lag_max.max(1))
                 || pair.by_peer.keeps_up(own, theirs, VALID_FOR))
     }
 
     /// Learns whether its head is current and genuine.
-    async fn check_head(&mut self, peer: &Chain<'_>) -> Result<(), SourceError> {
-        let freshness = peer
+    async fn check_head(
+        &mut self,
+        peer: &Chain<'_>,
+        locals: &[(usize, Chain<'_>)],
+    ) -> Result<(), SourceError> {
+        let mut freshness = peer
             .source
             .freshness(&peer.tip, self.check.recent())
             .await?;
+        let dated = freshness.is_dated().then_some(peer.tip.id);
+        self.write(|peer| peer.dated = dated);
+        if dated.is_none()
+            && let Some(known) = self.age_from_others(&peer.tip, locals).await
+        {
+            freshness = Freshness {
+                is_steady: freshness.is_steady,
+                blocks_to_download: freshness.blocks_to_download,
+                ..known
+            };
+        }
         self.write(|peer| peer.freshness = freshness);
         if let Some(parent) = peer.tip.parent.filter(|_| self.checked != Some(peer.tip)) {
             if let Some(why) = peer.source.forged_header(peer.tip.id, parent).await? {
@@ -241,6 +259,25 @@ impl<'a> Peer<'a> {
             self.checked = Some(peer.tip);
         }
         Ok(())
+    }
+
+    /// The highest age that another node with this `tip` gives it.
+    async fn age_from_others(
+        &self,
+        tip: &BlockPosition,
+        locals: &[(usize, Chain<'_>)],
+    ) -> Option<Freshness> {
+        let mut known = self.facts.lock().ages_of(tip.id);
+        for (_, local) in locals {
+            if local.tip.id == tip.id {
+                let answer = local
+                    .source
+                    .freshness(&local.tip, self.check.recent())
+                    .await;
+                known.extend(answer.ok().filter(Freshness::is_dated));
+            }
+        }
+        known.into_iter().max_by_key(|it| it.age)
     }
 
     /// Compares the peer with a node by ids, if that can confirm the node or is due. Only a head that is checked confirms.

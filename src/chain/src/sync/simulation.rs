@@ -18,12 +18,18 @@ use self::{
 use super::{SyncCheck, SyncProgress, Verdict};
 use crate::ChainSource;
 
+/// The default number of worlds.
+const WORLDS: u64 = 500;
 /// The time in which the true verdict must arrive.
 const WITHIN: Duration = Duration::from_mins(2);
 /// How long a check goes on after the true verdict, in which it could give a false one.
 const AFTERWARDS: Duration = Duration::from_secs(8);
 /// The length of a check that need not reach any verdict.
 const UNDECIDABLE_FOR: Duration = Duration::from_secs(25);
+/// The share of the worlds that need not reach a verdict, mostly because they have no healthy majority.
+const OPEN_PERCENT_MAX: u64 = 50;
+/// The share of the worlds with a false verdict that no answer could have prevented.
+const MISLED_PERCENT_MAX: u64 = 4;
 
 fn outcome(progress: &SyncProgress) -> Option<Outcome> {
     match progress.verdict.verdict {
@@ -31,7 +37,7 @@ fn outcome(progress: &SyncProgress) -> Option<Outcome> {
         Verdict::Forked => Some(Outcome::Forked),
         Verdict::OtherNetwork { .. } => Some(Outcome::OtherNetwork),
         Verdict::NotYet => Some(Outcome::NotYet),
-        Verdict::NoTarget(_) => None,
+        Verdict::NoTarget(_) => (progress.elapsed >= WITHIN).then_some(Outcome::NoTarget),
     }
 }
 
@@ -79,7 +85,7 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     let first = number("TRELLIS_TEST_SEED").unwrap_or(0);
     let seeds = match number("TRELLIS_TEST_WORLD") {
         Some(seed) => seed..seed + 1,
-        None => first..first + number("TRELLIS_TEST_WORLDS").unwrap_or(500),
+        None => first..first + number("TRELLIS_TEST_WORLDS").unwrap_or(WORLDS),
     };
     let (mut counts, mut failures) = (BTreeMap::new(), Vec::new());
     let mut undecidable = BTreeMap::new();
@@ -100,7 +106,19 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     let all = all.take(20).collect::<Vec<_>>().join("\n");
     let count = failures.len();
     assert!(count == 0, "{}\n{count} failures:\n{all}", failures[0]);
-    assert!(seeds.count() == 1 || counts.len() == 5, "{counts:?}");
+    let worlds = seeds.end - seeds.start;
+    if worlds >= WORLDS {
+        assert_eq!(counts.len(), 6, "{counts:?}");
+        assert!(
+            100 * counts[&None] <= OPEN_PERCENT_MAX * worlds,
+            "{counts:?}"
+        );
+        let misled: u64 = undecidable.values().sum();
+        assert!(
+            100 * misled <= MISLED_PERCENT_MAX * worlds,
+            "{undecidable:?}"
+        );
+    }
 }
 
 /// Makes nodes of `network` from their ids and backends.
@@ -205,7 +223,10 @@ async fn a_balancer_whose_stale_node_gives_no_head_still_shows_a_fork() {
 
 #[tokio::test(start_paused = true)]
 async fn a_balancer_over_two_branches_confirms_neither() {
-    let network = Network::plain(Duration::from_mins(10));
+    let network = Network {
+        is_quiet: true,
+        ..Network::plain(Duration::from_mins(10))
+    };
     let node = near_nodes(network);
     let branch = |number, behind| Backend {
         progress: Progress::Stuck { behind },
@@ -235,6 +256,7 @@ async fn a_node_that_leaves_its_fork_is_synced_also_by_an_uneven_peer() {
     // The reorg puts the chain on the branch that the node has been on from the start.
     let network = Network {
         reorg: Some((Duration::from_secs(10), 1)),
+        has_times: true,
         ..Network::plain(Duration::from_mins(10))
     };
     let node = near_nodes(network);

@@ -31,6 +31,8 @@ pub(super) enum Standing {
     /// It has so many blocks more, and is not known to be on another branch.
     Higher(u64),
     Stale(Stale),
+    /// It would confirm the node, but nothing shows that their steady chain has not halted.
+    Undated,
     /// With the number of blocks that it has more.
     Confirms(i128),
     /// It has only the genesis block.
@@ -68,7 +70,7 @@ impl SyncCheck {
 
     /// Whether the head of `peer` has a time, and is not old by it.
     pub(super) fn is_current(&self, peer: &PeerFacts) -> bool {
-        peer.freshness.age.is_some() && self.old_age(peer).is_none()
+        peer.freshness.is_dated() && self.old_age(peer).is_none()
     }
 
     /// What `voters` say about the node with this `index`, by the index of each peer.
@@ -78,16 +80,28 @@ impl SyncCheck {
         index: usize,
         voters: &[Voter<'_>],
     ) -> BTreeMap<usize, Standing> {
-        let alone = |it| self.standing(facts, index, it, self.staleness(it, voters));
-        let is_confirmed = || {
-            voters
-                .iter()
-                .any(|it| matches!(alone(it), Standing::Confirms(_)))
+        let alone = |it: &Voter<'_>| self.standing(facts, index, it, self.staleness(it, voters));
+        let confirming = voters
+            .iter()
+            .filter(|it| matches!(alone(it), Standing::Confirms(_)));
+        let confirming: Vec<&Voter<'_>> = confirming.collect();
+        // A peer that merely catches up with another one has no new block.
+        let on_its_chain = voters
+            .iter()
+            .filter(|it| !matches!(alone(it), Standing::Forked | Standing::OtherNetwork));
+        let initial_height = on_its_chain.map(|it| it.facts.initial_height).max();
+        let has_new_block = |voter: &Voter<'_>| {
+            Some(voter.head.height) > initial_height
+                && voter.facts.node.unchanged_for() <= self.recent()
         };
-        let among_all = |it| match alone(it) {
-            Standing::Forked if self.staleness(it, voters).is_some() && is_confirmed() => {
+        let is_live = confirming
+            .iter()
+            .any(|it| self.is_current(it.facts) || has_new_block(it));
+        let among_all = |it: &Voter<'_>| match alone(it) {
+            Standing::Forked if self.staleness(it, voters).is_some() && !confirming.is_empty() => {
                 Standing::LeftBehind
             }
+            Standing::Confirms(_) if !is_live && self.is_steady(it.facts) => Standing::Undated,
             standing => standing,
         };
         voters.iter().map(|it| (it.index, among_all(it))).collect()
@@ -112,6 +126,7 @@ impl SyncCheck {
             _ if !are_known || voter.facts.node.network.is_none() => Standing::Unidentified,
             _ if voter.differs_from(index, local).is_some() => Standing::OtherNetwork,
             _ if voter.facts.is_forked_from(index) => Standing::Forked,
+            _ if local.has_no_block() && own > 0 => Standing::Higher(own),
             (_, None) if self.is_far_above(own, theirs) => Standing::Higher(own - theirs),
             (Some(stale), _) => Standing::Stale(stale),
             (_, Some(confirmation)) => Standing::Confirms(confirmation.lead),
@@ -164,8 +179,13 @@ impl SyncCheck {
         if peer.freshness.blocks_to_download > self.lag_max {
             return Some(Stale::Downloading);
         }
-        let is_steady = peer.freshness.is_steady || self.stall_after.is_some();
-        self.old_age(peer).filter(|_| is_steady).map(Stale::Old)
+        self.old_age(peer)
+            .filter(|_| self.is_steady(peer))
+            .map(Stale::Old)
+    }
+
+    fn is_steady(&self, peer: &PeerFacts) -> bool {
+        peer.freshness.is_steady || self.stall_after.is_some()
     }
 
     fn old_age(&self, peer: &PeerFacts) -> Option<Duration> {
@@ -195,6 +215,7 @@ impl fmt::Display for Standing {
             Self::Stale(Stale::Old(age)) => {
                 write!(f, "is stale, with a head that is {} old", shown_age(*age))
             }
+            Self::Undated => f.write_str("agrees, but its head has no known age and has not grown"),
             Self::Confirms(_) => f.write_str("confirms it"),
             Self::Empty => f.write_str("has only the genesis block"),
             Self::Lower(blocks) => write!(f, "lacks its last {blocks} blocks"),

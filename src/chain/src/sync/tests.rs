@@ -14,7 +14,15 @@ fn peers_at(height: usize) -> [Arc<MemoryNode>; 3] {
     peers
 }
 
+/// These nodes give no times, and have a new block only when a test makes one.
 fn check(local: &Arc<MemoryNode>, public: &[Arc<MemoryNode>]) -> SyncCheck {
+    SyncCheck {
+        stall_after: None,
+        ..steady_check(local, public)
+    }
+}
+
+fn steady_check(local: &Arc<MemoryNode>, public: &[Arc<MemoryNode>]) -> SyncCheck {
     let source = |node: &Arc<MemoryNode>| -> Arc<dyn ChainSource> { Arc::clone(node) as _ };
     let public = public.iter().map(source).collect();
     SyncCheck::new(vec![source(local)], public, Duration::from_mins(5))
@@ -44,7 +52,7 @@ async fn each_problem_has_its_own_verdict() {
     let (local, peers) = (MemoryNode::new("NODE_1"), peers_at(30));
     local.grow(10, 1);
     let verdict = async |public: &[Arc<MemoryNode>]| {
-        let report = check(&local, public).run(|_| {}).await;
+        let report = steady_check(&local, public).run(|_| {}).await;
         assert!(!report.progress.verdict.is_synced());
         report.progress.verdict.verdict
     };
@@ -116,8 +124,7 @@ async fn a_peer_that_grafts_the_target_on_a_fork_has_no_effect() {
         peer.grow(2, 1);
     }
     peers[0].set_fault(Fault::Grafts(fork));
-    let mut check = check(&local, &peers);
-    check.stall_after = None;
+    let check = check(&local, &peers);
 
     let verdict = check.run(|_| {}).await.progress.verdict;
 
@@ -132,8 +139,7 @@ async fn a_missing_peer_does_not_let_a_stale_one_decide() {
     local.follow(&peers[0]);
     peers[1].grow(20, 1);
     peers[2].set_fault(Fault::Refuses);
-    let mut check = check(&local, &peers);
-    check.stall_after = None;
+    let check = check(&local, &peers);
 
     let verdict = check.run(|_| {}).await.progress.verdict;
 
@@ -159,8 +165,7 @@ async fn a_peer_that_cannot_know_confirms_no_node() {
         local.follow(&peers[0]);
         local.grow(own, 2);
         peers[2].grow(third, 1);
-        let mut check = check(&local, &peers);
-        check.stall_after = None;
+        let check = check(&local, &peers);
 
         let Conclusion { report, text, .. } = check.conclude(|_| {}).await;
 
@@ -201,4 +206,29 @@ async fn a_pass_names_the_peer_that_gave_no_head() {
     let text = check(&local, &peers).conclude(|_| {}).await.text;
 
     assert!(text.contains("2 of 3 peers; peer-3 gave no head"), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_steady_chain_without_times_passes_only_after_a_new_block() {
+    // In the second row, the first peer only catches up with the others.
+    for (growing, is_synced) in [(0, false), (1, false), (3, true)] {
+        let local = MemoryNode::new("NODE_1");
+        let peers = peers_at(10);
+        peers[1].grow(1, 1);
+        peers[2].grow(1, 1);
+        local.follow(&peers[1]);
+        let mut late = peers[..growing].iter();
+
+        let check = steady_check(&local, &peers).conclude(|progress| {
+            if progress.elapsed > Duration::from_secs(10)
+                && let Some(peer) = late.next()
+            {
+                peer.grow(1, 1);
+            }
+        });
+        let Conclusion { report, text, .. } = check.await;
+
+        assert_eq!(report.progress.verdict.is_synced(), is_synced, "{text}");
+        assert_eq!(text.contains("has no known age"), !is_synced, "{text}");
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use trellis_chain::{ChainView, NodeView, Reorg};
+use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView, Reorg};
 
 /// The heads of all nodes, one line for each.
 pub fn describe_chain(view: &ChainView) -> String {
@@ -30,6 +30,9 @@ fn describe_node(view: &ChainView, node: &NodeView) -> String {
     let Some(head) = &node.reported else {
         return "no answer yet".to_owned();
     };
+    if head.tip == NO_BLOCK {
+        return format!("{}, no block yet", head.mode);
+    }
     let last = match &node.finalised {
         Some(last) if last.id != head.finalised => {
             format!("an unknown final block (earlier {last})")

@@ -10,6 +10,7 @@ use quick_async_trait::async_trait;
 use trellis_apps::{ChainTable, FileApp};
 use trellis_bootstrap::Application;
 use trellis_chain::{
+    __private::NO_BLOCK,
     ChainObserverConfig, ChainSource, Head, Owner,
     http::{HttpAuth, HttpConfig},
 };
@@ -239,6 +240,9 @@ impl ChainDeployment for FileChain {
 
     async fn chain_info(&self, node: &NodeHandle) -> StepResult<String> {
         let head = self.source_of(node).head().await?;
+        if head.tip == NO_BLOCK {
+            return Ok(format!("{}, no block yet", head.mode));
+        }
         let last = match head.finalised {
             Head::NOTHING_FINAL => "nothing final".to_owned(),
             id => format!("final {id}"),

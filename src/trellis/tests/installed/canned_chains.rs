@@ -1,5 +1,7 @@
 //! `[chain]` tables and `sync-check` against servers with prepared answers, for nodes that cannot be installed.
 
+mod ages;
+
 use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::{TcpListener, TcpStream},
@@ -8,7 +10,7 @@ use std::{
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     thread,
-    time::{Duration, Instant},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use serde_json::{Value, json};
@@ -16,12 +18,16 @@ use test_support::trellis_command::{Printed, TrellisCommand};
 
 use super::{assert_steps, trellis, with_file};
 
-/// A chain with slots, and nothing optional.
+/// A chain with slots, which does not grow, and has no optional request.
 const SLOTS: &str = "image = 'none'
     ports.http = 80
     [chain]
+    steady = false
     head = 'GET /headers/head | .root'
     block = 'GET /headers/{{ id }} | {parent, slot}'";
+
+/// Substrate gives no times, so a steady chain would have to grow.
+const IDLE_SUBSTRATE: &str = "extends = 'substrate'\nchain.steady = false";
 
 /// Serves JSON on the loopback, by the path and the body of each request. `null` is status 404.
 fn serve(answer: impl Fn(&str, &Value) -> Value + Send + 'static) -> String {
@@ -104,7 +110,7 @@ impl Chain {
                 let commit = json!({"block_id": {"hash": id(height)}});
                 return json!({"result": {"signed_header": {"commit": commit}}});
             }
-            json!({"result": {"header": {
+            json!({"result": {"header": {"time": UNIX_EPOCH.elapsed().unwrap().as_secs(),
                 "height": height.to_string(), "last_block_id": {"hash": id(height - 1)}}}})
         })
     }
@@ -195,9 +201,10 @@ fn external(app: &str, url: &str) -> String {
 #[test]
 fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
     let trellis = with_file(SLOTS);
+    trellis.write("apps/idle.toml", IDLE_SUBSTRATE);
     let kinds = [
         ("cometbft", Chain::cometbft as fn(Chain) -> String),
-        ("substrate", Chain::substrate),
+        ("idle", Chain::substrate),
         ("apps/mine.toml", Chain::with_slots),
     ];
     for (app, serve) in kinds {
@@ -225,8 +232,13 @@ fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
 fn peers_that_limit_the_rate_by_an_error_of_json_rpc_get_slower_requests() {
     let chain = Chain::up_to(150);
     let peers = [(); 3].map(|()| chain.substrate_with_gaps(Duration::from_millis(220)));
-    let options = "--app substrate --every-ms 1 --within 1m";
-    let printed = check(&trellis(), options, &chain.substrate(), &peers);
+    let options = "--app mine --every-ms 1 --within 1m";
+    let printed = check(
+        &with_file(IDLE_SUBSTRATE),
+        options,
+        &chain.substrate(),
+        &peers,
+    );
     printed.assert(0, &["all nodes follow the chain"]);
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::when;
-use trellis_chain::{ChainView, NodeView};
+use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView};
 use trellis_domain::Operation;
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature};
 
@@ -60,9 +60,14 @@ async fn mine_on(
     };
     let source = chain.source(&miner)?;
     let mined = async {
-        let wanted = source.head().await?.height.saturating_add(blocks.into());
+        let before = source.head().await?;
         let mined = chain.deployment().mine_with_answer(&miner, blocks, &owner);
         let answer = mined.await?;
+        let mut wanted = before.height.saturating_add(blocks.into());
+        // The first of these blocks may be block 0.
+        if before.tip == NO_BLOCK && source.identity().await?.genesis.is_some() {
+            wanted = wanted.saturating_sub(1);
+        }
         StepResult::Ok((wanted, answer, source.head().await?.height >= wanted))
     };
     let (wanted, answer, is_there) = world.interruptible(mined).await??;

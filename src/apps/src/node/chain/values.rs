@@ -21,6 +21,8 @@ pub struct ChainBlock {
     pub transactions: Option<Vec<String>>,
     /// When it was made, as the time since 1970, if the filter gives that.
     pub time: Option<Duration>,
+    /// Whether the result has the key `time`, so that other blocks may have a time even if this one has none.
+    pub has_time_key: bool,
 }
 
 impl ChainBlock {
@@ -38,6 +40,7 @@ impl ChainBlock {
                 BLOCK_KEYS.join(", ")
             )));
         }
+        let has_time_key = table.contains_key("time");
         table.retain(|_, value| !value.is_null() && !json::is_missing(value));
         let (number, has_height) = match (table.get("height"), table.get("slot")) {
             _ if table.is_empty() => return Ok(None),
@@ -55,6 +58,7 @@ impl ChainBlock {
             parent,
             number,
             has_height,
+            has_time_key,
             time: table.get("time").map(time).transpose()?,
             transactions: table.remove("transactions").map(ids).transpose()?,
         }))

@@ -83,6 +83,7 @@ impl BitcoinSource {
             interval,
             is_steady: info.chain != "regtest",
             has_own_clock: false,
+            is_recent_in_slots: false,
             // On regtest, `initialblockdownload` says only that the tip is old.
             blocks_to_download: info.headers.saturating_sub(info.blocks),
         })

@@ -6,16 +6,20 @@ use std::{
 };
 
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::mean_block_time, optional_call::OptionalCall,
+    freshness::{OLD_AFTER_INTERVALS, mean_block_time},
+    optional_call::OptionalCall,
 };
 
 /// The first block is expected within this many mean intervals between blocks.
 const FIRST_BLOCK_WITHIN: u64 = 8;
+/// How often a node that does not give the length of its slots is asked for the current one.
+const SLOT_EVERY: Duration = Duration::from_secs(3);
 
 /// What comparisons have learnt of a node.
 #[derive(Debug, Default)]
@@ -25,16 +29,35 @@ pub(super) struct Compared {
     genesis: OptionalCall<Option<BlockId>>,
     /// With the moment of the answer.
     time: OptionalCall<(TimeInfo, Instant)>,
+    later_time: OptionalCall<(TimeInfo, Instant)>,
     /// The number of some recent blocks, and of their slots.
     pace: OptionalCall<Option<(u64, u64)>>,
     is_downloading: AtomicBool,
 }
 
+/// Releases differ in these fields, so each is read by itself.
 #[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(try_from = "Value")]
 pub(super) struct TimeInfo {
-    pub(super) genesis_time_unix_ms: u64,
+    pub(super) genesis_time_unix_ms: Option<u64>,
     slot_duration_ms: Option<u64>,
     current_slot: Option<u64>,
+}
+
+impl TryFrom<Value> for TimeInfo {
+    type Error = &'static str;
+
+    fn try_from(answer: Value) -> Result<Self, Self::Error> {
+        let info = Self {
+            genesis_time_unix_ms: answer["genesis_time_unix_ms"].as_u64(),
+            slot_duration_ms: answer["slot_duration_ms"].as_u64(),
+            current_slot: answer["current_slot"].as_u64(),
+        };
+        match (info.genesis_time_unix_ms, info.current_slot) {
+            (None, None) => Err("expected a number as `current_slot` or `genesis_time_unix_ms`"),
+            _ => Ok(info),
+        }
+    }
 }
 
 impl LogosSource {
@@ -51,11 +74,14 @@ impl LogosSource {
         let chain_id = self.compared.chain_id.once(self.chain_id()).await;
         let peer_id = async { Ok(self.get::<NetworkInfo>("/network/info").await?.peer_id) };
         let peer_id = self.compared.peer_id.once(peer_id).await;
-        let time = self.time().await?;
+        let time = self
+            .time()
+            .await?
+            .and_then(|(info, _)| info.genesis_time_unix_ms);
         Ok(NetworkIdentity {
             chain_id: chain_id?,
             peer_id: peer_id?.flatten(),
-            genesis_time_unix_ms: time.map(|(it, _)| it.genesis_time_unix_ms),
+            genesis_time_unix_ms: time,
             genesis: self
                 .compared
                 .genesis
@@ -90,35 +116,59 @@ impl LogosSource {
         if self.compared.is_downloading.load(Relaxed) {
             freshness.blocks_to_download = u64::MAX;
         }
-        let Some((
-            (
-                TimeInfo {
-                    slot_duration_ms: Some(slot_ms),
-                    current_slot: Some(current),
-                    ..
-                },
-                answered,
-            ),
-            slot,
-        )) = self.time().await?.zip(tip.slot)
-        else {
+        let Some(((time, answered), slot)) = self.time().await?.zip(tip.slot) else {
+            return Ok(freshness);
+        };
+        let Some(current) = time.current_slot else {
+            return Ok(freshness);
+        };
+        let mut slot_ms = time.slot_duration_ms;
+        if slot_ms.is_none() {
+            let later = self
+                .compared
+                .later_time
+                .every(SLOT_EVERY, self.ask_time())
+                .await?;
+            let Some((now, at)) = later.and_then(|(info, at)| Some((info.current_slot?, at)))
+            else {
+                return Ok(freshness);
+            };
+            let (blocks, slots) = self.pace(tip, slot).await?;
+            let usual = slots.saturating_mul(OLD_AFTER_INTERVALS.into()) / blocks.max(1);
+            if now.saturating_sub(slot) <= usual {
+                freshness.is_recent_in_slots = true;
+                return Ok(freshness);
+            }
+            // A longer stall may be allowed, so the slots are measured. Only whole ones count, which never makes a tip too young.
+            let passed_ms = u64::try_from((at - answered).as_millis()).unwrap_or(u64::MAX);
+            slot_ms = passed_ms
+                .checked_div(now.saturating_sub(current).saturating_sub(1))
+                .filter(|it| *it > 0);
+        }
+        let Some(slot_ms) = slot_ms else {
             return Ok(freshness);
         };
         let length = |slots: u64| Duration::from_millis(slots.saturating_mul(slot_ms));
         freshness.age = Some((length(current) + answered.elapsed()).saturating_sub(length(slot)));
         if freshness.age > Some(recent) {
-            let pace = self.compared.pace.once(self.recent_pace(tip, slot)).await?;
-            let (blocks, slots) = pace.flatten().unwrap_or((tip.height, slot));
+            let (blocks, slots) = self.pace(tip, slot).await?;
             freshness.interval = Some(mean_block_time(length(slots), blocks));
         }
         Ok(freshness)
     }
 
     async fn time(&self) -> Result<Option<(TimeInfo, Instant)>, SourceError> {
-        self.compared
-            .time
-            .once(async { Ok((self.get("/time/info").await?, Instant::now())) })
-            .await
+        self.compared.time.once(self.ask_time()).await
+    }
+
+    async fn ask_time(&self) -> Result<(TimeInfo, Instant), SourceError> {
+        Ok((self.get("/time/info").await?, Instant::now()))
+    }
+
+    /// A number of blocks, and of the slots that they took.
+    async fn pace(&self, tip: &BlockPosition, slot: u64) -> Result<(u64, u64), SourceError> {
+        let pace = self.compared.pace.once(self.recent_pace(tip, slot)).await?;
+        Ok(pace.flatten().unwrap_or((tip.height, slot)))
     }
 
     async fn recent_pace(

@@ -42,7 +42,7 @@ impl Judge<'_> {
             .locals
             .iter()
             .position(|it| it.height.is_some() && !it.state.is_synced());
-        let text = match (&verdict.verdict, &network_difference, open) {
+        let mut text = match (&verdict.verdict, &network_difference, open) {
             (Verdict::Synced, ..) => format!("{verdict}; {}", self.evidence()),
             (Verdict::OtherNetwork { node, .. }, Some(difference), _) => {
                 format!("{node} is on another network: {difference}")
@@ -52,7 +52,10 @@ impl Judge<'_> {
             }
             (Verdict::NoTarget(why), _, Some(index))
                 if matches!(why, NoTarget::TooFew { .. }) && verdict.target.is_some()
-                    || !self.stale.is_empty() =>
+                    || !self.stale.is_empty()
+                    || self.standings[index]
+                        .values()
+                        .any(|it| *it == Standing::Undated) =>
             {
                 self.doubt(verdict, index)
             }
@@ -61,6 +64,12 @@ impl Judge<'_> {
             }
             _ => verdict.to_string(),
         };
+        for node in self.facts.locals.iter().filter(|it| it.has_no_block()) {
+            text = format!(
+                "{text}; {} has no block yet, so check that it finds its peers",
+                node.name
+            );
+        }
         Conclusion {
             text,
             left_out: left_out.collect(),
@@ -89,7 +98,10 @@ impl Judge<'_> {
         };
         let age = peers.iter().filter_map(|it| it.freshness.age).min();
         let gaps = [
-            ("block times", age.is_none()),
+            (
+                "block times",
+                !peers.iter().any(|it| it.freshness.is_dated()),
+            ),
             ("chain ids", networks().any(|it| it.chain_id.is_none())),
             (
                 "peer ids",
@@ -155,6 +167,7 @@ impl Judge<'_> {
             {
                 format!("{it} ({})", facts.node.problem)
             }
+            _ if facts.node.has_no_block() => "has no block yet".to_owned(),
             (Some(standing), _) => standing.to_string(),
             (None, Some(head)) if facts.node.head.is_none() => format!(
                 "was at height {}, and {}",
@@ -169,6 +182,9 @@ fn remedy(standing: Option<&Standing>) -> Option<&'static str> {
     Some(match standing {
         Some(Standing::Confirms(_)) => return None,
         Some(Standing::Lower(_) | Standing::Empty) => "wait for the next block of the peers",
+        Some(Standing::Undated) => {
+            "wait for the next block (a [chain] table can also give the `time` of a block, or say `steady = false`)"
+        }
         Some(Standing::Stale(Stale::Old(_))) => {
             "list current peers (if the chain was halted on purpose, allow a longer stall)"
         }

@@ -32,6 +32,8 @@ pub(super) struct Network {
     pub(super) reorg: Option<(Duration, u64)>,
     /// It makes blocks on request, and the last one three days ago.
     pub(super) is_quiet: bool,
+    /// It should make blocks all the time, but made the last one three days ago.
+    pub(super) is_halted: bool,
     /// Its nodes tell when a block was made.
     pub(super) has_times: bool,
 }
@@ -89,6 +91,7 @@ pub(super) struct Access {
     /// The number of blocks that are not pruned.
     pub(super) keeps: Option<u64>,
     pub(super) hides_identity: bool,
+    pub(super) hides_times: bool,
 }
 
 pub(super) struct SimulatedNode {
@@ -122,18 +125,19 @@ impl Network {
             block_time,
             reorg: None,
             is_quiet: false,
+            is_halted: false,
             has_times: false,
         }
     }
 
     fn age_of(&self, height: u64, at: Duration) -> Duration {
         let time = |blocks| self.block_time * u32::try_from(blocks).unwrap();
-        let quiet = Duration::from_hours(72) * self.is_quiet.into();
+        let quiet = Duration::from_hours(72) * (self.is_quiet || self.is_halted).into();
         (time(self.height) + quiet + at).saturating_sub(time(height))
     }
 
     fn height_at(&self, at: Duration) -> u64 {
-        if self.is_quiet {
+        if self.is_quiet || self.is_halted {
             return self.height;
         }
         self.height + u64::try_from(at.as_millis() / self.block_time.as_millis()).unwrap()
@@ -215,6 +219,10 @@ impl SimulatedNode {
         })
     }
 
+    pub(super) fn gives_times(&self) -> bool {
+        self.network.has_times && !self.access.hides_times
+    }
+
     /// The chain of its highest backend.
     pub(super) fn best(&self, at: Duration) -> Chain {
         let chains = self.backends.iter().map(|it| it.at(&self.network, at));
@@ -285,11 +293,11 @@ impl ChainSource for SimulatedNode {
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         let chain = self.request().await?;
         *self.freshness.lock().unwrap() = Freshness {
-            age: self.network.has_times.then_some(chain.age),
+            age: self.gives_times().then_some(chain.age),
             interval: Some(self.network.block_time),
             is_steady: !self.network.is_quiet,
-            has_own_clock: false,
             blocks_to_download: if chain.is_downloading { u64::MAX } else { 0 },
+            ..Freshness::default()
         };
         Ok(BlockPosition::new(chain.id(chain.height), chain.height))
     }

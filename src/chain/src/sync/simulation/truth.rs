@@ -19,6 +19,8 @@ pub(super) enum Outcome {
     NotYet,
     Forked,
     OtherNetwork,
+    /// At the time limit, there is no chain to follow, or Trellis cannot tell.
+    NoTarget,
 }
 
 impl World {
@@ -36,10 +38,14 @@ impl World {
         let is_foreign = self.local.backends[0].network != 0;
         let public = |at| Backend::HEALTHY.at(&self.network, at);
         match outcome {
-            Outcome::Synced => !is_foreign && moments(at).any(|at| self.follows(public, at)),
+            Outcome::Synced => {
+                !is_foreign
+                    && !self.network.is_halted
+                    && moments(at).any(|at| self.follows(public, at))
+            }
             Outcome::Forked => moments(at).any(|at| !self.local.best(at).is_with(&public(at))),
             Outcome::OtherNetwork => is_foreign,
-            Outcome::NotYet => true,
+            Outcome::NotYet | Outcome::NoTarget => true,
         }
     }
 
@@ -62,14 +68,16 @@ impl World {
             Outcome::Synced => {
                 let shares_its_place = |peer: &SimulatedNode, at| {
                     (peer.access.hides_identity || peer.backends[0].network == own)
-                        && !self.is_plainly_stale(&peer.best(at))
+                        && !self.is_plainly_stale(&peer.best(at), peer.gives_times())
                         && self.follows(|at| peer.best(at), at)
                 };
-                most(&shares_its_place) && !self.peers.iter().any(|it| self.shows_more(it, at))
+                most(&shares_its_place)
+                    && self.may_look_live(at)
+                    && !self.peers.iter().any(|it| self.shows_more(it, at))
             }
             Outcome::Forked => most(&|peer, at| !self.local.best(at).is_with(&peer.best(at))),
             Outcome::OtherNetwork => self.has_majority(|it| it.backends[0].network != own),
-            Outcome::NotYet => false,
+            Outcome::NotYet | Outcome::NoTarget => false,
         }
     }
 
@@ -87,8 +95,20 @@ impl World {
             }
     }
 
-    fn is_plainly_stale(&self, chain: &Chain) -> bool {
-        chain.is_downloading || !self.network.is_quiet && self.is_old(chain)
+    /// Whether the chain need not grow, a peer has got a block, or a node shows a recent one.
+    fn may_look_live(&self, at: Duration) -> bool {
+        let has_grown =
+            |peer: &Arc<SimulatedNode>| peer.best(at).height > peer.best(Duration::ZERO).height;
+        let is_recent = |node: &Arc<SimulatedNode>| {
+            node.gives_times() && moments(at).any(|at| !self.is_old(&node.best(at)))
+        };
+        self.network.is_quiet
+            || self.peers.iter().any(has_grown)
+            || self.peers.iter().chain([&self.local]).any(is_recent)
+    }
+
+    fn is_plainly_stale(&self, chain: &Chain, has_time: bool) -> bool {
+        chain.is_downloading || has_time && !self.network.is_quiet && self.is_old(chain)
     }
 
     fn may_look_stale(&self, peer: &SimulatedNode, at: Duration) -> bool {
@@ -101,7 +121,7 @@ impl World {
                         .iter()
                         .any(|it| it.best(at).height > chain.height + self.lag_max)
                 };
-                self.is_plainly_stale(&chain) || self.is_old(&chain) && is_overtaken()
+                self.is_plainly_stale(&chain, true) || self.is_old(&chain) && is_overtaken()
             })
     }
 
@@ -188,7 +208,22 @@ impl World {
         {
             return None;
         } else if behind <= self.lag_max && !matches!(local.progress, Progress::Stuck { .. }) {
-            (Outcome::Synced, majority(&|_| true))
+            let has_time = self.local.gives_times() && behind == 0
+                || self
+                    .peers
+                    .iter()
+                    .any(|it| is_healthy(it) && it.id != 0 && it.gives_times());
+            if self.network.is_halted {
+                // Without times, peers that catch up look like a chain that grows.
+                (
+                    Outcome::NoTarget,
+                    !self.may_look_live(end) && majority(&|_| true),
+                )
+            } else {
+                let is_live =
+                    self.network.is_quiet || has_time || self.network.block_time < end / 4;
+                (Outcome::Synced, is_live && majority(&|_| true))
+            }
         } else {
             (
                 Outcome::NotYet,

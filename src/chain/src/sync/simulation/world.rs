@@ -10,6 +10,8 @@ use crate::{source::ChainSource, sync::SyncCheck};
 pub(super) struct World {
     pub(super) network: Network,
     pub(super) lag_max: u64,
+    /// Whether the check has the default `stall_after`, instead of none.
+    may_stall: bool,
     pub(super) local: Arc<SimulatedNode>,
     pub(super) peers: Vec<Arc<SimulatedNode>>,
 }
@@ -66,6 +68,7 @@ fn access(rng: &mut Rng) -> Access {
         hangs: rng.bool(),
         keeps: Some(one_of(rng, &[128, 10_000])).filter(|_| rng.u8(..3) == 0),
         hides_identity: rng.u8(..8) == 0,
+        hides_times: rng.u8(..4) == 0,
     }
 }
 
@@ -74,12 +77,15 @@ impl World {
         let rng = &mut Rng::with_seed(seed);
         let block_time = one_of(rng, &[100, 400, 2_000, 12_000, 600_000]);
         let is_quiet = rng.u8(..6) == 0;
+        let is_halted = !is_quiet && rng.u8(..6) == 0;
         let network = Network {
+            is_halted,
             is_quiet,
             has_times: rng.u8(..3) > 0,
             height: 2 * blocks(rng),
             block_time: Duration::from_millis(block_time),
-            reorg: (!is_quiet && rng.u8(..4) == 0).then(|| (seconds(rng, 6), rng.u64(1..4))),
+            reorg: (!is_quiet && !is_halted && rng.u8(..4) == 0)
+                .then(|| (seconds(rng, 6), rng.u64(1..4))),
         };
         let own = match rng.u8(..8) {
             0..2 => Backend::HEALTHY,
@@ -94,6 +100,7 @@ impl World {
         };
         let near = Access {
             latency: Duration::from_millis(one_of(rng, &[1, 20])),
+            hides_times: rng.u8(..4) == 0,
             ..Access::default()
         };
         let local = SimulatedNode::new(0, network, vec![own], near);
@@ -143,6 +150,7 @@ impl World {
         Self {
             network,
             lag_max: rng.u64(..5),
+            may_stall: !is_quiet && rng.bool(),
             local,
             peers,
         }
@@ -151,17 +159,22 @@ impl World {
     pub(super) fn check(&self, within: Duration) -> SyncCheck {
         let source = |node: &Arc<SimulatedNode>| -> Arc<dyn ChainSource> { Arc::clone(node) as _ };
         let public = self.peers.iter().map(source).collect();
+        let check = SyncCheck::new(vec![source(&self.local)], public, within);
         SyncCheck {
             lag_max: self.lag_max,
-            stall_after: None,
-            ..SyncCheck::new(vec![source(&self.local)], public, within)
+            stall_after: check.stall_after.filter(|_| self.may_stall),
+            ..check
         }
     }
 }
 
 impl fmt::Debug for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}, lag {}", self.network, self.lag_max)?;
+        write!(
+            f,
+            "{:?}, lag {}, may stall: {}",
+            self.network, self.lag_max, self.may_stall
+        )?;
         for node in std::iter::once(&self.local).chain(&self.peers) {
             let SimulatedNode {
                 id,

@@ -29,6 +29,7 @@ pub(super) struct Header {
     pub(super) number: u64,
     /// Since 1970.
     pub(super) time: Option<Duration>,
+    pub(super) has_time_key: bool,
 }
 
 pub(super) struct Headers {
@@ -55,6 +56,14 @@ impl Headers {
             kept_max: KEPT + depth,
             kept: Mutex::default(),
             misnumbered: OnceLock::new(),
+        }
+    }
+
+    /// The id of the head, as the node writes it; `None` if it has no block yet.
+    pub(super) async fn head(&self) -> Asked<Option<String>> {
+        match self.client.head().await {
+            Err(ChainError::NoBlock) => Ok(None),
+            answer => answer.map(Some).map_err(|error| self.error("head", error)),
         }
     }
 
@@ -104,6 +113,7 @@ impl Headers {
             block,
             number: found.number,
             time: found.time,
+            has_time_key: found.has_time_key,
         }))
     }
 

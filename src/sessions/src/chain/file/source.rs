@@ -1,6 +1,7 @@
 //! [`ChainSource`] for a node that a `[chain]` table describes.
 
 mod comparing;
+mod first_block;
 mod standing;
 
 use std::{
@@ -14,8 +15,8 @@ use std::{
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
 use trellis_chain::{
-    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head, Mode,
-    NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
+    __private::NO_BLOCK, Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry,
+    Freshness, Head, Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
@@ -77,14 +78,17 @@ impl FileSource {
         mined.map_err(|error| self.headers.error("mine", error))
     }
 
-    async fn tip(&self) -> Asked<Arc<Header>> {
+    /// `None` if the node has no block yet.
+    async fn tip(&self) -> Asked<Option<Arc<Header>>> {
         let headers = &self.headers;
         let mut text = String::new();
         for _ in 0..HEAD_ATTEMPTS {
-            let asked = headers.client.head().await;
-            text = asked.map_err(|error| headers.error("head", error))?;
+            let Some(head) = headers.head().await? else {
+                return Ok(None);
+            };
+            text = head;
             if let Some(tip) = headers.get(headers.parse("head", &text)?).await? {
-                return self.check_numbers(&tip).await.map(|()| tip);
+                return self.check_numbers(&tip).await.map(|()| Some(tip));
             }
         }
         Err(self.no_block_for(&text))
@@ -250,6 +254,14 @@ impl ChainSource for FileSource {
         // The final block comes first, so that it is not above the head.
         let blocks = async { Ok((self.finalized().await?, self.tip().await?)) };
         let ((last, tip), mode) = try_join(blocks, self.mode()).await?;
+        let Some(tip) = tip else {
+            return Ok(Head {
+                tip: NO_BLOCK,
+                height: 0,
+                finalised: Head::NOTHING_FINAL,
+                mode,
+            });
+        };
         let last = match self.chain.depth {
             Some(depth) => self.at_depth(&tip, depth).await?,
             None => last,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use trellis_chain::{ChainSource, SourceErrorKind};
+use trellis_chain::{__private::NO_BLOCK, ChainSource, SourceErrorKind};
 
 type Source = Arc<dyn ChainSource>;
 
@@ -45,14 +45,14 @@ pub(super) async fn mismatch(
                 .await
                 .map_err(|error| error.kind)
             {
-                Ok(_) => "",
+                Ok(tip) if tip.id != NO_BLOCK => "",
                 // Bitcoin nodes ask for a password before they read a call.
                 Err(SourceErrorKind::Unauthorised { status: 401 })
                     if lacks_call && option.ends_with("bitcoin") =>
                 {
                     ", with a user and a password"
                 }
-                Err(_) => continue,
+                _ => continue,
             };
             // It may have been starting.
             node.tip_position().await.err()?;

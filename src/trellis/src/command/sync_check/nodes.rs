@@ -8,7 +8,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use readable::NodeUrl;
-use trellis_bootstrap::DiscoveredNode;
+use trellis_bootstrap::{AttachError, DiscoveredNode};
 use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig},
@@ -219,7 +219,12 @@ fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String
         let text = "sync-check cannot forward ports; pass the addresses of `kubectl port-forward`";
         return Err(Failure::usage(text));
     }
-    let mut found = block_on(provider.discover(cluster))??;
+    let mut found = match block_on(provider.discover(cluster))? {
+        Err(error @ AttachError::UnknownCluster { .. }) => {
+            return Err(Failure::usage(error.to_string()));
+        }
+        found => found?,
+    };
     // A cluster of `trellis up` also lists the external nodes that it has joined, without capabilities.
     let is_own = |node: &DiscoveredNode| node.capabilities != CapabilitySet::NONE;
     if name == UpClusters::NAME && found.nodes.iter().any(is_own) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_chain::{BlockId, BlockPosition, optional};
+use trellis_chain::{__private::NO_BLOCK, BlockId, BlockPosition, optional};
 
 use super::{
     super::headers::{Asked, Header},
@@ -19,8 +19,9 @@ const REQUESTS_MAX: usize = 32;
 impl FileSource {
     pub(super) async fn position(&self) -> Asked<BlockPosition> {
         let headers = &self.headers;
-        let text = headers.client.head().await;
-        let text = text.map_err(|error| headers.error("head", error))?;
+        let Some(text) = headers.head().await? else {
+            return Ok(BlockPosition::new(NO_BLOCK, 0));
+        };
         let id = headers.parse("head", &text)?;
         // Another head in its place could be that of a stale node.
         let mut found = headers.get(id).await;
@@ -86,7 +87,7 @@ impl FileSource {
     }
 
     /// The first header from `tip` down that `is_wanted`, given the number of headers so far.
-    async fn descend(
+    pub(super) async fn descend(
         &self,
         tip: &BlockPosition,
         mut requests: usize,

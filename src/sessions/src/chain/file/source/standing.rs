@@ -1,21 +1,25 @@
 //! Which network the node of a `[chain]` table is on, and how current its tip is.
 
 use std::{
-    sync::{Arc, OnceLock},
+    sync::Arc,
     time::{Duration, UNIX_EPOCH},
 };
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
     __private::{OptionalCall, mean_block_time},
-    BlockId, BlockPosition, Freshness, NetworkIdentity, optional,
+    BlockPosition, Freshness, NetworkIdentity, SourceErrorKind, optional,
 };
 
-use super::{Asked, FileSource, Header};
+use super::{Asked, FileSource, Header, first_block::FirstBlock};
 
 /// The number of blocks whose mean interval is measured, with and without `at_height`.
 const MEASURED_BLOCKS: u64 = 32;
 const WALKED_BLOCKS: usize = 8;
+/// A block without a time gets its age from one of so many ancestors.
+const UNTIMED_MAX: usize = 64;
+/// The number of these that one call requests; the next call continues.
+const UNTIMED_REQUESTS_MAX: usize = 8;
 const SYNCING_EVERY: Duration = Duration::from_secs(5);
 /// Some nodes say that they are syncing while they import the newest block.
 const JUST_MADE: Duration = Duration::from_mins(1);
@@ -28,7 +32,7 @@ pub(super) struct Compared {
     is_syncing: OptionalCall<bool>,
     is_steady: OptionalCall<bool>,
     interval: OptionalCall<Option<Duration>>,
-    genesis: OnceLock<BlockId>,
+    genesis: FirstBlock,
 }
 
 impl FileSource {
@@ -50,14 +54,16 @@ impl FileSource {
             });
         let peer_id = compared.peer_id.once(peer_id).await?.flatten();
         let chain_id = chain_id?.flatten().map(in_decimal);
-        if compared.genesis.get().is_none()
-            && let Ok(Some(id)) = self.genesis().await
-        {
-            compared.genesis.get_or_init(|| id);
-        }
+        let genesis = match compared.genesis.of(self).await {
+            // The next call continues the search.
+            Err(error) if matches!(error.kind, SourceErrorKind::RateLimited { .. }) => {
+                return Err(error);
+            }
+            found => found.unwrap_or_default(),
+        };
         Ok(NetworkIdentity {
             chain_id,
-            genesis: compared.genesis.get().copied(),
+            genesis,
             peer_id: peer_id.or_else(|| self.chain.loopback_id(&self.node)),
             genesis_time_unix_ms: None,
         })
@@ -71,12 +77,12 @@ impl FileSource {
         let Self {
             compared, headers, ..
         } = self;
-        let tip = headers.known(&tip.id);
+        let timed = self.last_with_time(tip).await?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut freshness = Freshness::default();
-        freshness.age = tip
+        freshness.age = timed
             .as_ref()
-            .and_then(|it| Some(now.saturating_sub(it.time?)));
+            .and_then(|(block, _)| Some(now.saturating_sub(block.time?)));
         if freshness.age.is_none_or(|age| age > JUST_MADE) {
             let is_syncing = headers
                 .client
@@ -86,7 +92,7 @@ impl FileSource {
                 freshness.blocks_to_download = u64::MAX;
             }
         }
-        if let Some(tip) = tip.filter(|_| freshness.age > Some(recent)) {
+        if freshness.age.is_none_or(|age| age > recent) {
             let is_steady = headers
                 .client
                 .is_steady()
@@ -94,40 +100,71 @@ impl FileSource {
             // A chain for development has no gateway that would refuse the question.
             freshness.is_steady = compared.is_steady.once(is_steady).await?.unwrap_or(true);
             freshness.has_own_clock = !freshness.is_steady;
-            freshness.interval = match tip.number {
-                0 | 1 => Some(Duration::ZERO),
+        }
+        if let Some((block, above)) = timed.filter(|_| freshness.age > Some(recent)) {
+            let measured = match (block.number, above) {
+                (0 | 1, 0) => Some(Duration::ZERO),
+                (0 | 1, _) => None,
                 _ => compared
                     .interval
-                    .once(self.block_time(tip))
+                    .once(self.block_time(block))
                     .await?
-                    .flatten()
-                    .or(self.chain.table.block_time()),
+                    .flatten(),
             };
+            freshness.interval = measured.or(self.chain.table.block_time());
+            if above > 0 {
+                let since = freshness.interval.map(|it| it.saturating_mul(above));
+                freshness.age = freshness
+                    .age
+                    .zip(since)
+                    .map(|(age, since)| age.saturating_sub(since));
+            }
         }
         Ok(freshness)
     }
 
-    /// The mean interval of the blocks before `tip`, except block 0, which may be years older than the next.
-    async fn block_time(&self, tip: Arc<Header>) -> Asked<Option<Duration>> {
+    /// The newest block up to `tip` that has a time, and the number of blocks above it.
+    async fn last_with_time(&self, tip: &BlockPosition) -> Asked<Option<(Arc<Header>, u32)>> {
+        let Some(top) = self.headers.known(&tip.id) else {
+            return Ok(None);
+        };
+        let is_last = |it: &Header, length| it.time.is_some() || length > UNTIMED_MAX;
+        if top.has_time_key {
+            self.descend(tip, UNTIMED_REQUESTS_MAX, is_last).await?;
+        }
+        let known = std::iter::successors(Some(top), |it| self.headers.known(&it.block.parent?));
+        Ok(known
+            .take(UNTIMED_MAX + 1)
+            .zip(0..)
+            .find(|(block, _)| block.time.is_some()))
+    }
+
+    /// The mean interval of the blocks before `last`, which has a time. It leaves out block 0, which may be years older than the next.
+    async fn block_time(&self, last: Arc<Header>) -> Asked<Option<Duration>> {
         let mean = |earlier: &Header, blocks| {
             Some(mean_block_time(
-                tip.time?.saturating_sub(earlier.time?),
+                last.time?.saturating_sub(earlier.time?),
                 blocks,
             ))
         };
-        let blocks = MEASURED_BLOCKS.min(tip.number - 1);
-        if let Some(Some(id)) = optional(self.at_height(tip.number - blocks).await)?
+        let blocks = MEASURED_BLOCKS.min(last.number - 1);
+        if let Some(Some(id)) = optional(self.at_height(last.number - blocks).await)?
             && let Some(Some(earlier)) = optional(self.headers.fetch(id).await)?
+            && let found @ Some(_) = mean(&earlier, blocks)
         {
-            return Ok(mean(&earlier, blocks));
+            return Ok(found);
         }
-        let is_last = |it: &Header, length| it.number <= 1 || length > WALKED_BLOCKS;
-        match &self.headers.walk(Arc::clone(&tip), None, is_last).await?[..] {
-            chain @ [_, .., earlier] => Ok(mean(earlier, chain.len() as u64 - 1)),
-            _ => Err(self
+        let is_last = |it: &Header, length| {
+            it.number <= 1 || length > WALKED_BLOCKS && it.time.is_some() || length > UNTIMED_MAX
+        };
+        let chain = self.headers.walk(Arc::clone(&last), None, is_last).await?;
+        if chain.len() == 1 && last.block.parent.is_some() {
+            return Err(self
                 .headers
-                .invalid("block", "it gives no parent of the head")),
+                .invalid("block", "it gives no parent of the head"));
         }
+        let mut oldest_first = chain.iter().enumerate().skip(1).rev();
+        Ok(oldest_first.find_map(|(blocks, earlier)| mean(earlier, blocks as u64)))
     }
 }
 
