@@ -14,7 +14,7 @@ const FILE: &str = "failure.txt";
 /// The most useful line of a node's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine {
-    /// The node.
+    /// The node. A remark in parentheses after its name replaces `first error` or `last line`.
     pub node: String,
     /// Whether the line reports an error; otherwise it is the last line.
     pub alarming: bool,
@@ -113,6 +113,9 @@ fn section(
 }
 
 fn log_line(line: &LogLine) -> String {
+    if line.node.ends_with(')') {
+        return format!("{}: {}", line.node, line.text);
+    }
     let which = if line.alarming {
         "first error"
     } else {

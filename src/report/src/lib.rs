@@ -37,4 +37,4 @@ pub use page::{PageError, write_page};
 pub use reports::{ReportError, Reports};
 pub use rerun::EarlierRuns;
 pub use results::Totals;
-pub use table::{fit_tables, inventory_table};
+pub use table::{fit_tables, inventory_table, nodes_table};

@@ -9,6 +9,9 @@ pub use fit::fit_tables;
 /// An empty cell.
 pub(crate) const EMPTY: &str = "-";
 
+/// The placeholder port of a node that listens on none.
+const NO_PORT: &str = "unused";
+
 /// One line for each row, below the headings, without trailing spaces and without a final line break.
 pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
     let headings = headings
@@ -32,7 +35,12 @@ pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
 
 /// The nodes of a cluster, one in each line.
 pub fn inventory_table(inventory: &NodeInventory) -> String {
-    if inventory.is_empty() {
+    nodes_table(&inventory.nodes().cloned().collect::<Vec<_>>())
+}
+
+/// The same for nodes of several clusters.
+pub fn nodes_table(nodes: &[NodeHandle]) -> String {
+    if nodes.is_empty() {
         return "(no nodes)".to_owned();
     }
     let headings = [
@@ -52,11 +60,15 @@ pub fn inventory_table(inventory: &NodeInventory) -> String {
             list(&node.origins),
             node.ownership.to_string(),
             node.state.to_string(),
-            list(&node.endpoints),
+            list(
+                node.endpoints
+                    .iter()
+                    .filter(|it| it.name().as_str() != NO_PORT),
+            ),
             node.instance.clone().unwrap_or_else(|| EMPTY.to_owned()),
         ]
     };
-    table(&headings, &inventory.nodes().map(row).collect::<Vec<_>>())
+    table(&headings, &nodes.iter().map(row).collect::<Vec<_>>())
 }
 
 fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {

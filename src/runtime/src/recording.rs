@@ -72,7 +72,11 @@ impl NodeRecord {
                 starts: node.incarnation,
                 instance: node.instance.clone(),
             };
-            Fact::new("node", Some(node.name().as_str()), fact)
+            let mut fact = Fact::new("node", Some(node.name().as_str()), fact);
+            if let Some(kind) = &node.kind {
+                fact.value["kind"] = kind.as_str().into();
+            }
+            fact
         };
         let facts = || self.inventory.snapshot().nodes().map(fact).collect();
         self.journal.observe(facts);

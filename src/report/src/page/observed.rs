@@ -17,6 +17,8 @@ type Point = (u64, f64);
 pub(super) struct Observed {
     /// Texts over time, by title and node.
     states: BTreeMap<&'static str, BTreeMap<String, Vec<Span>>>,
+    /// The kinds that each node has had, in their order.
+    kinds: BTreeMap<String, Vec<String>>,
     /// Numbers over time, by title and node.
     charts: BTreeMap<String, BTreeMap<String, Vec<Point>>>,
     /// The time of the run from which those of the fields below count.
@@ -75,6 +77,12 @@ impl Observed {
     }
 
     fn add(&mut self, kind: &str, node: &str, spans: Vec<Span>, gap_us: u64) {
+        if kind == "node" {
+            let kinds = spans.iter().filter_map(|it| it.value["kind"].as_str());
+            let mut kinds: Vec<String> = kinds.map(str::to_owned).collect();
+            kinds.dedup();
+            self.kinds.insert(node.to_owned(), kinds);
+        }
         let state = match kind {
             "node" => Some(("Nodes", "state")),
             "leader" => Some(("Leader", "leader")),

@@ -44,6 +44,7 @@
  * @property {Anomaly[]} anomalies
  * @property {Log[]} logs
  * @property {Record<string, Record<string, Span[]> | undefined>} states By title and node.
+ * @property {Record<string, string[]>} kinds By node; several after an upgrade.
  * @property {Record<string, Record<string, Point[]>>} charts By kind and field, and node.
  * @property {number} origin_us The time from which those of the next three count.
  * @property {Fault[]} faults

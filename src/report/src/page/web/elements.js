@@ -98,6 +98,12 @@ function shortened(text, length) {
 /** Sorts NODE_2 before NODE_10. */
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
+/** The name of a node with its kinds. @param {Attempt} attempt @param {string} name */
+function withKind(attempt, name) {
+  const kinds = Object.hasOwn(attempt.kinds, name) ? attempt.kinds[name] : [];
+  return kinds.length ? `${name} (${kinds.join(' → ')})` : name;
+}
+
 /** Gives a node the same colour everywhere in an attempt. @param {Attempt} attempt */
 function colours(attempt) {
   const names = [...new Set([...Object.keys(attempt.states.Nodes ?? {}), ...attempt.logs.map(log => log.node)])].sort(byName);

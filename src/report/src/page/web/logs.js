@@ -63,9 +63,9 @@ class LogView {
     const sources = [...new Set(this.lines.map(line => line.source))].sort(byName);
     this.boxes = sources.map(value => html('input', { type: 'checkbox', checked: '', value }));
     this.filter = html('input', { id: 'filter', type: 'search', placeholder: 'Filter lines', 'aria-label': 'Filter lines' });
-    const longest = sources.reduce((length, source) => Math.max(length, source.length), 0);
+    const longest = sources.reduce((length, source) => Math.max(length, withKind(attempt, source).length), 0);
     this.list = html('div', { id: 'lines', class: 'box', tabindex: 0, style: `--source: ${Math.min(longest, 20)}ch` });
-    const tools = html('div', { class: 'tools' }, this.boxes.map(box => html('label', { style: this.style(box.value) }, box, box.value)), this.filter);
+    const tools = html('div', { class: 'tools' }, this.boxes.map(box => html('label', { style: this.style(box.value) }, box, withKind(attempt, box.value))), this.filter);
     tools.oninput = () => this.show(this.at);
     const files = attempt.logs.filter(log => log.state !== 'removed');
     this.element = html('section', { id: 'logs' },
@@ -83,7 +83,7 @@ class LogView {
   row({ at, source, text, kind }) {
     return html('div', { class: kind ? `line event ${kind}` : 'line' },
       html('span', { class: 'time' }, offset(this.attempt, at)),
-      html('span', { class: 'source', style: this.style(source) }, source),
+      html('span', { class: 'source', style: this.style(source) }, withKind(this.attempt, source)),
       html('span', { class: 'text' }, shortened(text, LINE_LENGTH_MAX)));
   }
 

@@ -112,7 +112,7 @@ class Timeline {
     const nodes = new Map(Object.entries(Nodes));
     for (const name of [...new Set([...nodes.keys(), ...attempt.events.flatMap(it => it.node ?? [])])].sort(byName)) {
       const colour = (/** @type {string} */ state) => `color-mix(in srgb, var(--${STATE_COLOURS.get(state) ?? 'bad'}) ${state === 'running' ? 35 : 100}%, var(--paper))`;
-      this.drawSpans('Node', name, nodes.get(name) ?? [], colour, state => state !== 'running');
+      this.drawSpans('Node', withKind(attempt, name), nodes.get(name) ?? [], colour, state => state !== 'running');
       this.drawMarks(attempt.events.filter(it => it.node === name), this.y - ROW);
     }
     const general = attempt.events.filter(it => it.node === null);
