@@ -1,12 +1,16 @@
 //! The port to running clusters. Attach providers only find nodes; readiness, identity and permissions are decided by the orchestrator.
 
-use std::{collections::BTreeSet, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use quick_async_trait::async_trait;
 use thiserror::Error;
-use trellis_domain::{CapabilitySet, Credential, Endpoint, NodeName};
+use trellis_domain::{AppName, CapabilitySet, Credential, Endpoint, KindName, NodeName};
 
-use crate::{DynError, NodeOperations};
+use crate::{DynError, NodeOperations, Probe};
 
 /// Finds the nodes of running clusters.
 #[async_trait]
@@ -22,6 +26,45 @@ pub trait AttachProvider: Send + Sync + 'static {
     /// # Errors
     /// The cluster is unknown, or cannot be accessed.
     async fn discover(&self, cluster: &str) -> Result<Discovery, AttachError>;
+
+    /// How Trellis has started `cluster`; `None` if the provider does not know that.
+    ///
+    /// # Errors
+    /// As for [`AttachProvider::discover`].
+    async fn layout(&self, _cluster: &str) -> Result<Option<ClusterLayout>, AttachError> {
+        Ok(None)
+    }
+
+    /// Lets the owner of a cluster with a [layout](AttachProvider::layout) check once whether `node` is ready.
+    ///
+    /// # Errors
+    /// The owner or the node cannot be reached.
+    async fn probe(&self, _cluster: &str, _node: &NodeName) -> Result<Probe, DynError> {
+        Err("the attach provider cannot probe nodes".into())
+    }
+}
+
+/// The application, the kinds and the dependencies of a running cluster.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ClusterLayout {
+    /// The application of its nodes.
+    pub app: AppName,
+    /// Its nodes in any state, with their kinds.
+    pub nodes: BTreeMap<NodeName, Option<KindName>>,
+    /// The running nodes of its dependencies. The provider finds each as the cluster `CLUSTER/NODE`.
+    pub dependencies: BTreeSet<NodeName>,
+}
+
+impl ClusterLayout {
+    /// A cluster without dependencies.
+    pub fn new(app: AppName, nodes: BTreeMap<NodeName, Option<KindName>>) -> Self {
+        Self {
+            app,
+            nodes,
+            dependencies: BTreeSet::new(),
+        }
+    }
 }
 
 /// The result of a discovery.

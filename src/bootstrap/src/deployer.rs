@@ -371,6 +371,14 @@ pub trait NodeControl: NodeOperations {
     /// A failed copy.
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError>;
 
+    /// Copies the data folder of a node that has ended to `target`.
+    ///
+    /// # Errors
+    /// A failed copy, or a backend whose data cannot leave its cluster.
+    async fn collect_data(&self, node: &OwnedNode, _target: &Path) -> Result<(), ProviderError> {
+        Err(NodeAction::Operate(Operation::SaveData).failed(node.name(), CONFINED))
+    }
+
     /// The lines that may tell why a node is not ready.
     async fn telling_lines(&self, node: &NodeName) -> Option<LogTail> {
         Some(explained(

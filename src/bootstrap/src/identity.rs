@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use trellis_clock::timeout;
 use trellis_domain::{
-    Credential, NetworkIdentity, NodeHandle, NodeInventory, NodeSighting, Ownership,
+    Credential, NetworkIdentity, NodeHandle, NodeInventory, NodeName, NodeSighting, Ownership,
 };
 
 use crate::{Application, BootstrapError, DynError, Progress, SelfDescription, in_one_line};
@@ -56,7 +56,7 @@ pub(crate) async fn identify_borrowed(
 ) -> Result<Vec<BorrowedNode>, BootstrapError> {
     let requests = sightings
         .into_iter()
-        .map(|sighting| Ok((standalone_handle(&sighting)?, sighting)))
+        .map(|sighting| Ok((standalone_handle(app, &sighting)?, sighting)))
         .collect::<Result<Vec<_>, BootstrapError>>()?;
     let queried = stream::iter(requests)
         .map(|(node, mut sighting)| async move {
@@ -97,8 +97,24 @@ async fn identify(
 }
 
 /// The handle for a single entry.
-fn standalone_handle(sighting: &NodeSighting) -> Result<NodeHandle, BootstrapError> {
+fn standalone_handle(
+    app: &dyn Application,
+    sighting: &NodeSighting,
+) -> Result<NodeHandle, BootstrapError> {
     let mut inventory = NodeInventory::default();
     inventory.merge([sighting.clone()])?;
+    apply_kind(app, &sighting.name, &mut inventory)?;
     Ok(inventory.node(&sighting.name)?.clone())
+}
+
+/// Gives a borrowed node the kind that was assigned to it, if any.
+pub(crate) fn apply_kind(
+    app: &dyn Application,
+    node: &NodeName,
+    inventory: &mut NodeInventory,
+) -> Result<(), BootstrapError> {
+    if let Some(kind) = app.provisioning().and_then(|it| it.profile(node).kind) {
+        inventory.set_kind(node, Some(kind))?;
+    }
+    Ok(())
 }

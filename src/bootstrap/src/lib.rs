@@ -45,7 +45,9 @@ pub use application::{
     Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
     SelfDescription, Transport,
 };
-pub use attach::{AttachError, AttachProvider, DiscoveredNode, Discovery, MissingNode};
+pub use attach::{
+    AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, MissingNode,
+};
 pub use barrier::{NodeReadiness, ReadinessBarrier, probe_within};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use cluster_hooks::ClusterHooks;

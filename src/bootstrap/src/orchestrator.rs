@@ -26,7 +26,7 @@ use crate::{
     Application, AttachProvider, BootstrapError, ClusterRequest, Deployer, Fleet, InitStage,
     MissingNode, NodeOperations, PlannedOperation, Progress, ReadinessBarrier, SavedData,
     SharedInventory, UnknownField, discovery,
-    identity::{BorrowedNode, identify_borrowed},
+    identity::{BorrowedNode, apply_kind, identify_borrowed},
     is_disk_full, log_file,
     peers::borrowed_peers,
     preflight::{self, check_compatible},
@@ -246,6 +246,9 @@ impl Attempt<'_> {
             for node in spec.sources.managed() {
                 inventory.set_kind(&node.name, fleet.profile(&node.name).kind)?;
             }
+        }
+        for node in borrowed {
+            apply_kind(&*self.request.app, &node.sighting.name, &mut inventory)?;
         }
         for name in silent(&inventory, borrowed) {
             inventory.set_state(&name, NodeState::Unreachable)?;

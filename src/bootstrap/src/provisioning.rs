@@ -30,6 +30,12 @@ pub trait Provisioning: Send + Sync + 'static {
     /// Whether a probe that finds `node` not ready shows that it answers. A failed command does not.
     fn answers_when_not_ready(&self, node: &NodeHandle) -> bool;
 
+    /// Whether the probes of `node` may need its log, its files or its process, which only its owner has.
+    fn is_probed_by_owner(&self, node: &NodeHandle) -> bool {
+        let _ = node;
+        false
+    }
+
     /// Called once, before any node starts.
     fn attach(&self, inventory: &SharedInventory);
 

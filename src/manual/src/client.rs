@@ -10,12 +10,12 @@ use std::{
 use node_http::HttpError;
 use reqwest::RequestBuilder;
 use serde::de::DeserializeOwned;
-use trellis_bootstrap::LogTail;
+use trellis_bootstrap::{LogTail, Probe};
 use trellis_domain::{ClusterName, NodeName};
 
 use crate::{
-    Action, ActionReport, ClientError, ClusterStatus, KnownClusters, NetworkAction, Released,
-    known_clusters,
+    Action, ActionReport, ClientError, ClusterPart, ClusterStatus, KnownClusters, NetworkAction,
+    Released, known_clusters,
     registry::{
         RUN_LINK, check_cluster_version, check_ledgers, check_supervisor, control_socket,
         run_folder,
@@ -98,6 +98,24 @@ impl ClusterClient {
     /// A supervisor that does not answer.
     pub async fn status(&self) -> Result<ClusterStatus, ClientError> {
         self.send(self.http.get("http://supervisor/status")).await
+    }
+
+    /// Its members, and then each dependency. Empty while it starts or ends, and for a supervisor of an earlier release.
+    ///
+    /// # Errors
+    /// A supervisor that does not answer.
+    pub async fn parts(&self) -> Result<Vec<ClusterPart>, ClientError> {
+        match self.send(self.http.get("http://supervisor/parts")).await {
+            Err(ClientError::Refused { .. }) => Ok(Vec::new()),
+            parts => parts,
+        }
+    }
+
+    /// Lets the supervisor check once whether `node` is ready.
+    pub(crate) async fn probe(&self, node: &NodeName) -> Result<Probe, ClientError> {
+        let url = format!("http://supervisor/nodes/{node}/probe");
+        let problem: Option<String> = self.send(self.http.get(url)).await?;
+        Ok(problem.map_or(Probe::Ready, Probe::NotYet))
     }
 
     /// Executes `action` and waits for the result.

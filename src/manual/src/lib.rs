@@ -6,6 +6,7 @@ mod client;
 mod error;
 mod events;
 mod messages;
+mod paused;
 mod provider;
 mod registry;
 mod server;
@@ -15,9 +16,15 @@ mod supervisor;
 pub use client::ClusterClient;
 pub use error::{ClientError, UpError};
 pub use messages::{
-    Action, ActionReport, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
+    Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
 };
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
 pub use supervisor::{UpOptions, UpRequest, up, up_with};
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::paused::share;
+}

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_domain::{AppName, CapabilitySet, ClusterName, Endpoint, NodeName, Operation};
+use trellis_domain::{
+    AppName, CapabilitySet, ClusterName, Endpoint, NodeKinds, NodeName, Operation,
+};
 use trellis_network::NetworkFault;
 
 /// An operation on a node.
@@ -120,8 +122,20 @@ pub struct ClusterStatus {
     pub app: AppName,
     /// Its nodes; empty during the start.
     pub nodes: Vec<NodeStatus>,
-    /// Its nodes as a text table.
+    /// Its nodes and dependencies as a text table.
     pub table: String,
+}
+
+/// The members of a cluster, or one of its dependencies.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ClusterPart {
+    /// The application of its nodes.
+    pub app: AppName,
+    /// Its nodes.
+    pub nodes: Vec<NodeStatus>,
+    /// The kinds of those that have one.
+    pub kinds: NodeKinds,
 }
 
 /// The state of a node according to its supervisor.

@@ -3,13 +3,18 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
+use tokio::time::timeout;
 use trellis_bootstrap::{
-    AttachError, AttachProvider, DiscoveredNode, Discovery, Instance, LogTail, MissingNode,
-    NodeAction, NodeOperations, ProviderError, StopReport, in_one_line,
+    AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, DynError, Instance,
+    LogTail, MissingNode, NodeAction, NodeOperations, Probe, ProviderError, StopReport,
+    in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 
-use crate::{Action, ActionReport, ClientError, ClusterClient, NodeStatus, Phase};
+use crate::{Action, ActionReport, ClientError, ClusterClient, ClusterPart, NodeStatus, Phase};
+
+/// The deadline for a supervisor, whose process may be suspended.
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// Attaches to clusters that `trellis up` keeps. Their nodes are borrowed; only `trellis down` ends them.
 #[derive(Debug, Clone)]
@@ -36,6 +41,43 @@ impl UpClusters {
         self.client = client.into();
         self
     }
+
+    /// The client for `NAME` or `NAME/DEPENDENCY`.
+    fn find(&self, cluster: &str) -> Result<ClusterClient, AttachError> {
+        let name = cluster.split('/').next().unwrap_or(cluster).parse();
+        let name = name.map_err(|error| unknown(cluster, in_one_line(&error)))?;
+        ClusterClient::find(&self.state, Some(&name), &self.client).map_err(|error| match error {
+            ClientError::NotUp { .. } | ClientError::Killed { .. } => {
+                unknown(cluster, error.to_string())
+            }
+            error => inaccessible(cluster, error),
+        })
+    }
+}
+
+/// The part that `cluster` names.
+fn part_of<'a>(cluster: &str, parts: &'a [ClusterPart]) -> Option<&'a ClusterPart> {
+    let (members, dependencies) = parts.split_first()?;
+    let Some((_, name)) = cluster.rsplit_once('/') else {
+        return Some(members);
+    };
+    dependencies
+        .iter()
+        .find(|part| part.nodes.iter().any(|node| node.name.as_str() == name))
+}
+
+fn unknown(cluster: &str, hint: String) -> AttachError {
+    AttachError::UnknownCluster {
+        cluster: cluster.to_owned(),
+        hint,
+    }
+}
+
+fn inaccessible(cluster: &str, error: impl Into<DynError>) -> AttachError {
+    AttachError::Failed {
+        cluster: cluster.to_owned(),
+        source: error.into(),
+    }
 }
 
 #[async_trait]
@@ -55,28 +97,21 @@ impl AttachProvider for UpClusters {
     }
 
     async fn discover(&self, cluster: &str) -> Result<Discovery, AttachError> {
-        let unknown = |hint: String| AttachError::UnknownCluster {
-            cluster: cluster.to_owned(),
-            hint,
-        };
-        let failed = |error: ClientError| AttachError::Failed {
-            cluster: cluster.to_owned(),
-            source: error.into(),
-        };
-        let name = cluster.parse();
-        let name = name.map_err(|error| unknown(in_one_line(&error)))?;
-        let client = match ClusterClient::find(&self.state, Some(&name), &self.client) {
-            Err(error @ (ClientError::NotUp { .. } | ClientError::Killed { .. })) => {
-                return Err(unknown(error.to_string()));
-            }
-            found => found.map_err(failed)?,
-        };
+        let failed = |error: ClientError| inaccessible(cluster, error);
+        let client = self.find(cluster)?;
+        let name = client.name();
         let status = client.status().await.map_err(failed)?;
         if status.phase != Phase::Running {
-            return Err(unknown(format!("{name} is starting or ending")));
+            return Err(unknown(cluster, format!("{name} is starting or ending")));
         }
-        let nodes = status.nodes.into_iter();
-        let (running, down): (Vec<_>, Vec<_>) = nodes.partition(|node| node.is_running);
+        let nodes = if cluster.contains('/') {
+            let parts = client.parts().await.map_err(failed)?;
+            let lacking = || unknown(cluster, format!("{name} has no such dependency"));
+            part_of(cluster, &parts).ok_or_else(lacking)?.nodes.clone()
+        } else {
+            status.nodes
+        };
+        let (running, down): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.is_running);
         let discovered = |node: NodeStatus| DiscoveredNode {
             name: node.name,
             endpoints: node.endpoints.into_iter().collect(),
@@ -92,6 +127,31 @@ impl AttachProvider for UpClusters {
             missing: down.into_iter().map(missing).collect(),
             operations: Some(Arc::new(UpOperations(client))),
         })
+    }
+
+    async fn layout(&self, cluster: &str) -> Result<Option<ClusterLayout>, AttachError> {
+        let client = self.find(cluster)?;
+        let parts = timeout(ANSWER_WITHIN, client.parts())
+            .await
+            .map_err(|_| inaccessible(cluster, format!("no answer within {ANSWER_WITHIN:?}")))?
+            .map_err(|error| inaccessible(cluster, error))?;
+        let Some(part) = part_of(cluster, &parts) else {
+            return Ok(None);
+        };
+        let with_kind =
+            |node: &NodeStatus| (node.name.clone(), part.kinds.get(&node.name).cloned());
+        let mut layout =
+            ClusterLayout::new(part.app.clone(), part.nodes.iter().map(with_kind).collect());
+        let needed = parts[1..].iter().flat_map(|it| &it.nodes);
+        let needed =
+            needed.filter(|node| node.is_running && !layout.nodes.contains_key(&node.name));
+        layout.dependencies = needed.map(|node| node.name.clone()).collect();
+        Ok(Some(layout))
+    }
+
+    async fn probe(&self, cluster: &str, node: &NodeName) -> Result<Probe, DynError> {
+        let client = self.find(cluster)?;
+        Ok(client.probe(node).await?)
     }
 }
 

@@ -11,14 +11,19 @@ use axum::{
 use serde::Deserialize;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{Progress, in_one_line};
+use trellis_bootstrap::{Probe, Progress, in_one_line};
 use trellis_domain::{
-    AppName, CapabilitySet, ClusterName, NodeHandle, NodeName, NodeState, Ownership,
+    AppName, CapabilitySet, ClusterName, NodeHandle, NodeKinds, NodeName, NodeState, Ownership,
 };
-use trellis_report::inventory_table;
-use trellis_runtime::{Cluster, Fault as _, OperationError};
+use trellis_report::nodes_table;
+use trellis_runtime::{
+    __private::{Dependencies as _, all_clusters, all_nodes},
+    Cluster, Fault as _, OperationError,
+};
 
-use crate::{Action, ActionReport, ClusterStatus, NetworkAction, NodeStatus, Phase, Released};
+use crate::{
+    Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
+};
 
 /// The number of shown log lines of a node that ended by itself.
 const LAST_LINES: usize = 5;
@@ -50,6 +55,8 @@ pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
         .route("/status", get(status))
         .route("/nodes/{node}", post(act))
         .route("/nodes/{node}/log", get(log))
+        .route("/nodes/{node}/probe", get(probe))
+        .route("/parts", get(parts))
         .route("/network", post(network))
         .route("/down", post(down))
         .with_state(supervisor)
@@ -63,10 +70,24 @@ impl Supervisor {
     /// The cluster, while it can be used.
     fn cluster(&self) -> Result<Cluster, (StatusCode, String)> {
         match &*self.stage.borrow() {
+            _ if self.end.is_cancelled() => Err(refuse(format!("{} is being ended", self.name))),
             (Phase::Running, Some(cluster)) => Ok(cluster.clone()),
-            (Phase::Ending, _) => Err(refuse(format!("{} is being ended", self.name))),
             _ => Err(refuse(format!("{} is not ready yet", self.name))),
         }
+    }
+
+    /// The cluster that has `node`: that of the members, or that of a dependency.
+    fn cluster_of(&self, node: &NodeName) -> Result<Cluster, (StatusCode, String)> {
+        let cluster = self.cluster()?;
+        let found = cluster.of_node(node);
+        found.node(node).map_err(|mut unknown| {
+            unknown.known = all_nodes(&cluster)
+                .iter()
+                .map(|it| it.name().clone())
+                .collect();
+            refuse(unknown.to_string())
+        })?;
+        Ok(found.clone())
     }
 
     /// Reports a request with the client that sent it.
@@ -83,11 +104,8 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
     let mut nodes = Vec::new();
     let mut table = String::new();
     if let Some(cluster) = &cluster {
-        let inventory = cluster.inventory().snapshot();
-        table = inventory_table(&inventory);
-        for node in inventory.nodes() {
-            nodes.push(node_status(cluster, node).await);
-        }
+        table = nodes_table(&all_nodes(cluster));
+        nodes = part(cluster).await.nodes;
     }
     Json(ClusterStatus {
         name: supervisor.name.clone(),
@@ -99,6 +117,42 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
         nodes,
         table,
     })
+}
+
+async fn parts(State(supervisor): Shared) -> ApiResult<Vec<ClusterPart>> {
+    let cluster = supervisor.cluster()?;
+    let mut parts = Vec::new();
+    for cluster in all_clusters(&cluster) {
+        parts.push(part(cluster).await);
+    }
+    Ok(Json(parts))
+}
+
+async fn part(cluster: &Cluster) -> ClusterPart {
+    let mut nodes = Vec::new();
+    let mut kinds = NodeKinds::new();
+    for node in cluster.inventory().snapshot().nodes() {
+        nodes.push(node_status(cluster, node).await);
+        kinds.extend(node.kind.clone().map(|kind| (node.name().clone(), kind)));
+    }
+    let app = cluster.spec().app.clone();
+    ClusterPart { app, nodes, kinds }
+}
+
+/// Why a node that answers is not ready; nothing if it is.
+async fn probe(State(supervisor): Shared, Path(node): Path<NodeName>) -> ApiResult<Option<String>> {
+    let cluster = supervisor.cluster_of(&node)?;
+    let node = cluster
+        .node(&node)
+        .map_err(|error| refuse(error.to_string()))?;
+    if !node.state.is_running() {
+        return Err(refuse(format!("{node} is {}", node.state)));
+    }
+    match cluster.app().probe(&node).await {
+        Ok(Probe::Ready) => Ok(Json(None)),
+        Ok(Probe::NotYet(seen)) => Ok(Json(Some(seen))),
+        Err(error) => Err(refuse(in_one_line(&*error))),
+    }
 }
 
 async fn node_status(cluster: &Cluster, node: &NodeHandle) -> NodeStatus {
@@ -138,7 +192,7 @@ async fn log(
     Path(node): Path<NodeName>,
     Query(query): Query<LogQuery>,
 ) -> ApiResult<(String, Vec<String>)> {
-    let cluster = supervisor.cluster()?;
+    let cluster = supervisor.cluster_of(&node)?;
     let tail = cluster
         .log_tail(&node, query.lines.min(LOG_LINES_MAX))
         .await;
@@ -152,7 +206,7 @@ async fn act(
     headers: HeaderMap,
     Json(action): Json<Action>,
 ) -> ApiResult<ActionReport> {
-    let cluster = supervisor.cluster()?;
+    let cluster = supervisor.cluster_of(&node)?;
     let operation = action.operation();
     let changes = match &action {
         Action::Restart { with } if !with.is_empty() => format!(" with {with:?}"),

@@ -17,9 +17,10 @@ use trellis_bootstrap::{
 use trellis_domain::{
     ClusterName, NodeKinds, NodeName, Ownership, RunId, ScenarioSpec, VerdictKind,
 };
-use trellis_report::inventory_table;
+use trellis_report::nodes_table;
 use trellis_runtime::{
-    Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest, SingleScenario,
+    __private::all_nodes, Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest,
+    SingleScenario,
 };
 
 use crate::{
@@ -30,7 +31,7 @@ use crate::{
 };
 
 /// How long clients may take to receive their last response.
-const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
 /// The arguments of a supervisor.
 pub struct UpRequest {
@@ -161,7 +162,7 @@ fn check_name(request: &UpRequest, id: &RunId) -> Result<(), UpError> {
 }
 
 /// Serves clients until `stop`, then completes the open requests.
-fn serve(
+pub(crate) fn serve(
     folder: &Path,
     supervisor: &Arc<Supervisor>,
     stop: CancellationToken,
@@ -256,7 +257,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
     for unknown in cluster.unknown() {
         progress.note(&format!("unknown: {unknown}"));
     }
-    let table = inventory_table(&cluster.inventory().snapshot());
+    let table = nodes_table(&all_nodes(cluster));
     progress.note(&format!("{} is up\n{table}", request.name));
     for cluster in owned.all() {
         let report = events::report_changes(cluster.clone(), Arc::clone(progress));
@@ -268,9 +269,14 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
     request.end.cancelled().await;
     let ending = (Phase::Ending, Some(cluster.clone()));
     supervisor.stage.send_replace(ending);
-    let nodes = cluster.inventory().snapshot();
+    released(cluster)
+}
+
+/// What the end of `cluster` does to its nodes.
+pub(crate) fn released(cluster: &Cluster) -> Released {
+    let nodes = all_nodes(cluster);
     let names = |ownership: Ownership| -> Vec<NodeName> {
-        let nodes = nodes.nodes().filter(|node| node.ownership == ownership);
+        let nodes = nodes.iter().filter(|node| node.ownership == ownership);
         nodes.map(|node| node.name().clone()).collect()
     };
     Released {

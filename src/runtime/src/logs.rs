@@ -130,6 +130,18 @@ impl NodeLogs {
         }
     }
 
+    /// While the nodes still run: records the alarms so far as incidents, and keeps the summaries.
+    pub(crate) async fn report_so_far(&self, journal: &Journal) {
+        self.catch_up().await;
+        let digests = self.digests();
+        for (node, digest) in &digests {
+            for lines in &digest.alarms {
+                journal.add_incident(alarm(node, lines));
+            }
+        }
+        journal.keep_logs(digests);
+    }
+
     /// After the nodes have ended: reads all logs to their end, records the alarms as incidents, and shortens long logs.
     ///
     /// Alarms become incidents only now, because a node that was started again on other ports begins a new log, and alarms in the old one do not count.

@@ -1,5 +1,6 @@
 //! A run: the checked backend, the ledger, the folder, the event log and the reports that its clusters share.
 
+mod attached;
 mod clusters;
 mod single;
 

@@ -26,7 +26,7 @@ use crate::{
     copies::Copies,
     damage,
     deployer::{BACKEND, unusable},
-    files::{At as _, FileError, copy_public},
+    files::{At as _, FileError, copy_folder, copy_public},
     folder::{self, ClusterFolder},
     label::Label,
     members::Transition,
@@ -487,6 +487,15 @@ impl NodeControl for LocalControl {
         let copy = node.blocking(move |node| Ok(copy_public(&node.folder.config(), &target)?));
         copy.await
             .map_err(|error| NodeAction::Collect.failed(name, error))
+    }
+
+    async fn collect_data(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
+        let name = node.name();
+        let target = target.to_owned();
+        let action = NodeAction::Operate(Operation::SaveData);
+        let node = self.nodes.find(action, name)?;
+        let copy = node.blocking(move |node| Ok(copy_folder(&node.data(), &target)?));
+        copy.await.map_err(|error| action.failed(name, error))
     }
 
     async fn teardown(&self) -> Result<(), ProviderError> {

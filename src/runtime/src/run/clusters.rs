@@ -14,7 +14,7 @@ use trellis_domain::{
     KindName, ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec,
 };
 
-use super::Run;
+use super::{Run, attached};
 use crate::{Cluster, Journal, Timeline};
 
 /// An application of which one node starts before the cluster that needs it.
@@ -129,6 +129,7 @@ impl ClusterPlan {
             external: Vec::new(),
         };
         let mut spec = ScenarioSpec::new(app.name().clone(), sources);
+        attached::borrow_like(&self.spec, &mut spec, &dependency.nodes());
         spec.ready_within = spec.ready_within.max(self.spec.ready_within);
         let (id, folder) = (
             format!("{}-n{number}", self.id),
@@ -208,10 +209,16 @@ impl Run {
             .timeline
             .get_or_insert_with(|| Timeline::new(journal))
             .clone();
-        // Borrowed nodes have their own.
-        if !plan.dependencies.is_empty() && !plan.spec.sources.managed().is_empty() {
+        let owner = self.follow_layout(&mut plan).await?;
+        // The dependencies of other borrowed nodes are unknown.
+        let has_dependencies = owner.is_some() || !plan.spec.sources.managed().is_empty();
+        if has_dependencies && !plan.dependencies.is_empty() {
             let nodes = self.boot_dependencies(owned, &mut plan, journal).await?;
             plan.app = plan.app.with_dependencies(&nodes).unwrap_or(plan.app);
+            attached::keep_own_opt_ins(&mut plan);
+        }
+        if let Some(owner) = owner {
+            plan.app = owner.probing(plan.app);
         }
         let progress = Arc::clone(self.progress_of(&plan));
         let request = BootstrapRequest {

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 use clap::Args;
 use serde_json::{Value, json};
 use trellis_domain::{ClusterName, NodeName};
-use trellis_manual::{ClientError, ClusterClient, ClusterStatus, Phase, Released, known_clusters};
+use trellis_manual::{
+    ClientError, ClusterClient, ClusterPart, ClusterStatus, NodeStatus, Phase, Released,
+    known_clusters,
+};
 
 use super::{
     ClusterArguments, StateArguments, Trellis, block_on,
@@ -33,15 +36,19 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
         vec![name.clone()]
     } else {
         let known = known_clusters(&state)?;
-        let up = known.up.into_iter().map(|(name, _)| name);
-        let killed = known.killed.into_iter().map(|(name, _)| name);
-        up.chain(killed).collect()
+        let mut names: Vec<_> = known.up.into_iter().map(|(name, _)| name).collect();
+        for (name, _) in known.killed {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        names
     };
     let mut clusters = Vec::new();
     for name in names {
         let status = block_on(async {
             let client = ClusterClient::find(&state, Some(&name), "trellis")?;
-            client.status().await
+            Ok::<_, ClientError>((client.status().await?, client.parts().await?))
         })?;
         clusters.push((name, status));
     }
@@ -57,23 +64,42 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
 }
 
 /// A cluster, or why its state is unknown.
-type StatusEntry = (ClusterName, Result<ClusterStatus, ClientError>);
+type StatusEntry = (
+    ClusterName,
+    Result<(ClusterStatus, Vec<ClusterPart>), ClientError>,
+);
+
+fn dependencies(parts: &[ClusterPart]) -> impl Iterator<Item = &NodeStatus> {
+    parts.iter().skip(1).flat_map(|part| &part.nodes)
+}
+
+fn node_json(node: &NodeStatus, parts: &[ClusterPart]) -> Value {
+    // Without keys in addresses.
+    let endpoints = node.endpoints.iter();
+    let endpoints: BTreeMap<&str, String> = endpoints
+        .map(|endpoint| (endpoint.name().as_str(), endpoint.url().to_string()))
+        .collect();
+    let mut value = json!(node);
+    value["endpoints"] = json!(endpoints);
+    value["kind"] = json!(parts.iter().find_map(|part| part.kinds.get(&node.name)));
+    value
+}
 
 fn as_json(state: &Path, (name, status): &StatusEntry) -> Value {
     match status {
-        Ok(status) => {
+        Ok((status, parts)) => {
             let mut value = json!(status);
             if let Some(fields) = value.as_object_mut() {
                 fields.remove("table");
             }
-            for (index, node) in status.nodes.iter().enumerate() {
-                // Without keys in addresses.
-                let endpoints = node.endpoints.iter();
-                let endpoints: BTreeMap<&str, String> = endpoints
-                    .map(|endpoint| (endpoint.name().as_str(), endpoint.url().to_string()))
-                    .collect();
-                value["nodes"][index]["endpoints"] = json!(endpoints);
-            }
+            value["nodes"] = status
+                .nodes
+                .iter()
+                .map(|node| node_json(node, parts))
+                .collect();
+            value["dependencies"] = dependencies(parts)
+                .map(|node| node_json(node, parts))
+                .collect();
             super::legacy::complete_status(state, status, &mut value);
             value
         }
@@ -82,7 +108,7 @@ fn as_json(state: &Path, (name, status): &StatusEntry) -> Value {
 }
 
 fn as_text((name, status): &StatusEntry) -> String {
-    let status = match status {
+    let (status, parts) = match status {
         Ok(status) => status,
         Err(error) => return format!("{name}: {error}"),
     };
@@ -94,7 +120,12 @@ fn as_text((name, status): &StatusEntry) -> String {
     let age = humantime::format_duration(Duration::from_secs(status.up_for_seconds));
     let (app, spec, pid, table) = (&status.app, &status.spec, status.pid, &status.table);
     let mut text = format!("{name} {phase} ({app} from {spec}, for {age}, pid {pid})\n{table}");
-    for node in status.nodes.iter().filter(|node| !node.log.is_empty()) {
+    for node in status
+        .nodes
+        .iter()
+        .chain(dependencies(parts))
+        .filter(|node| !node.log.is_empty())
+    {
         text = format!(
             "{text}\nlast log lines of {}:\n  | {}",
             node.name,

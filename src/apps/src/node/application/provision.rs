@@ -60,6 +60,13 @@ impl Provisioning for FileApp {
         !probes.any(|it| matches!(it, Ready::Answers(request, _) if request.port().is_none()))
     }
 
+    fn is_probed_by_owner(&self, node: &NodeHandle) -> bool {
+        let probes = &self.file.of_kind(node.kind.as_ref()).ready;
+        probes.is_empty()
+            || probes.iter().any(|it| matches!(it, Ready::Logged(_)))
+            || !self.answers_when_not_ready(node)
+    }
+
     fn attach(&self, inventory: &SharedInventory) {
         self.cluster.attach(inventory);
     }

@@ -1,0 +1,72 @@
+//! Serves the cluster of a paused scenario to the commands of `trellis up`. The scenario remains its owner.
+
+use std::{fs, os::unix::fs::symlink, path::Path, sync::Arc, time::Instant};
+
+use futures::future::BoxFuture;
+use tokio::{sync::watch, time::timeout};
+use tokio_util::sync::CancellationToken;
+use trellis_bootstrap::{DynError, RunLedger};
+use trellis_domain::ClusterName;
+use trellis_runtime::{Cluster, Run};
+
+use crate::{
+    Phase, known_clusters,
+    registry::{RUN_LINK, new_run, run_folder},
+    server::Supervisor,
+    supervisor::{DRAIN_WITHIN, released, serve},
+};
+
+const NAME: &str = "failed";
+
+/// Lists `cluster` in the state folder. `trellis down` cancels `end`.
+///
+/// Returns its name, and a future that removes the entry. Await that after the release of the cluster.
+pub fn share(
+    cluster: &Cluster,
+    run: &Run,
+    state: &Path,
+    scenario: String,
+    end: CancellationToken,
+) -> Result<(ClusterName, BoxFuture<'static, ()>), DynError> {
+    let name = free_name(state)?;
+    // It only reserves the name. The nodes are in the ledger of `run`.
+    let ledger = RunLedger::open(state, new_run(&name)?)?;
+    let folder = run_folder(state, ledger.run());
+    let supervisor = Arc::new(Supervisor {
+        name: name.clone(),
+        spec: scenario,
+        app: cluster.spec().app.clone(),
+        started_at: Instant::now(),
+        stage: watch::Sender::new((Phase::Running, Some(cluster.clone()))),
+        released: watch::Sender::new(None),
+        end,
+        progress: Arc::clone(cluster.progress()),
+    });
+    let stop_serving = CancellationToken::new();
+    let serving =
+        serve(&folder, &supervisor, stop_serving.clone()).inspect_err(|_| drop(ledger.close()))?;
+    // Without the link, only `ClusterClient::run_folder` fails.
+    let _ = symlink(run.folder().path(), folder.join(RUN_LINK));
+    let released = released(cluster);
+    let withdraw = async move {
+        // If these fail, `trellis clean` removes the files.
+        drop(fs::remove_dir_all(&folder));
+        drop(ledger.close());
+        supervisor.released.send_replace(Some(released));
+        stop_serving.cancel();
+        let _ = timeout(DRAIN_WITHIN, serving).await;
+    };
+    Ok((name, Box::pin(withdraw)))
+}
+
+/// Other runs may be paused too.
+fn free_name(state: &Path) -> Result<ClusterName, DynError> {
+    let up = known_clusters(state)?.up;
+    let mut name = NAME.to_owned();
+    let mut number = 1;
+    while up.iter().any(|(taken, _)| taken.as_str() == name) {
+        number += 1;
+        name = format!("{NAME}-{number}");
+    }
+    Ok(name.parse()?)
+}

@@ -1,0 +1,174 @@
+//! An attached cluster that Trellis has started elsewhere keeps its kinds and dependencies.
+
+use std::{path::Path, sync::Arc};
+
+use quick_async_trait::async_trait;
+use trellis_bootstrap::{
+    Application, ArtifactFile, AttachProvider, BootstrapError, ClusterLayout, DynError, NodePlan,
+    PeerPlan, PortAccess, Probe, SelfDescription, assign_kind, delegate_application,
+};
+use trellis_domain::{AttachSpec, NodeHandle, NodeName, OptIns, ScenarioSources, ScenarioSpec};
+
+use super::{ClusterPlan, Run};
+
+/// The process that has started an attached cluster.
+#[derive(Clone)]
+pub(super) struct Owner {
+    provider: Arc<dyn AttachProvider>,
+    cluster: String,
+    layout: ClusterLayout,
+}
+
+/// An application that leaves a probe to the owner if a borrower cannot run it, such as one for a log line.
+struct ProbedByOwner {
+    app: Arc<dyn Application>,
+    owner: Owner,
+}
+
+impl Run {
+    /// Gives `plan` the kinds of its attached cluster, and only the dependencies that run there. `None` if the cluster has no known layout, or another application.
+    pub(super) async fn follow_layout(
+        &self,
+        plan: &mut ClusterPlan,
+    ) -> Result<Option<Owner>, BootstrapError> {
+        let ScenarioSources::Attached { attach, .. } = &plan.spec.sources else {
+            return Ok(None);
+        };
+        let Some(provider) = self
+            .request
+            .attach
+            .iter()
+            .find(|it| it.name() == attach.provider)
+        else {
+            return Ok(None);
+        };
+        let layout = provider.layout(&attach.cluster);
+        let layout = self.request.cancel.run_until_cancelled(layout).await;
+        let layout = layout
+            .unwrap_or(Ok(None))
+            .map_err(|source| BootstrapError::Attach {
+                attach: attach.to_string(),
+                source,
+            })?;
+        let Some(layout) = layout.filter(|it| it.app == plan.spec.app) else {
+            return Ok(None);
+        };
+        // The borrower may have a simpler file for the same application, without these kinds.
+        if let Some(trial) = plan.app.for_cluster(&plan.logs, PortAccess::Proxy) {
+            for (node, kind) in &layout.nodes {
+                if let Some(kind) = kind
+                    && assign_kind(&*trial, node, kind).is_ok()
+                {
+                    plan.kinds.insert(node.clone(), kind.clone());
+                }
+            }
+        }
+        let progress = plan.progress.as_ref().unwrap_or(&self.request.progress);
+        plan.dependencies.retain(|dependency| {
+            let missing = dependency
+                .nodes()
+                .pop()
+                .filter(|node| !layout.dependencies.contains(node));
+            if let Some(node) = &missing {
+                progress.note(&format!(
+                    "{node} is not running in the cluster {attach}; continuing without it"
+                ));
+            }
+            missing.is_none()
+        });
+        Ok(Some(Owner {
+            provider: Arc::clone(provider),
+            cluster: attach.cluster.clone(),
+            layout,
+        }))
+    }
+}
+
+impl Owner {
+    /// `app`, whose probes this owner runs where necessary.
+    pub(super) fn probing(self, app: Arc<dyn Application>) -> Arc<dyn Application> {
+        Arc::new(ProbedByOwner { app, owner: self })
+    }
+}
+
+/// Makes the cluster of a `dependency` with these `nodes` a borrowed one, if the cluster that needs it is attached. Its own node is the last.
+pub(super) fn borrow_like(
+    dependent: &ScenarioSpec,
+    dependency: &mut ScenarioSpec,
+    nodes: &[NodeName],
+) {
+    if let ScenarioSources::Attached { attach, .. } = &dependent.sources
+        && let Some(node) = nodes.last()
+    {
+        dependency.sources = ScenarioSources::Attached {
+            attach: AttachSpec {
+                provider: attach.provider.clone(),
+                cluster: format!("{}/{node}", attach.cluster),
+            },
+            external: Vec::new(),
+        };
+        dependency.opt_ins = opt_ins_of(dependent, |name| nodes.contains(name));
+    }
+}
+
+/// Removes the opt-ins that name a dependency, which is not in the inventory of `plan`.
+pub(super) fn keep_own_opt_ins(plan: &mut ClusterPlan) {
+    let needed: Vec<NodeName> = plan
+        .dependencies
+        .iter()
+        .flat_map(super::Dependency::nodes)
+        .collect();
+    plan.spec.opt_ins = opt_ins_of(&plan.spec, |name| !needed.contains(name));
+}
+
+fn opt_ins_of(spec: &ScenarioSpec, is_wanted: impl Fn(&NodeName) -> bool) -> OptIns {
+    let mut wanted = OptIns::default();
+    for (name, capabilities) in spec.opt_ins.iter().filter(|(name, _)| is_wanted(name)) {
+        for capability in capabilities.iter() {
+            wanted.allow(name.clone(), capability);
+        }
+    }
+    wanted
+}
+
+#[async_trait]
+impl Application for ProbedByOwner {
+    delegate_application!(app: name, capabilities, ports, command, config_artifact, provisioning, hooks, log_alarms);
+
+    fn artifacts(
+        &self,
+        node: &NodePlan,
+        peers: &[PeerPlan],
+    ) -> Result<Vec<ArtifactFile>, DynError> {
+        self.app.artifacts(node, peers)
+    }
+
+    fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
+        Some(
+            self.owner
+                .clone()
+                .probing(self.app.for_cluster(logs, access)?),
+        )
+    }
+
+    async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        let Owner {
+            provider,
+            cluster,
+            layout,
+        } = &self.owner;
+        let needs_owner = self
+            .app
+            .provisioning()
+            .is_some_and(|it| it.is_probed_by_owner(node));
+        if needs_owner && layout.nodes.contains_key(node.name()) {
+            provider.probe(cluster, node.name()).await
+        } else {
+            self.app.probe(node).await
+        }
+    }
+
+    async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        self.app.identify(node).await
+    }
+}
