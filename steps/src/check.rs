@@ -36,7 +36,7 @@ use crate::world::{ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, retain_scen
 
 pub use load::selection::{Selection, SelectionError, TagFilter};
 pub(crate) use own_phrases::OwnPhrases;
-pub(crate) use plan::snapshots::SnapshotStore;
+pub(crate) use plan::{against::Against, snapshots::SnapshotStore};
 pub use problem::Problem;
 
 /// The properties of the suite that the check needs.
@@ -120,18 +120,20 @@ pub fn check(
     selection: &Selection,
     facts: &SuiteFacts,
 ) -> Result<SuiteCheck, SelectionError> {
-    check_with(root, selection, facts, SnapshotStore::default())
+    check_with(root, selection, facts, SnapshotStore::default(), None)
 }
 
-/// Like [`check`], for a run that keeps its snapshots in `snapshots`.
+/// Like [`check`], for a run that keeps its snapshots in `snapshots`, and may run `against` a cluster that is up.
 pub(crate) fn check_with(
     root: &Path,
     selection: &Selection,
     facts: &SuiteFacts,
     snapshots: SnapshotStore,
+    against: Option<Against>,
 ) -> Result<SuiteCheck, SelectionError> {
     let mut problems = Problems::default();
     let mut lookup = Lookup::new(snapshots);
+    lookup.against = against;
     for app in &facts.apps {
         let file = app
             .registered

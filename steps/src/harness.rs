@@ -2,6 +2,7 @@
 //!
 //! The phases are: options, check, preparation, run, summary.
 
+mod against;
 mod annotations;
 mod board;
 mod bundle;
@@ -13,9 +14,11 @@ mod glue;
 mod hooks;
 #[doc(hidden)]
 pub mod legacy;
+mod log_lines;
 mod memory;
 mod missing;
 mod options;
+pub(crate) mod pause;
 pub(crate) mod phrases;
 pub(crate) mod play;
 mod prepare;
@@ -41,7 +44,7 @@ use trellis_settings::{RunSettings, Settings, TomlError};
 
 use self::{options::HarnessOptions, screen::Screen};
 use crate::{
-    check::SelectionError,
+    check::{Against, SelectionError},
     world::{SuiteApp, SuiteApps},
 };
 
@@ -82,6 +85,9 @@ pub struct Harness {
     attach: Vec<MakeProviders>,
     cluster_files: Option<Arc<dyn ClusterFiles>>,
     publisher: Option<Publisher>,
+    share_paused: Option<pause::Share>,
+    /// The cluster of `--against`, once it is found.
+    against: Option<Against>,
     target: PathBuf,
     command: &'static str,
     is_standalone: bool,
@@ -123,6 +129,10 @@ enum HarnessError {
     NoPublisher,
     #[error("--inside needs `trellis test`, built with --all-features")]
     NoLauncher,
+    #[error("cannot use --against: {0}")]
+    Against(String),
+    #[error("--keep-data cannot copy data out of {0}; use --on local, or --pause-on-failure")]
+    ConfinedData(&'static str),
     #[error("{0}")]
     Broken(StepError),
 }
@@ -141,6 +151,8 @@ impl Harness {
             attach: Vec::new(),
             cluster_files: None,
             publisher: None,
+            share_paused: None,
+            against: None,
             target: PathBuf::from("target/trellis"),
             command: COMMAND,
             is_standalone: false,
@@ -268,7 +280,8 @@ impl Harness {
             Ok(settings) => settings,
             Err(error) => return refuse(error, "settings", &options.run),
         };
-        self.load_apps(&options)
+        self.find_against(&mut options, &settings)
+            .and_then(|()| self.load_apps(&options))
             .and_then(|()| self.execute(&options, settings, &screen))
             .unwrap_or_else(|error| {
                 if let HarnessError::Application(FindError::File(error)) = error {

@@ -40,6 +40,7 @@ pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, 
 /// For the command and the tests of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::harness::pause::share_paused_with;
     pub use crate::harness::{
         editor::{EDITOR_FILE, editor_file},
         play::play,

@@ -1,5 +1,6 @@
 //! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
+pub(super) mod against;
 mod chains;
 mod checkpoints;
 mod companions;
@@ -51,6 +52,7 @@ pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
     /// The phrases of the file of each application.
     pub(super) own: HashMap<AppName, Arc<OwnPhrases>>,
+    pub(super) against: Option<against::Against>,
     samples: Samples,
     refusals: Refusals,
     snapshots: SnapshotStore,
@@ -216,6 +218,12 @@ impl Planner<'_> {
         if let Ok((effects, own_effect)) = &effects {
             self.follow_faults(effects, own_effect.as_ref(), step);
             self.plan_marks(definition, own_effect.as_ref(), &arguments);
+            if let Some(against) = &lookup.against
+                && self.plan_against(against, effects, own_effect.as_ref(), step)
+            {
+                self.focus = dependencies::Focus::default();
+                return Some(definition);
+            }
         }
         if !definition.is_shipped() {
             self.kinds.clear();

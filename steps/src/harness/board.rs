@@ -43,6 +43,8 @@ struct State {
     printed_at: Instant,
     /// The attempts that have ended, and those of them that failed.
     attempts: (usize, usize),
+    /// The attempts that wait for their turn, or for room in the node budget.
+    queued: usize,
 }
 
 struct Entry {
@@ -76,6 +78,7 @@ impl Board {
             headings: Vec::new(),
             printed_at: now,
             attempts: (0, 0),
+            queued: 0,
         };
         Self {
             screen,
@@ -85,6 +88,14 @@ impl Board {
 
     pub(super) fn width(&self) -> Option<usize> {
         self.screen.width()
+    }
+
+    /// Counts an attempt as queued during `wait`.
+    pub(super) async fn queued<T>(&self, wait: impl Future<Output = T>) -> T {
+        self.state().queued += 1;
+        let result = wait.await;
+        self.state().queued -= 1;
+        result
     }
 
     /// Begins an attempt with its own heading, below those of its feature and rule.
@@ -186,7 +197,12 @@ impl Board {
             None => (runnable, (runnable - totals.not_run, totals.failed)),
         };
         let (time, running) = (Seconds(now, state.began), state.running.len());
-        let counts = format!("{time} {done} of {all} done, {failed} failed, {running} running");
+        let queued = match state.queued {
+            0 => String::new(),
+            queued => format!(", {queued} queued"),
+        };
+        let counts =
+            format!("{time} {done} of {all} done, {failed} failed, {running} running{queued}");
         let entries = state.running.iter().map(|entry| entry.status(now));
         let lines: Vec<String> = [counts].into_iter().chain(entries).collect();
         if self.screen.is_live() {

@@ -68,14 +68,15 @@ impl Bundler {
         }
     }
 
-    /// Copies what a failed scenario needs into its folder. The trials of a search and interrupted scenarios get no bundle.
+    /// Copies what a failed scenario needs into its folder. The trials of a search get no bundle.
     pub(super) async fn pack(
         &self,
         world: &TrellisWorld,
         scenario: &ScenarioKey,
+        has_passed_steps: bool,
     ) -> Option<io::Result<Bundle>> {
         let is_trial = env::var_os(TRIAL).is_some_and(|it| !it.is_empty());
-        if is_trial || self.command.is_empty() || world.suite.cancel.is_cancelled() {
+        if is_trial || self.command.is_empty() {
             return None;
         }
         let app = world.app().ok()?;
@@ -90,13 +91,20 @@ impl Bundler {
                 serde_json::json!({ "versions": versions }),
             )]
         });
-        let has_secrets = !world.attempt.plan.secrets.is_empty();
+        let begun = world.attempt.steps.begun;
+        let lacks_secret = !has_passed_steps
+            && world
+                .attempt
+                .plan
+                .secrets
+                .iter()
+                .any(|it| it.steps.end >= begun);
         let target = folder.clone();
         let feature = self.base.join(&scenario.feature);
         let sources = app.sources().to_vec();
         let project = tokio::task::spawn_blocking(move || {
             logs::mask_below(&target)?;
-            Project::copy(&feature, &sources, has_secrets, &target)
+            Project::copy(&feature, &sources, lacks_secret, &target)
         });
         Some(
             project

@@ -1,27 +1,27 @@
 //! The `before` and `after` hooks: each attempt gets a folder, and is judged and released at its end.
 
+mod after;
+
 use std::{
     collections::HashMap,
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
+    time::Duration,
 };
 
-use cucumber::event::ScenarioFinished;
 use trellis_domain::VerdictKind;
-use trellis_report::{Attempt, ClusterEvent, FailedStep, FailureReport, LogLine};
-use trellis_runtime::{Cluster, Journal};
+use trellis_report::{Attempt, FailedStep, FailureReport, LogLine};
+use trellis_runtime::Journal;
 
 use super::{
     board::Board,
     bundle::{Bundle, Bundler},
+    pause::Pauser,
     situation::Situation,
     transcript::{Look, Transcript},
 };
-use crate::world::{SERIAL, ScenarioKey, ScenarioRef, Suite, TrellisWorld, describe_nodes};
-
-/// The number of links in a failure report.
-const LINKS_MAX: usize = 6;
+use crate::world::{SERIAL, ScenarioKey, ScenarioRef, Suite, TrellisWorld};
 
 /// One attempt of a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -46,6 +46,9 @@ pub(crate) struct Context {
     pub(crate) suite: Arc<Suite>,
     /// Whether bundles of scenarios that passed are kept, too.
     pub(crate) keep: bool,
+    /// Whether the data of the nodes is kept after a failure.
+    pub(super) keeps_data: bool,
+    pub(super) pauser: Option<Pauser>,
     /// The command that runs a scenario, without the scenario.
     pub(crate) command: String,
     pub(crate) board: Arc<Board>,
@@ -68,6 +71,8 @@ struct Evidence {
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
     bundle: PathBuf,
+    /// Where the data of the nodes is kept.
+    data: Option<String>,
     seed: Option<u64>,
     reproduction: Option<io::Result<Bundle>>,
 }
@@ -77,6 +82,8 @@ impl Context {
         Self {
             suite,
             keep,
+            keeps_data: false,
+            pauser: None,
             command,
             board: Arc::new(board),
             look: Look::default(),
@@ -105,21 +112,42 @@ impl Context {
             bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
         });
-        let report = FailureReport {
+        let report = self.report_of(&evidence, key, title, step, error);
+        (report, evidence.kind, evidence.reproduction)
+    }
+
+    fn report_of(
+        &self,
+        evidence: &Evidence,
+        key: &AttemptKey,
+        title: String,
+        step: Option<FailedStep>,
+        error: String,
+    ) -> FailureReport {
+        let situation = evidence.situation.as_ref();
+        let mut error = situation.map(|it| it.inserted_in(&error)).unwrap_or(error);
+        error.extend(evidence.data.iter().map(|place| format!("\ndata: {place}")));
+        FailureReport {
             title,
             attempt: key.attempt,
             step,
-            error: evidence
-                .situation
-                .map(|it| it.inserted_in(&error))
-                .unwrap_or(error),
-            nodes: evidence.nodes,
-            journal: evidence.journal,
-            log_lines: evidence.log_lines,
-            bundle: evidence.bundle,
+            error,
+            nodes: evidence.nodes.clone(),
+            journal: evidence.journal.clone(),
+            log_lines: evidence.log_lines.clone(),
+            bundle: evidence.bundle.clone(),
             again: self.again(&key.scenario, evidence.seed),
-        };
-        (report, evidence.kind, evidence.reproduction)
+        }
+    }
+
+    /// How long an attempt was paused after its failure, if it was.
+    pub(super) fn paused(&self, key: &AttemptKey) -> Option<Duration> {
+        self.pauser.as_ref()?.length(key)
+    }
+
+    /// Whether the run was stopped before an attempt had its result. Ctrl-C during a pause leaves it failed.
+    pub(super) fn is_interrupted(&self, key: &AttemptKey) -> bool {
+        self.suite.cancel.is_cancelled() && self.paused(key).is_none()
     }
 
     fn again(&self, scenario: &ScenarioKey, seed: Option<u64>) -> String {
@@ -135,7 +163,7 @@ impl Context {
         *attempt
     }
 
-    /// Initialises a new World, creates its folder, and waits for the serial lock.
+    /// Initialises a new World, waits for the serial lock and the node budget, and creates its folder.
     pub(super) async fn before(self: Arc<Self>, target: ScenarioRef<'_>, world: &mut TrellisWorld) {
         let (key, name) = (target.key(), &target.scenario.name);
         let attempt = self.next_attempt(&key);
@@ -152,6 +180,16 @@ impl Context {
             scenario: key,
             attempt,
         };
+        let turn = async {
+            world
+                .await_turn(target.tags().any(|tag| tag == SERIAL))
+                .await?;
+            world.take_budget(0).await
+        };
+        if let Err(error) = self.board.queued(turn).await {
+            panic!("{error}");
+        }
+        // The times of the attempt count from here.
         world.attempt.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
         let suffix = match self.repeat {
             Some(times) => format!(", run {attempt} of {times}"),
@@ -165,168 +203,11 @@ impl Context {
         if let Err(error) = self.create_folder(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }
-        if let Err(error) = world
-            .await_turn(target.tags().any(|tag| tag == SERIAL))
-            .await
-        {
-            panic!("{error}");
-        }
-    }
-
-    /// Stops the nodes, keeps evidence, and releases all resources. Fails the scenario on an unexpected incident or a leaked resource.
-    pub(super) async fn after(
-        self: Arc<Self>,
-        scenario: ScenarioKey,
-        finished: &ScenarioFinished,
-        world: Option<&mut TrellisWorld>,
-    ) {
-        // There is none if the run was stopped before the scenario began.
-        let Some(world) = world else { return };
-        let attempt = world.attempt.number;
-        let passed = matches!(finished, ScenarioFinished::StepPassed);
-        let transcript = world.extension::<Transcript>().cloned();
-        let transcript = transcript.expect("the hook ran before any step");
-        transcript.set_step("stopping its nodes");
-        let has_passed_steps = passed;
-        let started = if passed {
-            world.finish_starts().await
-        } else {
-            Ok(())
-        };
-        // The node states after the last step, before they are stopped.
-        let nodes = world.cluster().ok().map(describe_nodes);
-        let situation = Situation::of(world);
-        if let Some(situation) = situation
-            .as_ref()
-            .filter(|it| !passed && it.finding.headline.is_empty())
-        {
-            world.attempt.journal.found(situation.finding.clone());
-        }
-        let (kinds, mut incidents): (Vec<_>, Vec<_>) = world.halt(passed).await.into_iter().unzip();
-        if !incidents.is_empty() {
-            // The event log also has the ends and alarms that a fault or a step allows.
-            let fact = trellis_report::Fact::new(trellis_report::Fact::INCIDENTS, None, &incidents);
-            world.attempt.journal.observe(|| vec![fact]);
-        }
-        // After the halt, which reads the counters once more.
-        let network = world
-            .cluster()
-            .ok()
-            .and_then(|it| it.describe_network(LINKS_MAX));
-        let nodes = nodes
-            .into_iter()
-            .chain(network)
-            .reduce(|a, b| format!("{a}\n{b}"));
-        let passed = passed && started.is_ok() && incidents.is_empty();
-        // A flaky scenario needs its evidence, too.
-        let keep = self.keep || !passed || (attempt > 1 && self.repeat.is_none());
-        if keep {
-            collect(world).await;
-        }
-        self.note_missing(world);
-        transcript.evidence(world, false);
-        // A failure report has room for few events, and passed assertions do not explain a failure.
-        let mut entries = world.attempt.journal.entries();
-        entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
-        let mut evidence = Evidence {
-            kind: None,
-            situation: situation.map(|it| it.with_incidents(&incidents)),
-            nodes,
-            journal: entries.iter().map(ToString::to_string).collect(),
-            log_lines: log_lines(world),
-            bundle: world.attempt.folder.clone(),
-            seed: world.used_seed(),
-            reproduction: None,
-        };
-        // A cluster may report an eviction only after a step has failed because of it.
-        let failed_as = world
-            .attempt
-            .failed_as
-            .map(|kind| world.attempt.journal.blame(kind));
-        let released = world.release().await;
-        if passed && !keep && released.is_ok() {
-            self.remove_folder(&world.attempt.folder).await;
-            return;
-        }
-        let others: Vec<_> = [started.err(), released.err()]
-            .into_iter()
-            .flatten()
-            .collect();
-        let of_others = others
-            .iter()
-            .map(|it| it.kind().unwrap_or(VerdictKind::Environment));
-        let of_step = match finished {
-            ScenarioFinished::StepPassed => None,
-            ScenarioFinished::StepFailed(..) => Some(failed_as),
-            ScenarioFinished::StepSkipped => Some(Some(VerdictKind::Mistake)),
-            ScenarioFinished::BeforeHookFailed(_) => Some(Some(VerdictKind::Environment)),
-        };
-        evidence.kind =
-            VerdictKind::of_all(kinds.into_iter().chain(of_others).map(Some).chain(of_step));
-        if !passed {
-            evidence.reproduction = self.bundler.pack(world, &scenario).await;
-        }
-        let key = AttemptKey { scenario, attempt };
-        self.evidence
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(key, evidence);
-        let others = others.iter().map(ToString::to_string);
-        incidents.retain(|it| !is_explained(it, finished));
-        // An end has the cause of a stack trace, of which an alarm has only the top.
-        incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
-        let errors = incidents.iter().map(ToString::to_string).chain(others);
-        let errors: Vec<String> = errors.collect();
-        if has_passed_steps && !errors.is_empty() {
-            transcript.result(false, "the checks at the end of the scenario");
-        }
-        assert!(errors.is_empty(), "{}", errors.join("\n"));
     }
 
     async fn create_folder(&self, folder: &Path) -> io::Result<()> {
         let _parents = self.parents.lock().await;
         tokio::fs::create_dir_all(folder).await
-    }
-
-    /// Removes the folder of a scenario that passed, and its empty parents.
-    async fn remove_folder(&self, folder: &Path) {
-        if let Err(error) = tokio::fs::remove_dir_all(folder).await {
-            tracing::warn!(%error, folder = %folder.display(), "cannot remove a folder");
-        }
-        let root = self.suite.run.folder().path();
-        let _parents = self.parents.lock().await;
-        for parent in folder.ancestors().skip(1).take_while(|it| *it != root) {
-            if tokio::fs::remove_dir(parent).await.is_err() {
-                break;
-            }
-        }
-    }
-
-    /// Records the missing nodes of an attached cluster, even if the scenario passed.
-    fn note_missing(&self, world: &TrellisWorld) {
-        let missing = world.cluster().ok().map(Cluster::missing);
-        let missing = missing.unwrap_or_default();
-        if missing.is_empty() {
-            return;
-        }
-        if let Err(error) = self
-            .suite
-            .run
-            .folder()
-            .note_missing(&world.attempt.title, missing)
-        {
-            tracing::warn!(%error, "cannot record the missing nodes");
-        }
-    }
-}
-
-/// Whether `incident` is a stack trace that the failed step shows too, as a failed start does, with its cause first.
-fn is_explained(incident: &ClusterEvent, finished: &ScenarioFinished) -> bool {
-    match (incident, finished) {
-        (ClusterEvent::Alarm { lines, .. }, ScenarioFinished::StepFailed(.., error)) => {
-            lines.len() > 2 && error.to_string().contains(&lines[0])
-        }
-        _ => false,
     }
 }
 
@@ -334,34 +215,4 @@ fn is_explained(incident: &ClusterEvent, finished: &ScenarioFinished) -> bool {
 pub(super) fn quoted(word: &str) -> String {
     // Only a NUL cannot be quoted, and neither paths nor arguments have one.
     shlex::try_quote(word).map_or_else(|_| format!("{word:?}"), Into::into)
-}
-
-/// Copies the configurations of the nodes below the scenario's folder, next to their logs.
-async fn collect(world: &TrellisWorld) {
-    let Ok(owned) = world.running().map(|it| it.owned.clone()) else {
-        return;
-    };
-    let copy = tokio::spawn(async move { owned.collect().await });
-    if let Err(error) = copy.await {
-        tracing::warn!(%error, "cannot collect the node configurations");
-    }
-}
-
-/// The first error in each node's log, or else its last line.
-fn log_lines(world: &TrellisWorld) -> Vec<LogLine> {
-    let logs = world.attempt.journal.logs().into_iter();
-    let lines = logs.filter_map(|(node, log)| {
-        // The message of a traceback is in its last line.
-        let alarm = log.alarms.first().and_then(|lines| match lines.first()? {
-            first if first.starts_with("Traceback") => lines.last().cloned(),
-            first => Some(first.clone()),
-        });
-        let error = alarm.or(log.first_error);
-        Some(LogLine {
-            node: node.to_string(),
-            alarming: error.is_some(),
-            text: error.or(log.last_line)?,
-        })
-    });
-    lines.collect()
 }

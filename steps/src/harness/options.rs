@@ -120,6 +120,16 @@ pub(crate) struct HarnessOptions {
     /// Settings file [default: the nearest trellis.toml above the features]
     #[arg(long, env = "TRELLIS_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
+    /// Keeps the cluster of a failed scenario running until Enter; needs a terminal, and runs one scenario at a time
+    #[arg(long, help_heading = "Debugging", conflicts_with = "inside")]
+    pub(crate) pause_on_failure: bool,
+    /// Keeps the data folders of the nodes of a failed scenario
+    #[arg(long, help_heading = "Debugging", conflicts_with = "inside")]
+    pub(crate) keep_data: bool,
+    /// Borrows a cluster of `trellis up` instead of starting nodes; runs one scenario at a time
+    #[arg(long, help_heading = "Debugging", value_name = "up:NAME")]
+    #[arg(conflicts_with_all = ["inside", "keep_data", "pause_on_failure"])]
+    pub(crate) against: Option<String>,
     #[command(flatten)]
     pub(crate) run: RunSettings,
     /// `--apps`, without the default of the settings file.
@@ -251,13 +261,26 @@ impl HarnessOptions {
 
     /// The handling of missing programs. In CI, a skipped scenario would go unnoticed.
     pub(crate) fn missing(&self) -> Missing {
-        let is_ci = env::var("CI").is_ok_and(|ci| !["", "0", "false"].contains(&&*ci));
-        let default = if is_ci { Missing::Fail } else { Missing::Skip };
+        let default = if is_ci() {
+            Missing::Fail
+        } else {
+            Missing::Skip
+        };
         self.missing.unwrap_or(default)
+    }
+
+    /// Whether a failure pauses the run. Some CI jobs have a terminal, but none has a user who presses Enter.
+    pub(crate) fn pauses(&self) -> bool {
+        let is_seen = io::stdout().is_terminal() || io::stderr().is_terminal();
+        self.pause_on_failure && io::stdin().is_terminal() && is_seen && !is_ci()
     }
 
     /// How many scenarios may run at the same time.
     pub(crate) fn concurrency(&self) -> usize {
+        // They would share one terminal, or the data of one cluster.
+        if self.pauses() || self.against.is_some() {
+            return 1;
+        }
         let default = || (cores() * SCENARIOS_PER_CORE).min(SCENARIOS_MAX);
         self.run.concurrency.map_or_else(default, NonZeroUsize::get)
     }
@@ -285,6 +308,10 @@ fn name_variable(mut error: clap::Error, command: &clap::Command) -> clap::Error
         error.insert(ContextKind::Suggested, tip);
     }
     error
+}
+
+fn is_ci() -> bool {
+    env::var("CI").is_ok_and(|ci| !["", "0", "false"].contains(&&*ci))
 }
 
 fn cores() -> usize {

@@ -85,7 +85,7 @@ async fn run(
         Some(panic) => ScenarioFinished::StepFailed(None, None, event::StepError::Panic(panic)),
         None => ScenarioFinished::StepPassed,
     };
-    let after = Arc::clone(&context).after(scenario.key(), &finished, Some(world));
+    let after = Arc::clone(&context).after(scenario, &finished, Some(world));
     let of_hook = panic_of(Box::pin(after)).await;
     let errors = of_step.iter().chain(&of_hook).map(panic_text);
     let error = errors.reduce(|first, second| format!("{first}\n{second}"))?;

@@ -21,6 +21,7 @@ use super::{
     empty,
     hooks::{Context, quoted},
     options::{HarnessOptions, Missing},
+    pause::Pauser,
     screen::Screen,
     summary,
     transcript::Look,
@@ -180,7 +181,13 @@ impl Harness {
         };
         let confined_by = (!backend.deployer.exports_data()).then_some(backend.name);
         let snapshots = SnapshotStore::new(options.snapshots.clone(), confined_by);
-        Ok(check_with(&self.features, selection, &facts, snapshots)?)
+        Ok(check_with(
+            &self.features,
+            selection,
+            &facts,
+            snapshots,
+            self.against.clone(),
+        )?)
     }
 
     /// The parent of the run folders.
@@ -230,6 +237,9 @@ impl Harness {
         backend: Backend,
         plans: HashMap<ScenarioKey, ScenarioPlan>,
     ) -> Result<Arc<Context>, HarnessError> {
+        if options.keep_data && !backend.deployer.exports_data() {
+            return Err(HarnessError::ConfinedData(backend.name));
+        }
         summary::abandoned(&options.run.state_folder(), screen);
         let suite = self.open_suite(options, settings, backend, plans).await?;
         let Suite { run, plans, .. } = &suite;
@@ -251,7 +261,7 @@ impl Harness {
         }
         screen.line(format_args!(
             "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
-            run.backend(),
+            options.against.as_deref().unwrap_or(run.backend()),
             apps.join(", "),
             options.concurrency(),
             suite.budget
@@ -272,6 +282,8 @@ impl Harness {
             verbose: options.verbose,
         };
         context.bundler = Bundler::new(self.command, self.features.with_file_name(""), options);
+        context.keeps_data = options.keep_data;
+        context.pauser = Pauser::of(options, self.share_paused, screen);
         context.repeat = options.repeat.map(usize::from);
         Ok(Arc::new(context))
     }
@@ -290,6 +302,12 @@ pub(super) fn rerun_command(command: &str, options: &HarnessOptions) -> String {
             .map(|name| format!(" --app {}", quoted(name))),
     );
     command.extend(run.on.iter().map(|name| format!(" --on {}", quoted(name))));
+    command.extend(
+        options
+            .against
+            .iter()
+            .map(|it| format!(" --against {}", quoted(it))),
+    );
     let snapshots = options.snapshots.iter();
     command.extend(snapshots.map(|it| format!(" --snapshots {}", quoted(&it.to_string_lossy()))));
     if run.build_images == Some(true) {

@@ -12,6 +12,7 @@ use super::{
     board::STATUS_EVERY,
     hooks::Context,
     options::HarnessOptions,
+    pause::Pauser,
     recording::Recording,
     screen::Screen,
     tracker::{Outcome, Tracker, panic_text},
@@ -69,7 +70,10 @@ async fn listen(context: &Context, mut events: Events, tracker: &mut Tracker) {
         }
         if status_due <= now {
             let totals = tracker.recording().totals();
-            context.board.refresh(&totals, context.repeat, now);
+            // The status would overwrite what the user types or selects.
+            if !context.pauser.as_ref().is_some_and(Pauser::is_waiting) {
+                context.board.refresh(&totals, context.repeat, now);
+            }
             status_due = now + STATUS_EVERY;
         }
         let due = tracker.recording().due();
@@ -116,8 +120,10 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
             Arc::clone(&before).before(target, world).boxed_local()
         })
         .after(move |feature, rule, scenario, finished, world| {
-            let key = ScenarioRef::new(feature, rule, scenario).key();
-            Arc::clone(&after).after(key, finished, world).boxed_local()
+            let target = ScenarioRef::new(feature, rule, scenario);
+            Arc::clone(&after)
+                .after(target, finished, world)
+                .boxed_local()
         })
         .run(stream::iter(features), cli)
 }

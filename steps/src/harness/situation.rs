@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use trellis_domain::NodeName;
 use trellis_report::{ClusterEvent, FaultFact, Finding};
-use trellis_runtime::FaultKind;
+use trellis_runtime::{__private::all_nodes, FaultKind};
 use trellis_sessions::kv::{KvFeature, ReplicaView};
 
 use crate::world::TrellisWorld;
@@ -15,6 +15,7 @@ const NAMED_MAX: usize = 7;
 type Nodes<'a> = BTreeSet<&'a NodeName>;
 
 /// A cluster after the last step of its scenario.
+#[derive(Clone)]
 pub(super) struct Situation {
     /// That of a checker, or else one for the time of the last step.
     pub(super) finding: Finding,
@@ -23,7 +24,7 @@ pub(super) struct Situation {
     /// The open faults, each with the nodes that it names.
     faults: Vec<(String, Vec<NodeName>)>,
     view: Option<ReplicaView>,
-    /// Each with its state.
+    /// Each with its kind and state.
     nodes: Vec<(NodeName, String)>,
     /// Those that ended by themselves, or logged an alarm.
     crashed: Vec<NodeName>,
@@ -47,10 +48,13 @@ impl Situation {
         let timeline = timeline.view();
         let faults = timeline.open().filter(|it| it.kind != FaultKind::Join);
         let kv = world.kv().ok().filter(|it| it.has(KvFeature::Leader));
-        let nodes = world.inventory().ok()?;
-        let nodes = nodes
-            .nodes()
-            .map(|it| (it.name().clone(), it.state.to_string()));
+        let nodes = all_nodes(world.cluster().ok()?).into_iter().map(|node| {
+            let kind = node.kind.as_ref().map(|kind| format!("({kind}) "));
+            (
+                node.name().clone(),
+                format!("{}{}", kind.unwrap_or_default(), node.state),
+            )
+        });
         Some(Self {
             finding,
             last_ended,
@@ -61,6 +65,12 @@ impl Situation {
             nodes: nodes.collect(),
             crashed: Vec::new(),
         })
+    }
+
+    /// When the first of the faults began that the failure names.
+    pub(super) fn fault_us(&self) -> Option<u64> {
+        let during = self.finding.faults.iter().min_by_key(|it| it.begin_us);
+        during.or(self.last_ended.as_ref()).map(|it| it.begin_us)
     }
 
     pub(super) fn with_incidents(mut self, incidents: &[ClusterEvent]) -> Self {

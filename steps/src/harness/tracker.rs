@@ -135,11 +135,14 @@ impl Tracker {
             ScenarioEvent::Started if self.context.suite.cancel.is_cancelled() => {
                 self.late.insert(key);
             }
-            ScenarioEvent::Started => {
-                self.recording.add(Some(&key), Event::AttemptStarted);
-                self.running.insert(key, Running::new());
-            }
             _ if self.late.contains(&key) => {}
+            // It was still queued.
+            ScenarioEvent::Hook(HookType::Before, Hook::Failed(..))
+                if self.context.suite.cancel.is_cancelled() =>
+            {
+                self.late.insert(key);
+            }
+            ScenarioEvent::Hook(HookType::Before, Hook::Passed) => _ = self.running(&key),
             ScenarioEvent::Finished => self.end_attempt(&key, target),
             ScenarioEvent::Background(step, event) => self.step(&key, true, step, event),
             ScenarioEvent::Step(step, event) => self.step(&key, false, step, event),
@@ -158,7 +161,7 @@ impl Tracker {
                 self.recording
                     .add(Some(&key), Event::HookFailed { hook, error });
             }
-            ScenarioEvent::Hook(..) | ScenarioEvent::Log(_) => {}
+            ScenarioEvent::Started | ScenarioEvent::Hook(..) | ScenarioEvent::Log(_) => {}
         }
     }
 
@@ -176,20 +179,20 @@ impl Tracker {
             }
             event::Step::Passed(..) => (Status::Passed, None),
             event::Step::Skipped => (Status::Failed, Some("the step is not defined".to_owned())),
-            event::Step::Failed(_, _, _, StepError::Panic(info)) => {
-                (Status::Failed, Some(panic_text(info)))
-            }
-            event::Step::Failed(_, _, _, other) => (Status::Failed, Some(other.to_string())),
+            event::Step::Failed(_, _, _, error) => (Status::Failed, Some(error_text(error))),
         };
         if let Some(error) = &error {
             self.failed(key, error.clone());
-            let place = format!("{}:{}", key.scenario.feature.display(), step.position.line);
-            let text = format!("{} {}", step.keyword.trim(), step.value);
-            self.running(key).failed_step = Some(FailedStep { text, place });
+            self.running(key).failed_step = Some(failed_step(&key.scenario, step));
         }
+        // Cucumber reports a failed step only after the hook that pauses.
+        let paused = self.context.paused(key).filter(|_| error.is_some());
         let running = self.running(key);
         running.steps += 1;
-        let took = running.step_began.elapsed();
+        let took = running
+            .step_began
+            .elapsed()
+            .saturating_sub(paused.unwrap_or_default());
         let status = match status {
             Status::Failed if running.interrupted => Status::Interrupted,
             status => status,
@@ -203,12 +206,16 @@ impl Tracker {
         self.recording.add(Some(key), Event::StepFinished(finished));
     }
 
+    /// Begins the attempt at the first call. Its time in the queue is over then.
     fn running(&mut self, key: &AttemptKey) -> &mut Running {
-        self.running.entry(key.clone()).or_insert_with(Running::new)
+        self.running.entry(key.clone()).or_insert_with(|| {
+            self.recording.add(Some(key), Event::AttemptStarted);
+            Running::new()
+        })
     }
 
     fn failed(&mut self, key: &AttemptKey, error: String) {
-        let interrupted = self.context.suite.cancel.is_cancelled();
+        let interrupted = self.context.is_interrupted(key);
         let running = self.running(key);
         if running.errors.is_empty() {
             running.interrupted = interrupted;
@@ -218,7 +225,8 @@ impl Tracker {
 
     fn end_attempt(&mut self, key: &AttemptKey, target: ScenarioRef) {
         let running = self.running.remove(key).unwrap_or_else(Running::new);
-        let duration_us = micros(running.began.elapsed());
+        let paused = self.context.paused(key).unwrap_or_default();
+        let duration_us = micros(running.began.elapsed().saturating_sub(paused));
         let (status, reason) = if running.errors.is_empty() {
             if self.context.repeat.is_none() {
                 self.flaky.extend(self.failed.remove(&key.scenario));
@@ -282,6 +290,21 @@ impl Tracker {
         }
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason)
+    }
+}
+
+/// A step of `scenario` as a failure report names it.
+pub(super) fn failed_step(scenario: &ScenarioKey, step: &Step) -> FailedStep {
+    FailedStep {
+        text: format!("{} {}", step.keyword.trim(), step.value),
+        place: format!("{}:{}", scenario.feature.display(), step.position.line),
+    }
+}
+
+pub(super) fn error_text(error: &StepError) -> String {
+    match error {
+        StepError::Panic(info) => panic_text(info),
+        other => other.to_string(),
     }
 }
 

@@ -14,7 +14,7 @@ use trellis_bootstrap::Progress;
 use trellis_report::ClusterEvent;
 use trellis_sessions::StepResult;
 
-use super::{board::Board, hooks::AttemptKey};
+use super::{board::Board, hooks::AttemptKey, log_lines};
 use crate::{
     phrases::values::record_argument,
     world::{Extension, ScenarioRef, TrellisWorld, begin_step},
@@ -69,14 +69,12 @@ impl Transcript {
         let place = format!("  (line {}{suffix})", key.scenario.line);
         let own = heading(indent, &scenario.keyword, &scenario.name, &place);
         board.begin(key.clone(), headings, own);
-        let transcript = Self {
+        Self {
             board,
             key,
             look,
             indent,
-        };
-        transcript.set_step("waiting for its turn");
-        transcript
+        }
     }
 
     /// Sets the activity that the status shows.
@@ -203,12 +201,14 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let _running = begin_step(world, step)?;
     let attempt = &world.attempt;
     let Some(expansion) = attempt.plan.expansions.get(&attempt.steps.begun).cloned() else {
+        log_lines::mark(world);
         return world.run_defined(step).await;
     };
     for inner in &expansion.steps {
         for (name, value) in &inner.arguments {
             record_argument(world, name, value)?;
         }
+        log_lines::mark(world);
         let ran = world.run_defined(&inner.step).await;
         ran.map_err(|error| inner.failure(step, &error))?;
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use trellis_bootstrap::FaultSupport;
-use trellis_domain::{NodeName, ScenarioSpec};
+use trellis_domain::NodeName;
 use trellis_runtime::ClusterPlan;
 use trellis_scenario::Observable;
 use trellis_sessions::{StepError, StepResult};
@@ -24,8 +24,18 @@ impl TrellisWorld {
     }
 
     /// Not generic, so that it is compiled once.
-    async fn boot_nodes(&mut self, names: Vec<NodeName>) -> StepResult {
+    async fn boot_nodes(&mut self, mut names: Vec<NodeName>) -> StepResult {
         self.draft()?;
+        if let Some(cluster) = &self.attempt.plan.against {
+            if self.draft.begin_from.is_some() {
+                return Err(StepError::mistake(
+                    "borrowed nodes cannot start from a snapshot; run this scenario without --against",
+                ));
+            }
+            let (attach, credential) = self.suite.attach_spec(cluster)?;
+            self.draft.attach_to(attach, credential)?;
+            names.clear();
+        }
         self.attempt.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
         if let Some(note) = app
@@ -44,8 +54,7 @@ impl TrellisWorld {
         self.draft.restored_chain = manifest.as_ref().and_then(|it| it.chain.clone());
         let mut application = Arc::clone(app.inner.application());
         // Before the genesis time is set, since this wait can be long.
-        self.take_budget(&self.draft.spec(application.name().clone(), names.clone())?)
-            .await?;
+        self.take_budget(names.len()).await?;
         let mut parts = Observable::of(&app.inner);
         if let Some(chain) = app.chain() {
             let (deployment, options) = self.deploy_chain(chain).await?;
@@ -129,7 +138,8 @@ impl TrellisWorld {
         }
         Box::pin(self.keep_snapshots()).await?;
         // Incidents stay in the journal, for the verdict.
-        self.halt_cluster(false).await;
+        self.finish_work(false).await;
+        self.halt_cluster().await;
         owned.collect().await;
         self.attempt.earlier_clusters += 1;
         self.sessions.release().await;
@@ -141,17 +151,18 @@ impl TrellisWorld {
     }
 
     /// Waits for room in the node budget. A scenario takes its whole share at once, so that no two can block each other.
-    async fn take_budget(&mut self, spec: &ScenarioSpec) -> StepResult {
-        if self.attempt.budget.is_some() || self.attempt.is_foreign {
-            // An earlier cluster took it, and the plan is for the largest one.
-            return Ok(());
-        }
+    ///
+    /// The share is that of its plan, or else `nodes` that a step in Rust starts without declaring them.
+    pub(crate) async fn take_budget(&mut self, nodes: usize) -> StepResult {
         let wanted = self
             .attempt
             .plan
             .nodes_max
-            .max(spec.sources.managed().len())
+            .max(nodes)
             .min(self.suite.budget);
+        if wanted == 0 || self.attempt.budget.is_some() || self.attempt.is_foreign {
+            return Ok(());
+        }
         let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
         let permits = Arc::clone(&self.suite.permits).acquire_many_owned(wanted);
         self.attempt.budget = Some(self.interruptible(permits).await??);

@@ -2,7 +2,10 @@
 
 use trellis_apps::{__private::merged_marks, LogMarks};
 use trellis_domain::{NodeName, NodeState};
-use trellis_runtime::{__private::Dependencies as _, Cluster};
+use trellis_runtime::{
+    __private::{Dependencies as _, all_nodes},
+    Cluster,
+};
 
 use super::TrellisWorld;
 
@@ -42,7 +45,24 @@ pub(crate) fn member_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) ->
 
 /// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
 pub(crate) fn describe_nodes(cluster: &Cluster) -> String {
-    let table = trellis_report::inventory_table(&cluster.inventory().snapshot());
+    with_gaps(
+        trellis_report::inventory_table(&cluster.inventory().snapshot()),
+        cluster,
+    )
+}
+
+impl TrellisWorld {
+    /// The same with the nodes of its dependencies; `None` without a cluster.
+    pub(crate) fn describe_all_nodes(&self) -> Option<String> {
+        let cluster = self.cluster().ok()?;
+        Some(with_gaps(
+            trellis_report::nodes_table(&all_nodes(cluster)),
+            cluster,
+        ))
+    }
+}
+
+fn with_gaps(table: String, cluster: &Cluster) -> String {
     let missing = cluster.missing().iter();
     let missing = missing.map(|node| format!("\nmissing: {node}"));
     let unknown = cluster.unknown().iter();

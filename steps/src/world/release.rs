@@ -7,24 +7,26 @@ use trellis_sessions::{StepError, StepResult};
 use super::{TrellisWorld, extension::Ending, snapshots::Snapshots};
 
 impl TrellisWorld {
-    /// Ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
+    /// After [`TrellisWorld::finish_work`], ends all nodes and reads their logs to the end. Returns the incidents that no step expected.
     pub(crate) async fn halt(&mut self, steps_passed: bool) -> Vec<(VerdictKind, ClusterEvent)> {
-        self.halt_cluster(steps_passed).await;
+        self.halt_cluster().await;
         let mut incidents = self.attempt.journal.failures();
         if let Some(public) = &mut self.public_chain {
+            public.finish_work(steps_passed).await;
             incidents.extend(Box::pin(public.halt(steps_passed)).await);
         }
         incidents
     }
 
-    pub(super) async fn halt_cluster(&mut self, steps_passed: bool) {
+    /// Ends and judges the background work, while the nodes still run.
+    pub(crate) async fn finish_work(&mut self, steps_passed: bool) {
         let Some(running) = &self.running else {
             return;
         };
-        let (owned, observations) = (running.owned.clone(), running.observations.clone());
+        let observations = running.observations.clone();
         let history = self.cluster_path("history").with_extension("ndjson");
         let ending = Ending {
-            cluster: owned.cluster().clone(),
+            cluster: running.owned.cluster().clone(),
             steps_passed,
         };
         let finished = async {
@@ -35,6 +37,12 @@ impl TrellisWorld {
         self.suite.cancel.run_until_cancelled(finished).await;
         observations.finish(history, steps_passed).await;
         self.attempt.undeclared_faults = None;
+    }
+
+    pub(super) async fn halt_cluster(&self) {
+        let Ok(owned) = self.running().map(|it| it.owned.clone()) else {
+            return;
+        };
         // Not on the thread of the steps, which must not block.
         if let Err(error) = tokio::spawn(async move { owned.halt().await }).await {
             tracing::warn!(%error, "cannot stop the nodes");

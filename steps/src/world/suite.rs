@@ -27,6 +27,8 @@ use crate::phrase::{Absence, Rise};
 pub(crate) struct ScenarioPlan {
     /// The application that it names.
     pub(crate) app: Option<AppName>,
+    /// The cluster that it borrows in place of the nodes that it would start.
+    pub(crate) against: Option<String>,
     /// The maximum number of concurrent nodes.
     pub(crate) nodes_max: usize,
     /// The managed nodes that its steps name.

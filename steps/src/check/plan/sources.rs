@@ -74,7 +74,7 @@ impl Planner<'_> {
         }
     }
 
-    fn add_borrowed(&mut self, name: NodeName, origin: Origin, step: &Step) {
+    pub(super) fn add_borrowed(&mut self, name: NodeName, origin: Origin, step: &Step) {
         if self.knows(&name) {
             self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
         } else {
@@ -177,7 +177,9 @@ impl Planner<'_> {
     /// Finds names that were adopted or opted in and that no node has.
     pub(super) fn check_opt_in_names(&mut self) {
         for (name, step) in std::mem::take(&mut self.borrowed.named) {
-            self.mention(&NodeRef::Named(name), &step);
+            if self.managed.is_empty() || self.dependency(&name).is_none() {
+                self.mention(&NodeRef::Named(name), &step);
+            }
         }
     }
 

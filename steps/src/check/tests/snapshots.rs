@@ -5,7 +5,14 @@ use super::*;
 fn confined(folder: Option<&str>, steps: &str) -> String {
     let features = Features::new(&[("a.feature", &format!("Feature: F\nScenario: S\n{steps}"))]);
     let store = SnapshotStore::new(folder.map(PathBuf::from), Some("pods"));
-    let checked = check_with(&features.root(), &Selection::default(), &facts(), store).unwrap();
+    let checked = check_with(
+        &features.root(),
+        &Selection::default(),
+        &facts(),
+        store,
+        None,
+    )
+    .unwrap();
     checked.problems.iter().map(|it| it.render(false)).collect()
 }
 

@@ -28,11 +28,11 @@ pub(super) struct Project {
 }
 
 impl Project {
-    /// If the scenario `has_secrets` that it records, any data file may have one. Blocks.
+    /// A scenario `lacks_secret` if it failed before it recorded one. That secret cannot be masked, and any data file may have it. Blocks.
     pub(super) fn copy(
         feature: &Path,
         sources: &[PathBuf],
-        has_secrets: bool,
+        lacks_secret: bool,
         target: &Path,
     ) -> io::Result<Self> {
         let current = env::current_dir()?;
@@ -66,7 +66,7 @@ impl Project {
                 &path,
                 room,
                 (!given.contains(&path)).then_some(usual_mode),
-                has_secrets,
+                lacks_secret,
             ) {
                 Ok(bytes) => {
                     room = room.saturating_sub(bytes.len() as u64);
@@ -102,7 +102,12 @@ impl Project {
 }
 
 /// The content of a file, or why it stays out. One that fewer users can read than files of the `usual_mode` is private.
-fn read(path: &Path, room: u64, usual_mode: Option<u32>, has_secrets: bool) -> io::Result<Vec<u8>> {
+fn read(
+    path: &Path,
+    room: u64,
+    usual_mode: Option<u32>,
+    lacks_secret: bool,
+) -> io::Result<Vec<u8>> {
     static SECRET: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"(?i)^\.|secret|passw|token|credential|keystore|mnemonic|(?:key|\.env|\.p12|\.pfx|\.jks)$").expect("the pattern is valid")
     });
@@ -125,7 +130,7 @@ fn read(path: &Path, room: u64, usual_mode: Option<u32>, has_secrets: bool) -> i
             || !is_program
                 && (usual_mode & !metadata.mode() & 0o044 != 0
                     || SECRET.is_match(&name)
-                    || has_secrets && !is_source(path, &bytes))
+                    || lacks_secret && !is_source(path, &bytes))
     };
     if usual_mode.is_some_and(is_secret) {
         return Err(io::Error::other("it may be secret"));

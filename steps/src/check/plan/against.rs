@@ -1,0 +1,119 @@
+//! `--against`: the step that would start the nodes borrows those of a running cluster.
+
+use std::collections::BTreeMap;
+
+use cucumber::gherkin::Step;
+use trellis_bootstrap::ClusterLayout;
+use trellis_domain::{KindName, NodeName, Operation, Origin};
+
+use super::Planner;
+use crate::phrase::{Effect, KindEffect, NodeRef, OwnEffect};
+
+type Nodes = BTreeMap<NodeName, Option<KindName>>;
+
+/// The cluster that all scenarios of a run borrow.
+#[derive(Clone)]
+pub(crate) struct Against {
+    /// As the user wrote it.
+    pub(crate) name: String,
+    pub(crate) layout: ClusterLayout,
+}
+
+impl Planner<'_> {
+    /// Plans or refuses a step that would choose, configure or start nodes. Returns whether it is such a step.
+    pub(super) fn plan_against(
+        &mut self,
+        against: &Against,
+        effects: &[Effect],
+        own_effect: Option<&OwnEffect>,
+        step: &Step,
+    ) -> bool {
+        let sets_up = |effect: &Effect| match effect {
+            Effect::Attaches(cluster) => *cluster != against.name,
+            Effect::BootsBorrowed => !self.borrowed.is_attached(),
+            Effect::Founds(_)
+            | Effect::Capacity(_)
+            | Effect::Describes(_)
+            | Effect::Starts(_)
+            | Effect::StartsAll(_)
+            | Effect::Configures(_)
+            | Effect::Overrides(..)
+            | Effect::OverridesDeployment(..)
+            | Effect::Does(Operation::LimitDisk, _) => true,
+            _ => false,
+        };
+        match effects {
+            [Effect::Founds(names)] => {
+                let mut nodes: Nodes = names.iter().map(|name| (name.clone(), None)).collect();
+                if let Some(OwnEffect::Kind(KindEffect::Founds(kinds))) = own_effect {
+                    nodes.extend(
+                        kinds
+                            .iter()
+                            .map(|(node, kind)| (node.clone(), Some(kind.clone()))),
+                    );
+                }
+                self.borrow_instead(against, nodes, step);
+            }
+            [Effect::Starts(name)] if self.borrowed.is_attached() && own_effect.is_none() => {
+                self.operate(Operation::Start, &NodeRef::Named(name.clone()), step);
+            }
+            _ if effects.iter().any(sets_up) => {
+                self.uncertain = true;
+                let message = format!(
+                    "this step sets up nodes, but the run borrows those of {}",
+                    against.name
+                );
+                let help = "run this scenario without --against".to_owned();
+                self.problem(step, message, Some(help));
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn borrow_instead(&mut self, against: &Against, nodes: Nodes, step: &Step) {
+        let Against { name, layout } = against;
+        let app = self.app_facts().map_or(&layout.app, |it| &it.name).clone();
+        if app != layout.app || nodes != layout.nodes {
+            let message = format!(
+                "the scenario needs {app} with {}, but {name} runs {} with {}",
+                listed(&nodes),
+                layout.app,
+                listed(&layout.nodes)
+            );
+            let help = format!(
+                "start such a cluster with `trellis up {app} {}`",
+                up_option(&nodes)
+            );
+            self.problem(step, message, Some(help));
+        }
+        self.plan.against = Some(name.clone());
+        self.attach(name, step);
+        for node in nodes.keys() {
+            let cluster = name.clone();
+            self.add_borrowed(node.clone(), Origin::Attached { cluster }, step);
+        }
+        self.kinds.extend(nodes);
+        self.boot_borrowed(step);
+    }
+}
+
+fn listed(nodes: &Nodes) -> String {
+    let shown = nodes.iter().map(|(node, kind)| match kind {
+        Some(kind) => format!("{node} ({kind})"),
+        None => node.to_string(),
+    });
+    shown.collect::<Vec<_>>().join(", ")
+}
+
+/// The option of `trellis up` that starts `nodes`.
+fn up_option(nodes: &Nodes) -> String {
+    let kinds: Vec<&KindName> = nodes.values().flatten().collect();
+    if kinds.is_empty() {
+        return format!("--nodes {}", nodes.len());
+    }
+    let counts = kinds
+        .chunk_by(PartialEq::eq)
+        .map(|same| format!("{} {}", same.len(), same[0]));
+    format!("--kinds '{}'", counts.collect::<Vec<_>>().join(" and "))
+}
