@@ -8,6 +8,7 @@ mod effect;
 mod expressions;
 mod external;
 mod index;
+mod media_type;
 mod own_effect;
 mod parameters;
 mod reads;
@@ -29,6 +30,7 @@ pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::{Index, meaning};
+pub(crate) use media_type::media_type_of;
 pub(crate) use own_effect::{
     Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,
 };

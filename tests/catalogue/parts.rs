@@ -19,6 +19,10 @@ pub(super) const PARTS: &[Part] = &[
         note: None,
         modules: &[
             "Requests",
+            "Answers",
+            "Recorded answers",
+            "Repeated requests",
+            "Requests in the background",
             "Commands",
             "Values",
             "Comparisons",

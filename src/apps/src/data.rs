@@ -5,18 +5,20 @@
 //! A [`Request`](crate::Request) does that when it is sent; for other texts there are the `fill` functions.
 
 // The other modules read and render values: JSON, metrics, templates and filters.
+pub(crate) mod difference;
 pub(crate) mod escape;
 pub(crate) mod filter;
 pub(crate) mod json;
 pub(crate) mod metrics;
 mod placeholders;
+pub(crate) mod recorded;
 pub(crate) mod template;
 pub(crate) mod text;
 pub(crate) mod value;
 pub(crate) mod worker;
 
 pub(crate) use placeholders::{
-    decode_reference, ends_in_json_string, fill_body, fill_path, inside_json_string,
-    percent_encoded, split_reference,
+    begins_with_value, decode_reference, ends_in_json_string, fill_body, fill_path,
+    inside_json_string, percent_encoded, split_reference,
 };
 pub use placeholders::{fill_condition, fill_json, fill_text, placeholder, without_comments};

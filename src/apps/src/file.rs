@@ -6,7 +6,7 @@ mod check;
 mod inheritance;
 pub(crate) mod keys;
 pub(crate) mod kinds;
-mod lookup;
+pub(crate) mod lookup;
 pub(crate) mod phrases;
 pub(crate) mod placement;
 mod raw;

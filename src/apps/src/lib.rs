@@ -46,16 +46,21 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 #[doc(hidden)]
 pub mod __private {
     pub use crate::data::{
+        difference::{OtherFields, first_difference},
         json::written_number,
+        recorded::{TAG, insert_recorded},
         template::{SEQUENCE, check_functions},
+        text::conceal_token,
     };
+    pub use crate::file::lookup::read_beside;
     pub use crate::file::needed_kind;
     pub use crate::node::{
         application::{needed_app, with_transport},
         client::{
             Transport, failure_of_load,
             judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
-            misspelling, misspelling_of_load,
+            misspelling_of_load,
+            response::{Part, Response, Section},
         },
         keys::{
             answerers::with_answerers,
@@ -64,7 +69,14 @@ pub mod __private {
         ports::takes_request,
         replica::implied::ImpliedKeys,
     };
+    pub use crate::request::{
+        condition::existence_of,
+        cookies::CookieJar,
+        parts::{recalled_by, with_cookies, with_form, with_media_type, with_recorded},
+        payload::Field,
+    };
     pub use crate::watch::{
-        awaited::Awaited, guard::look_before_action, logs::merged_marks, marks::Mark,
+        awaited::Awaited, claim::claim_of_responses, expectation::Expectation,
+        guard::look_before_action, logs::merged_marks, marks::Mark,
     };
 }

@@ -4,9 +4,12 @@
 
 pub(crate) mod answer;
 pub(crate) mod condition;
+pub(crate) mod cookies;
 pub(crate) mod error;
 pub(crate) mod error_body;
 pub(crate) mod error_filter;
+pub(crate) mod parts;
+pub(crate) mod payload;
 pub(crate) mod reader;
 pub(crate) mod rpc;
 pub(crate) mod spelling;
@@ -20,7 +23,9 @@ use crate::{
     data::{self, filter::Filter, json},
     request::{
         answer::Answer,
+        cookies::CookieJar,
         error_body::{Fields, is_outcome},
+        payload::Payload,
     },
 };
 
@@ -51,6 +56,9 @@ pub struct Request {
     pub(crate) answer_within: Option<Duration>,
     /// The standard input of a command.
     pub(crate) input: Option<String>,
+    /// A form or a file in place of the body.
+    pub(crate) payload: Option<Arc<Payload>>,
+    pub(crate) cookies: Option<Arc<CookieJar>>,
     /// The call in its body, if it is JSON-RPC.
     pub(crate) rpc: Option<rpc::Call>,
     /// Set if it has a name in a file with kinds.
@@ -134,8 +142,7 @@ impl Request {
             }
             RequestKind::Driver(rest.to_owned())
         } else if METHODS.contains(&first) {
-            let slash = rest.find('/').ok_or_else(invalid)?;
-            let (port, path) = rest.split_at(slash);
+            let (port, path) = rest.split_at(path_start(rest).ok_or_else(invalid)?);
             let port = match port.strip_suffix(':') {
                 Some(port) if !port.is_empty() => port,
                 None if port.is_empty() => HTTP,
@@ -166,6 +173,8 @@ impl Request {
             is_text: false,
             answer_within: None,
             input: None,
+            payload: None,
+            cookies: None,
             rpc: None,
             variants: None,
             text: data::fill_text(text),
@@ -273,7 +282,10 @@ impl Request {
                     call.params.clone_from(&text);
                     *body = Some(call.body());
                 }
-                None => body.clone_from(&text),
+                None => {
+                    body.clone_from(&text);
+                    it.payload = None;
+                }
             },
             RequestKind::Command(_) => it.input.clone_from(&text),
             RequestKind::Driver(_) => {}
@@ -348,7 +360,8 @@ impl Request {
                 body,
                 ..
             } => {
-                let more = headers.values().chain(body);
+                let fields = self.payload.iter().flat_map(|it| it.templates());
+                let more = headers.values().chain(body).chain(fields);
                 std::iter::once(path)
                     .chain(more)
                     .map(String::as_str)
@@ -370,11 +383,31 @@ impl Request {
     /// Its identity: text, headers, body, and how the answer is read.
     pub(crate) fn key(&self) -> String {
         let reading = (self.follows_redirects, self.is_for_metrics, self.is_text);
-        let options = (reading, self.expected, self.answer_within, &self.input);
+        let extras = (
+            self.payload.as_ref().map(Arc::as_ptr),
+            self.cookies.is_some(),
+        );
+        let options = (
+            reading,
+            extras,
+            self.expected,
+            self.answer_within,
+            &self.input,
+        );
         let variants = self.variants.iter().flat_map(|it| &it.by_kind);
         let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();
         format!("{} {:?} {options:?} {variants:?}", self.text, self.kind)
     }
+}
+
+/// Where the path of `admin:/health` begins. A recorded link may stand for it, as in `{{ location }}`.
+fn path_start(target: &str) -> Option<usize> {
+    let slash = target.find('/');
+    let head = &target[..slash.unwrap_or(target.len())];
+    let after_port = head.find(':').map_or(0, |colon| colon + 1);
+    data::begins_with_value(&head[after_port..])
+        .then_some(after_port)
+        .or(slash)
 }
 
 /// Splits at the first ` | ` that is neither a filter of a template, as in `{{ key | base64 }}`, nor within the quotes of a command or of parameters.

@@ -7,6 +7,7 @@
 pub(crate) mod awaited;
 pub(crate) mod claim;
 mod confirmation;
+pub(crate) mod expectation;
 pub(crate) mod guard;
 mod host;
 mod invariant;

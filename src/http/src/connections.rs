@@ -28,7 +28,7 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use reqwest::{Request, Url};
 use thiserror::Error;
-use tokio::{net::TcpStream, task::yield_now, time::timeout};
+use tokio::{net::TcpStream, sync::Notify, task::yield_now, time::timeout};
 use url::{Host, Position};
 
 use crate::{BodyError, HttpError, body, client::CONNECTED_WITHIN};
@@ -44,6 +44,7 @@ pub struct Connections {
     idle: Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>,
     /// Replaces [`IDLE_MAX`] once a node has closed an idle connection just as a request arrived.
     idle_max: OnceLock<Duration>,
+    opened: Notify,
 }
 
 /// A request without a complete response.
@@ -55,6 +56,11 @@ pub enum SendError {
     /// Its body cannot be read.
     #[error(transparent)]
     Body(#[from] BodyError),
+}
+
+/// Waits until a request has opened a connection. That request is written before its future yields again.
+pub async fn opened(connections: &Connections) {
+    connections.opened.notified().await;
 }
 
 struct Connection {
@@ -97,7 +103,9 @@ impl Connections {
             let is_kept = kept.is_some();
             let mut connection = match kept {
                 Some(connection) => connection,
-                None => Connection::open(address).await?,
+                None => Connection::open(address)
+                    .await
+                    .inspect(|_| self.opened.notify_one())?,
             };
             let sent = connection.sender.try_send_request(wire_form(request)?);
             let (head, body) = match connection.drive(sent).await {

@@ -35,5 +35,6 @@ pub use rate_limit::RateLimit;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::connections::opened;
     pub use crate::gateway::{Gateway, Refusal};
 }

@@ -89,6 +89,10 @@ pub mod __private {
         observations::checkpoint_for,
         undeclared_faults::UndeclaredFaults,
         values::values_of_node,
-        workloads::{aim::Aim, requests::kind_without_success, thread::keep_load_on_this_thread},
+        workloads::{
+            aim::Aim,
+            requests::{kind_without_success, with_prepared},
+            thread::keep_load_on_this_thread,
+        },
     };
 }

@@ -101,8 +101,12 @@ fn sample(expression: &str, parameter: &str, before: &str, after: &str) -> Optio
         "percent" if before.starts_with("the links") => "5 %".to_owned(),
         "int" => "3".to_owned(),
         "word" if after.starts_with(" on {node}") => "compaction".to_owned(),
-        "request" if expression.ends_with(':') => "POST /items".to_owned(),
-        "value" | "condition" if expression.contains("the answer") => {
+        "request" if expression.ends_with(':') && !expression.contains("answer(s)") => {
+            "POST /items".to_owned()
+        }
+        "value" | "condition"
+            if expression.contains("the answer") || before.ends_with(" with ") =>
+        {
             let condition = if parameter == "value" { "" } else { " = 1" };
             format!("/count{condition}")
         }

@@ -8,6 +8,8 @@ use cucumber::gherkin::{
 use trellis_gherkin::{Location, Pickle, PickleStep, StepType as Written, Tag};
 use trellis_sessions::{StepError, StepResult};
 
+use super::media_type::span_for;
+
 /// The feature at the path `name` with these scenarios; `None` if there are none.
 pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> {
     let written = pickles.first()?.feature;
@@ -102,7 +104,7 @@ fn step(step: PickleStep<'_>) -> Step {
         value: step.text().into_owned(),
         docstring: step.doc_string().map(|text| text.content.into_owned()),
         table,
-        span: Span::default(),
+        span: span_for(step.doc_string().and_then(|it| it.media_type).as_deref()),
         position: position(step.step.location),
     }
 }

@@ -20,11 +20,11 @@ parameter!(NodesRef, ValueText, ConditionText, RequestText);
 )]
 pub(crate) struct NodesRef(String);
 
-/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`, at the port `metrics` or else `http`.
+/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`, at the port `metrics` or else `http`. A [jq filter in backticks](requests.md#values-of-a-response) can stand for the pointer.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "value",
-    regex = "metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
+    regex = "(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
 )]
 pub(crate) struct ValueText(String);
 
@@ -32,7 +32,7 @@ pub(crate) struct ValueText(String);
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",
-    regex = "(?:metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
+    regex = "(?:(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
 )]
 pub(crate) struct ConditionText(String);
 

@@ -14,6 +14,8 @@ use crate::{
     world::{TrellisWorld, Verdict, names::ValueState},
 };
 
+mod answers;
+mod background;
 mod commands;
 mod comparisons;
 mod effects;
@@ -23,7 +25,10 @@ mod last_answer;
 pub(super) mod load;
 mod logs;
 mod monitoring;
+mod outgoing;
+mod recording;
 mod requests;
+mod waits;
 mod watched;
 
 pub(crate) use effects::{recalls, visible};

@@ -1,26 +1,24 @@
 //! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{collections::BTreeMap, sync::Arc};
 
-use regex::{Captures, Regex};
+use regex::Captures;
 use serde_json::Value;
-use trellis_apps::{__private::SEQUENCE, data};
+use trellis_apps::{
+    __private::{CookieJar, SEQUENCE, TAG, insert_recorded},
+    data,
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{Extension, TrellisWorld};
-
-/// A raw block, whose content is the group `raw`, or an expression in double braces.
-static NAME: LazyLock<Regex> = LazyLock::new(|| {
-    let raw = r"\{%-?\s*raw\s*-?%\}(?<raw>(?s:.*?))\{%-?\s*endraw\s*-?%\}";
-    Regex::new(&[raw, r"\{\{\s*(?<name>[^{}]*?)\s*\}\}"].join("|"))
-        .expect("the expression is valid")
-});
 
 /// The state of the phrases about requests and values, for the whole scenario.
 #[derive(Default)]
 pub(crate) struct ValueState {
     /// The headers of requests from now on.
     pub(crate) headers: BTreeMap<String, String>,
+    /// Set once requests keep cookies.
+    pub(crate) cookies: Option<Arc<CookieJar>>,
     /// Recorded values, by name.
     pub(crate) recorded: BTreeMap<String, Value>,
 }
@@ -36,7 +34,7 @@ pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
 
 /// The names in `text`, except node variables such as `node.name`.
 pub(crate) fn in_text(text: &str) -> Vec<String> {
-    let names = NAME
+    let names = TAG
         .captures_iter(text)
         .filter_map(|found| found.name("name"));
     let names = names.map(|name| name.as_str().to_owned());
@@ -45,7 +43,7 @@ pub(crate) fn in_text(text: &str) -> Vec<String> {
 
 /// The first variable of application files in `text`, such as `node.name`.
 pub(crate) fn unfilled(text: &str) -> Option<&str> {
-    let mut names = NAME
+    let mut names = TAG
         .captures_iter(text)
         .filter_map(|found| Some(found.name("name")?.as_str()));
     names.find(|name| {
@@ -66,7 +64,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 pub(crate) fn sampled(text: &str) -> String {
     let sample =
         |found: &Captures<'_>| found.name("raw").map_or("0", |raw| raw.as_str()).to_owned();
-    NAME.replace_all(text, sample).into_owned()
+    TAG.replace_all(text, sample).into_owned()
 }
 
 impl ValueState {
@@ -86,7 +84,7 @@ impl ValueState {
     /// The same for a regular expression, in which a value matches only itself.
     pub(crate) fn fill_pattern(&self, text: &str) -> StepResult<String> {
         self.fill(text)?;
-        let filled = NAME.replace_all(text, |found: &Captures<'_>| {
+        let filled = TAG.replace_all(text, |found: &Captures<'_>| {
             regex::escape(&self.fill(&found[0]).unwrap_or_default())
         });
         Ok(filled.into_owned())
@@ -113,17 +111,7 @@ impl ValueState {
                 )));
             }
         }
-        let filled = NAME.replace_all(text, |found: &Captures<'_>| {
-            let value = found
-                .name("name")
-                .and_then(|it| self.recorded.get(it.as_str()));
-            match (value, found.name("raw")) {
-                (Some(value), _) => data::placeholder(value),
-                (_, Some(raw)) if !is_template => raw.as_str().to_owned(),
-                _ => found[0].to_owned(),
-            }
-        });
-        Ok(filled.into_owned())
+        insert_recorded(text, &self.recorded, is_template).map_err(StepError::mistake)
     }
 }
 

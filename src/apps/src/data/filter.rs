@@ -81,6 +81,10 @@ impl Filter {
         }
     }
 
+    pub(crate) fn code(&self) -> &str {
+        &self.code
+    }
+
     /// Whether it looks at a field with this name.
     pub(crate) fn reads(&self, key: &str) -> bool {
         let path = format!(".{key}");

@@ -4,8 +4,9 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
+use url::{Position, Url};
 
-use crate::data::{escape::Escape, json};
+use crate::data::{escape::Escape, json, value::split_at_filter};
 
 /// Encloses a placeholder. No argument, header or URL can contain it.
 const MARK: char = '\0';
@@ -71,9 +72,14 @@ pub fn fill_condition(text: &str) -> String {
     let text = text.trim();
     let is_metric = text.starts_with("metric ");
     let (reference, test) = split_reference(text);
-    let reference = fill(reference, |_, value| {
-        encode_reference(&value.text, is_metric)
-    });
+    let reference = match split_at_filter(reference)
+        .and_then(|(name, rest)| Some((name, rest.strip_suffix('`')?)))
+    {
+        Some((name, code)) => format!("{name}`{}`", fill_json(code).replace('`', "\\u0060")),
+        None => fill(reference, |_, value| {
+            encode_reference(&value.text, is_metric)
+        }),
+    };
     match test.trim().split_once(' ') {
         Some((operator, wanted)) => {
             format!(
@@ -87,6 +93,10 @@ pub fn fill_condition(text: &str) -> String {
 
 /// The reference to a value with which `condition` begins, and the rest. Blanks and braces in a quoted label belong to the reference.
 pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
+    if let Some((_, rest)) = split_at_filter(condition) {
+        let test = rest.split_once('`').map_or("", |(_, test)| test);
+        return condition.split_at(condition.len() - test.len());
+    }
     let begin = condition.len() - condition.strip_prefix("metric ").unwrap_or(condition).len();
     let (mut in_labels, mut in_quotes, mut is_escaped) = (false, false, false);
     let end = condition[begin..].find(|c: char| {
@@ -139,11 +149,14 @@ fn fill_literal(text: &str, operator: &str) -> String {
     }
 }
 
-/// Inserts the values into a path with a query.
+/// Inserts the values into a path with a query. A value at its beginning is a link, such as a `Location`.
 ///
 /// # Errors
 /// The path, if a value makes a segment `.` or `..`: URLs resolve these even if they are encoded.
 pub(crate) fn fill_path(text: &str) -> Result<String, String> {
+    if !text.starts_with('/') {
+        return fill_path(&with_link(text).ok_or_else(|| fill_text(text))?);
+    }
     if !text.contains(MARK) {
         return Ok(text.to_owned());
     }
@@ -154,6 +167,25 @@ pub(crate) fn fill_path(text: &str) -> Result<String, String> {
         return Err(encoded(text));
     }
     Ok(encoded(text))
+}
+
+/// Whether `text` begins with a value, or with the tag for one.
+pub(crate) fn begins_with_value(text: &str) -> bool {
+    text.starts_with(MARK) || text.starts_with("{{")
+}
+
+/// `text` with the path and the query of the link at its beginning. The host is dropped, so that no response can send Trellis elsewhere.
+fn with_link(text: &str) -> Option<String> {
+    let (code, rest) = text.strip_prefix(MARK)?.split_once(MARK)?;
+    let link = Inserted::decode(code)?.text;
+    let base = Url::parse("http://node")
+        .ok()
+        .filter(|_| link.starts_with('/'));
+    let url = Url::options().base_url(base.as_ref()).parse(&link).ok()?;
+    Some(format!(
+        "{}{rest}",
+        &url[Position::BeforePath..Position::AfterQuery]
+    ))
 }
 
 /// Inserts the values into a body: a form, JSON, XML or a plain text.

@@ -19,6 +19,11 @@ pub type Variables = BTreeMap<String, Value>;
 /// The name of the number that each request of a cluster has for itself.
 pub const SEQUENCE: &str = "sequence";
 
+/// The variables of all templates.
+pub(crate) const ROOTS: [&str; 9] = [
+    "node", "nodes", "kinds", "cluster", "values", "secrets", "needs", "app", "tls",
+];
+
 pub(super) static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);
 
 pub(crate) fn engine() -> Environment<'static> {

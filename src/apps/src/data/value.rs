@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::data::{
     decode_reference,
+    filter::Filter,
     json::{self, JsonError},
     metrics,
 };
@@ -25,7 +26,7 @@ pub enum ValueRef {
     Watched {
         /// The name of the watch.
         watch: Option<String>,
-        /// The JSON Pointer; empty for the whole answer.
+        /// The JSON Pointer; empty for the whole answer. Or a jq filter in backticks, which [`AppFile::request_for`](crate::AppFile::request_for) adds to the request.
         pointer: String,
     },
     /// `metric name{label="x"}`: the sum of the matching series.
@@ -38,10 +39,28 @@ pub enum ValueRef {
 }
 
 impl ValueRef {
+    /// The jq filter that it has in place of a pointer.
+    pub(crate) fn filter(&self) -> Option<&str> {
+        match self {
+            Self::Watched { pointer, .. } => pointer.strip_prefix('`')?.strip_suffix('`'),
+            Self::Metric { .. } => None,
+        }
+    }
+
+    /// Its place in the result of its request, which has applied any filter. A metric has none.
+    pub(crate) fn pointer(&self) -> Option<&str> {
+        match self {
+            _ if self.filter().is_some() => Some(""),
+            Self::Watched { pointer, .. } => Some(pointer),
+            Self::Metric { .. } => None,
+        }
+    }
+
     /// Finds the value in an answer: JSON, or the text of metrics.
     pub fn find(&self, answer: &Value) -> Option<Value> {
         match self {
-            Self::Watched { pointer, .. } => {
+            Self::Watched { .. } => {
+                let pointer = self.pointer()?;
                 let whole = (pointer == "/").then_some(answer);
                 let found = answer.pointer(pointer).or(whole)?;
                 (!json::is_missing(found)).then(|| found.clone())
@@ -71,6 +90,14 @@ impl FromStr for ValueRef {
                 )),
             };
         }
+        if let Some((watch, rest)) = split_at_filter(text) {
+            let code = rest.strip_suffix('`');
+            Filter::new(code.ok_or_else(|| format!("the filter in {text:?} has no closing backtick; in a table, write each | as \\|"))?)?;
+            return Ok(Self::Watched {
+                watch: (!watch.is_empty()).then(|| watch.to_owned()),
+                pointer: format!("`{rest}"),
+            });
+        }
         let slash = text.find('/').unwrap_or(text.len());
         let (watch, pointer) = text.split_at(slash);
         if text.is_empty() || text.contains(char::is_whitespace) {
@@ -81,6 +108,12 @@ impl FromStr for ValueRef {
             pointer: decode_reference(pointer),
         })
     }
+}
+
+/// The name before the opening backtick of a filter, and the text after that backtick.
+pub(super) fn split_at_filter(text: &str) -> Option<(&str, &str)> {
+    text.split_once('`')
+        .filter(|(name, _)| !name.contains(['/', ' ']))
 }
 
 impl fmt::Display for ValueRef {

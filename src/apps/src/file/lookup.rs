@@ -1,6 +1,6 @@
 //! Finds the watches, requests and variables that steps refer to.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs, path::Path};
 
 use trellis_bootstrap::Transport;
 use trellis_settings::suggest;
@@ -10,6 +10,27 @@ use crate::{
     data::{self, template, value::ValueRef},
     request::{METRICS, Request},
 };
+
+/// The content of the file at `path`, which is relative to the application file, for a request.
+///
+/// # Errors
+/// A file that cannot be read, or is too large.
+pub fn read_beside(app: &AppFile, path: &str) -> Result<Vec<u8>, String> {
+    read_body(&app.folder.join(path))
+}
+
+pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {
+    const BYTES_MAX: u64 = 64 << 20;
+    let failed = |error| format!("cannot read {}: {error}", path.display());
+    let metadata = path.metadata().map_err(failed)?;
+    if !metadata.is_file() || metadata.len() > BYTES_MAX {
+        return Err(format!(
+            "cannot send {}: expected a file of at most {BYTES_MAX} bytes",
+            path.display()
+        ));
+    }
+    fs::read(path).map_err(failed)
+}
 
 impl AppFile {
     /// The request that returns `value`: a watch, or the metrics of the node.
@@ -26,6 +47,7 @@ impl AppFile {
             ValueRef::Metric { .. } => Some(file.metrics_request()),
             ValueRef::Watched { .. } => file.watch(name).cloned(),
         });
+        let found = found.map(|it| it.narrowed_to(value)).transpose()?;
         found.ok_or_else(|| {
             let known = self.with_kinds().flat_map(|(_, file)| &file.watch);
             let mut known: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();

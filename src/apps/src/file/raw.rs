@@ -246,8 +246,8 @@ pub(super) enum RawRequest {
         /// The headers of a request.
         #[serde(default)]
         headers: BTreeMap<String, String>,
-        /// The body of a request, or the standard input of a command.
-        body: Option<String>,
+        /// The body of a request, or the standard input of a command: a template, or { from = "file" }.
+        body: Option<RawBody>,
         /// Its time limit, such as "10s".
         #[serde(default, deserialize_with = "deserialize_duration")]
         #[schemars(with = "Option<String>")]
@@ -255,6 +255,16 @@ pub(super) enum RawRequest {
         /// Whether the answer is one string, even if it looks like JSON or a table.
         #[serde(default)]
         text: bool,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(untagged, deny_unknown_fields)]
+pub(super) enum RawBody {
+    Template(String),
+    From {
+        /// A file that is sent unchanged, relative to this one.
+        from: String,
     },
 }
 

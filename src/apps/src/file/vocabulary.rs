@@ -3,15 +3,11 @@
 use trellis_settings::suggest;
 
 use super::raw::RawFile;
+use crate::data::template::ROOTS;
 use crate::file::{
     tls,
     variables::{HIDABLE_MEMBERS, NODE_MEMBERS, PORT_MEMBERS},
 };
-
-/// The variables of all templates.
-const ROOTS: [&str; 9] = [
-    "node", "nodes", "kinds", "cluster", "values", "secrets", "needs", "app", "tls",
-];
 
 /// Who can read the text that a template gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,6 +7,7 @@ pub(crate) mod judge;
 mod proxy;
 mod redirect;
 mod repeated;
+pub(crate) mod response;
 mod shown;
 #[cfg(test)]
 mod tests;
@@ -75,7 +76,7 @@ pub struct NodeClient {
 }
 
 /// Why the part at `pointer` of the answers to a `request` of a step is unknown, if its filter may have a misspelt key.
-pub fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
+fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
     let value = ValueRef::Watched {
         watch: None,
         pointer: pointer.to_owned(),

@@ -39,6 +39,16 @@ impl Ready {
         let endpoint = |port: &str| node.required_endpoint(port);
         let (is_ready, seen) = match self {
             Self::Answers(request, condition) => {
+                let condition = condition
+                    .as_ref()
+                    .map(|it| template::rendered(it, variables))
+                    .transpose()?;
+                let condition = condition.map(|it| it.parse::<Condition>()).transpose()?;
+                let narrowed = condition
+                    .as_ref()
+                    .map(|it| request.clone().narrowed_to(&it.value))
+                    .transpose()?;
+                let request = narrowed.as_ref().unwrap_or(request);
                 let sent = client.send_for(Purpose::Ready, request, variables, ANSWER_WITHIN);
                 let answer = match sent.await {
                     Err(error) if node.is_managed() && error.is_not_installed() => {
@@ -66,8 +76,6 @@ impl Ready {
                 })?;
                 let is_ready = match condition {
                     Some(condition) => {
-                        let condition: Condition =
-                            template::rendered(condition, variables)?.parse()?;
                         // A filter can make any value of an error in which it does not find its key.
                         let is_readable = answer.is_success
                             || answer.has_good_status() && request.filter.is_none();

@@ -51,6 +51,7 @@ pub struct Answer {
 }
 
 /// An answer before it is parsed or filtered.
+#[derive(Clone)]
 pub(crate) struct Received {
     /// Its value is not set yet.
     pub(crate) answer: Answer,

@@ -8,6 +8,7 @@ use std::{cmp::Ordering, fmt, str::FromStr};
 use regex::Regex;
 use serde_json::Value;
 
+use super::error_filter::is_set;
 use crate::data::{
     json::{check_syntax, json_text, number_text, written_number},
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
@@ -25,6 +26,8 @@ pub struct Condition {
 #[derive(Debug, Clone)]
 enum Test {
     Exists,
+    /// A filter alone. Its result always exists, even if it is `false`.
+    IsSet,
     Equals(Value),
     Differs(Value),
     /// The accepted results of comparing the value with the literal.
@@ -96,6 +99,7 @@ impl Condition {
         match &self.test {
             Test::Exists => Ok(true),
             _ if !is_comparable(found) => Err(Incomparable::new(found, "a known value")),
+            Test::IsSet => Ok(is_set(found)),
             Test::Equals(value) => equals(found, value),
             Test::Differs(value) => equals(found, value).map(|is_equal| !is_equal),
             Test::Ordered(..) | Test::Contains(..) if found.is_null() => Ok(false),
@@ -107,6 +111,15 @@ impl Condition {
             Test::Contains(value, written) => contains(found, value, written),
             Test::Matches(regex) => Ok(regex.is_match(&text_of(found))),
         }
+    }
+}
+
+/// The condition that `value` exists, whatever it is.
+pub fn existence_of(value: ValueRef) -> Condition {
+    Condition {
+        text: value.to_string(),
+        test: Test::Exists,
+        value,
     }
 }
 
@@ -178,8 +191,10 @@ impl FromStr for Condition {
                 )),
             }
         };
+        let value: ValueRef = value.parse()?;
         let test =
             match operator {
+                "" if value.filter().is_some() => Test::IsSet,
                 "" => Test::Exists,
                 "=" => Test::Equals(operand(wanted)?),
                 "!=" => Test::Differs(operand(wanted)?),
@@ -208,7 +223,7 @@ impl FromStr for Condition {
                 }
             };
         Ok(Self {
-            value: value.parse()?,
+            value,
             test,
             text: text.to_owned(),
         })

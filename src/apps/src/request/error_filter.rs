@@ -112,6 +112,6 @@ fn failed(problem: String) -> RequestError {
 }
 
 /// Many systems send `"error": ""` or `"code": 0` with a success.
-fn is_set(result: &Value) -> bool {
+pub(super) fn is_set(result: &Value) -> bool {
     !(*result == false || *result == 0 || json::is_missing(result) || is_empty(result))
 }

@@ -57,7 +57,7 @@ impl ValueReader {
 
 /// Whether `value`, which was found in a failed `answer`, counts. An unknown response shows the fields that it has, and an error only itself.
 pub(crate) fn is_shown(value: &ValueRef, answer: &Answer) -> bool {
-    let ValueRef::Watched { pointer, .. } = value else {
+    let Some(pointer) = value.pointer() else {
         return false;
     };
     let mut names = pointer.split('/').skip(1);
@@ -72,11 +72,11 @@ pub(crate) fn is_shown(value: &ValueRef, answer: &Answer) -> bool {
 
 /// Whether `answer` has no metrics or no fields, and so says nothing about `value`.
 pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
-    match value {
-        ValueRef::Metric { .. } => !metrics::has_any(&answer.text),
-        ValueRef::Watched { pointer, .. } => {
+    match value.pointer() {
+        None => !metrics::has_any(&answer.text),
+        Some(pointer) => {
             let has_fields = answer.value.is_object() || answer.value.is_array();
-            !has_fields && !matches!(pointer.as_str(), "" | "/")
+            !has_fields && !matches!(pointer, "" | "/")
         }
     }
 }

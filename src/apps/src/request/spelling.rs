@@ -83,9 +83,7 @@ impl Spelling {
 
     /// Such a key, if `value` in the result of `request` is computed from one.
     pub(crate) fn suspect(&self, request: &str, value: &ValueRef) -> Option<String> {
-        let ValueRef::Watched { pointer, .. } = value else {
-            return None;
-        };
+        let pointer = value.pointer()?;
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Shown { reported, suspects } = all.get(request)?;
         let mut suspects = suspects.iter();

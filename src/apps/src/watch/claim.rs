@@ -8,7 +8,7 @@ mod rises;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
@@ -25,6 +25,7 @@ use crate::{
     node::client::NodeClient,
     request::{Request, condition::Condition},
     watch::{
+        expectation::Expectation,
         quantifier::Quantifier,
         view::{NodeAnswers, Reading, ValuesView},
     },
@@ -158,7 +159,7 @@ impl Claim {
         Self { excepted, ..self }
     }
 
-    /// `nodes` answer `request` with `status`, or with any success.
+    /// `nodes` answer `request` with `status`, or with any success. With a successful `status`, the filter of the request must give neither `false` nor `null`.
     pub fn answers(
         nodes: Quantifier,
         request: Request,
@@ -174,7 +175,10 @@ impl Claim {
             Some(status) => request.expecting(status),
             None => request,
         };
-        let reading = Reading::new(request, variables, None);
+        let mut reading = Reading::new(request, variables, None);
+        if reading.request.has_filter() && matches!(status, Some(0 | 200..300)) {
+            reading.expect(Arc::new(Expectation::new(None, &nodes)));
+        }
         Self::new(text, Kind::Answers(nodes, status), vec![reading], cluster)
     }
 
@@ -247,9 +251,14 @@ impl Claim {
                 .all(|it| client.lacks_port_of(&it.request))
     }
 
+    /// Whether it is about the responses to a request of a step.
+    pub(crate) fn is_about_responses(&self) -> bool {
+        matches!(self.kind, Kind::Answers(..))
+    }
+
     /// Whether it is about the success of commands, which are not repeated for a confirmation.
     pub(crate) fn runs_commands(&self) -> bool {
-        matches!(self.kind, Kind::Answers(..)) && self.readings[0].request.port().is_none()
+        self.is_about_responses() && self.readings[0].request.port().is_none()
     }
 
     /// Gives a command that must succeed the whole time of the wait.
@@ -281,6 +290,22 @@ impl Claim {
             .read(&self.readings[0], view.nodes.get(node)?)
             .ok()?
     }
+}
+
+/// The claim that the responses of `nodes` to `request` meet `condition`, and the place where such a response is kept.
+pub fn claim_of_responses(
+    nodes: Quantifier,
+    request: Request,
+    variables: Variables,
+    condition: Condition,
+    cluster: usize,
+) -> (Claim, Arc<Expectation>) {
+    let text = format!("{nodes} to answer {} with {condition}", request.text());
+    let expectation = Arc::new(Expectation::new(Some(condition), &nodes));
+    let mut claim = Claim::answers(nodes, request, variables, None, cluster);
+    claim.text = text;
+    claim.readings[0].expect(Arc::clone(&expectation));
+    (claim, expectation)
 }
 
 /// The claim as a goal, for "waited 10s for ..".

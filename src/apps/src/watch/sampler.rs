@@ -13,6 +13,7 @@ use trellis_clock::{Instant, timeout};
 use trellis_domain::{KindName, NodeName};
 
 use super::{
+    expectation::problem,
     host::{Task, WatchHost},
     members::{Members, MembersSource},
 };
@@ -220,8 +221,13 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
         };
         let asked = Instant::now();
         let (within, spelling) = (reading.answer_within, sampler.0.reported.spelling());
-        let answer = client.poll(&reading.request, &reading.variables, within, spelling);
-        let answer = answer.await.map(Arc::new);
+        let answer = match &reading.expectation {
+            Some(expectation) => expectation.poll(&client, &reading).await,
+            None => client
+                .poll(&reading.request, &reading.variables, within, spelling)
+                .await
+                .map_err(problem),
+        };
         drop(turn);
         sampler.state().publish(Sample {
             node: client.node().name().clone(),
@@ -229,7 +235,7 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
             key: Arc::clone(&reading.key),
             asked,
             answered: Instant::now(),
-            answer: answer.map_err(|error| (error.verdict_kind(), readable::in_one_line(&error))),
+            answer: answer.map(Arc::new),
         });
         let every = client.file.watch_every.unwrap_or(POLL_EVERY);
         let rest = every.saturating_sub(asked.elapsed());

@@ -149,7 +149,7 @@ impl<'c> Timelines<'c> {
 
     /// The latest values, a line for each node; then the nodes that were left out.
     pub(super) fn describe(&self) -> String {
-        let mut text = self.view().describe(self.claim.readings());
+        let mut text = self.describe_answers();
         for (name, node) in &self.nodes {
             if let Presence::Absent(reason) = &node.presence {
                 let state = if self.claim.counts_stopped(name) {
@@ -163,6 +163,29 @@ impl<'c> Timelines<'c> {
             }
         }
         text
+    }
+
+    /// Overviews show only the first line of a failure. For a claim about responses, that line has the first node that fails it.
+    fn describe_answers(&self) -> String {
+        let readings = self.claim.readings();
+        let mut view = self.view();
+        if !self.claim.is_about_responses() || view.nodes.is_empty() {
+            return view.describe(readings);
+        }
+        let mut passing = view.clone();
+        passing.nodes.retain(|name, _| {
+            self.nodes[name]
+                .latest
+                .as_ref()
+                .is_some_and(|it| it.finding == Finding::Yes)
+        });
+        view.nodes
+            .retain(|name, _| !passing.nodes.contains_key(name));
+        let groups = [view, passing]
+            .into_iter()
+            .filter(|it| !it.nodes.is_empty());
+        let text: String = groups.map(|it| it.describe(readings)).collect();
+        text.trim_start().to_owned()
     }
 
     /// Why the latest answers decide nothing; `None` if they do.

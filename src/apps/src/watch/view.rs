@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 
-use super::Problem;
+use super::{Problem, expectation::Expectation};
 use crate::{
     data::{json, template::Variables, text::shortened, value::ValueRef},
     request::{
@@ -66,6 +66,8 @@ pub struct Reading {
     pub(crate) variables: Variables,
     /// The value; `None` if only the status matters.
     pub(crate) value: Option<ValueRef>,
+    /// Tests each response in place of the claim.
+    pub(crate) expectation: Option<Arc<Expectation>>,
     /// The same for readings that can share their requests.
     pub(crate) key: Arc<str>,
     /// Its name in messages.
@@ -83,7 +85,14 @@ impl Reading {
             request,
             variables,
             value,
+            expectation: None,
         }
+    }
+
+    /// Lets `expectation` test its responses, which no other reading can then share.
+    pub(crate) fn expect(&mut self, expectation: Arc<Expectation>) {
+        self.key = format!("{} {expectation:?}", self.key).into();
+        self.expectation = Some(expectation);
     }
 
     fn cannot_read(&self, answer: &Answer) -> bool {
@@ -139,6 +148,20 @@ impl NodeAnswers {
         let Some(result) = self.answers.get(&reading.key) else {
             return format!("no answer yet for {label}");
         };
+        if reading.expectation.is_some()
+            && let Some((tested, at)) = &result.answer
+        {
+            let error = result
+                .error
+                .as_ref()
+                .map(|(_, text)| format!("{text}; before that, "));
+            return format!(
+                "{}{} ({:.1} s ago)",
+                error.unwrap_or_default(),
+                tested.text,
+                at.elapsed().as_secs_f64()
+            );
+        }
         let before = result.answer.as_ref().map(|(answer, at)| {
             let value = reading
                 .value

@@ -48,6 +48,8 @@ pub struct Requests {
     status: Option<i32>,
     to: Option<String>,
     headers: BTreeMap<String, String>,
+    /// What a step has made of the request, its body and its headers.
+    prepared: Option<Arc<Request>>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
     blame: Arc<Mutex<Blame>>,
@@ -56,6 +58,12 @@ pub struct Requests {
 /// The kind of the failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
 pub fn kind_without_success(requests: &Requests) -> VerdictKind {
     requests.blame().kind()
+}
+
+/// `requests` with a request that a step has built, which may have cookies, a form and recorded values.
+pub fn with_prepared(mut requests: Requests, request: Request) -> Requests {
+    requests.prepared = Some(Arc::new(request));
+    requests
 }
 
 impl Requests {
@@ -68,6 +76,7 @@ impl Requests {
             status: None,
             to: None,
             headers: BTreeMap::new(),
+            prepared: None,
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
         }
@@ -259,7 +268,10 @@ impl Requests {
         {
             check_functions(text)?;
         }
-        let mut request = file.request(&self.request)?;
+        let mut request = match &self.prepared {
+            Some(request) => Request::clone(request),
+            None => file.request(&self.request)?,
+        };
         if let Some(status) = self.status {
             request = request.expecting(status);
         }

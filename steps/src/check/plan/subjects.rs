@@ -6,7 +6,7 @@ use trellis_sessions::kv::KvFeature;
 use super::Planner;
 use crate::{
     check::AppFacts,
-    phrase::{KEY_VALUE, Reads, unsupported},
+    phrase::{KEY_VALUE, Reads, Recorded, unsupported},
     world::{Definition, SuiteApp},
 };
 
@@ -37,7 +37,15 @@ impl Planner<'_> {
 
     /// Refuses a value or a request that the application does not have.
     pub(super) fn check_reads(&mut self, reads: &Reads, step: &Step) {
-        self.check_app(|app| reads.missing_in(&app.file()), step);
+        let mut recalled = Vec::new();
+        let lacking = |app: &SuiteApp| {
+            recalled = reads.recalled_in(&app.file());
+            reads.missing_in(&app.file())
+        };
+        self.check_app(lacking, step);
+        for name in recalled {
+            self.recall(Recorded::Value, &name, step);
+        }
     }
 
     fn check_subject(&mut self, subject: &'static str, step: &Step) {

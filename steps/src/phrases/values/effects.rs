@@ -2,12 +2,14 @@
 
 use cucumber::gherkin::Step;
 use trellis_apps::{
-    __private::{SEQUENCE, check_functions},
+    __private::{SEQUENCE, Section, check_functions},
     Condition, Quantifier, ValueRef,
 };
 
 use crate::{
-    phrase::{Effect, NodesRef, Reads, Recorded, StepArguments, Within, invisible_in, table_of},
+    phrase::{
+        Effect, NodesRef, Reads, Recorded, StepArguments, Within, invisible_in, rows_of, table_of,
+    },
     world::names,
 };
 
@@ -151,8 +153,25 @@ pub(super) fn template(text: &str) -> Effects {
     Ok(recalls(text).filter(|it| *it != own).collect())
 }
 
-/// A body in the doc string.
+/// The names and values of the form in the table.
+pub(super) fn form_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
+    rows_of(step, ["field", "value"])
+        .map_err(|problem| format!("the step needs a doc string, or a form; for a form, {problem}"))
+}
+
+/// A body in the doc string, or a form in the table.
 pub(super) fn body(step: &StepArguments) -> Effects {
+    if step.table.is_none() {
+        return input(step);
+    }
+    let fields = form_rows(step)?
+        .into_iter()
+        .map(|[_, value]| template(&value));
+    Ok(fields.collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+/// A template in the doc string.
+pub(super) fn input(step: &StepArguments) -> Effects {
     template(
         step.docstring
             .as_deref()
@@ -204,6 +223,18 @@ pub(super) fn answers(step: &StepArguments) -> Effects {
     Ok(effects)
 }
 
+/// The same with a condition at 2. Like a watch, a named request or a call may have any method, as a query of GraphQL needs.
+pub(super) fn answers_with(step: &StepArguments) -> Effects {
+    let effects = answers(step)?.into_iter().map(|effect| match effect {
+        Effect::Reads(Reads::Repeated(text)) if text.starts_with(char::is_lowercase) => {
+            Effect::Reads(Reads::Request(text))
+        }
+        other => other,
+    });
+    visible_for(step, 0, &step.get::<String>(2)?)?;
+    Ok(effects.chain(of_answer(&[step.get(2)?])?).collect())
+}
+
 /// A text at `text` and `{nodes}` at `nodes`.
 pub(super) fn text_and_nodes(step: &StepArguments, text: usize, nodes: usize) -> Effects {
     let text: String = step.get(text)?;
@@ -228,20 +259,30 @@ pub(super) fn of_answer(texts: &[String]) -> Effects {
         if text.contains(" != ") {
             visible(text)?;
         }
-        pointer(&names::sampled(text).parse::<Condition>()?.value)?;
+        let condition: Condition = names::sampled(text).parse()?;
+        let value = &condition.value;
+        if section(value)? == Section::Status
+            && !text.contains('`')
+            && condition.mismatch(Some(&200.into())).is_some()
+        {
+            return Err(
+                "`status` is the status code, a number; for a field of the body, write /status"
+                    .to_owned(),
+            );
+        }
+        if ["status", "headers", "cookies"].contains(&text.as_str()) {
+            return Err(format!(
+                "every answer has `{text}`; compare it, or write /{text} for a field of the body"
+            ));
+        }
         effects.extend(recalls(text));
     }
     Ok(effects)
 }
 
 /// Refuses a value that is not a part of an answer.
-pub(super) fn pointer(value: &ValueRef) -> Result<(), String> {
-    match value {
-        ValueRef::Watched { watch: None, .. } | ValueRef::Metric { .. } => Ok(()),
-        ValueRef::Watched {
-            watch: Some(name), ..
-        } => Err(format!("the answer has no watch {name:?}; write /{value}")),
-    }
+fn section(value: &ValueRef) -> Result<Section, String> {
+    Section::of(value).ok_or_else(|| format!("an answer has `status`, `headers`, `cookies` and `body`; for a field of the body, write /{value}"))
 }
 
 /// Records a value under the name at `position`.

@@ -2,11 +2,11 @@
 //!
 //! A later step may declare a part of an answer a secret, so they are recorded at the end of the attempt.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_apps::{Answer, NodeClient, Request, Variables, json_text};
-use trellis_clock::Instant;
+use serde_json::Value;
+use trellis_apps::{__private::Response, NodeClient, Request, Variables, json_text};
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_runtime::Journal;
 
@@ -49,16 +49,16 @@ impl Extension for Exchanges {
     }
 }
 
-/// Keeps a request of the current step that was `sent` then, and has ended now.
+/// Keeps a request of the current step that has ended.
 pub(super) fn keep_exchange(
     world: &mut TrellisWorld,
     client: &NodeClient,
     request: &Request,
     variables: &Variables,
-    sent: Instant,
-    answer: Option<&Answer>,
+    took: Duration,
+    response: Option<&Response>,
 ) {
-    let (node, took) = (client.node().name().clone(), sent.elapsed());
+    let node = client.node().name().clone();
     let (line, body) = client.rendered_with_body(request, variables);
     let exchange = Exchange::new(
         world.attempt.steps.begun,
@@ -67,7 +67,7 @@ pub(super) fn keep_exchange(
         body.as_deref(),
         took,
     );
-    let exchange = match answer {
+    let exchange = match response.map(|it| &it.answer) {
         // As in messages, what a filter drops is not shown.
         Some(answer) if request.has_filter() && answer.is_success => {
             exchange.answered(answer.status, &json_text(&answer.value))
@@ -92,18 +92,39 @@ pub(super) fn keep_exchange(
     exchanges.kept.push_back(exchange);
 }
 
-/// Conceals what later steps will record as secrets of `answer`, since a step before them may fail and show it.
-pub(super) fn conceal_planned_secrets(world: &mut TrellisWorld, answer: &Answer) {
+/// Conceals what later steps will record as secrets of `response`, since a step before them may fail and show it.
+pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: &Response) {
     let mut secrets = world.attempt.plan.secrets.clone();
     // One phrase of an application file can both get an answer and record it.
     let step = world.attempt.steps.begun;
     secrets.retain(|secret| (secret.steps.start..=secret.steps.end).contains(&step));
     let state = world.extension_mut::<ValueState>();
-    let values = secrets.iter().filter_map(|secret| {
-        let value = state.fill_condition(&secret.value).ok()?.parse().ok()?;
-        super::requests::find(&value, answer)
-    });
-    values.for_each(|value| super::requests::conceal(&value));
+    for secret in secrets {
+        let value = state
+            .fill_condition(&secret.value)
+            .ok()
+            .and_then(|it| it.parse().ok());
+        if let Some(value) = value
+            && let Ok(part) = response.part(&value).await
+        {
+            part.value.iter().for_each(conceal);
+        }
+    }
+}
+
+/// Conceals `value`, and each string in it.
+pub(super) fn conceal(value: &Value) {
+    let parts: Vec<&Value> = match value {
+        Value::String(text) => return readable::conceal(text),
+        Value::Array(list) => list.iter().collect(),
+        Value::Object(table) => table.values().collect(),
+        _ => Vec::new(),
+    };
+    readable::conceal(&json_text(value));
+    let parts = parts.into_iter();
+    parts
+        .filter(|it| it.is_string() || it.is_array() || it.is_object())
+        .for_each(conceal);
 }
 
 /// Notes that the current step records a secret; it may be a part of a composite step.

@@ -1,26 +1,24 @@
 //! The last answer, for the phrases about `the answer`.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use quick_async_trait::async_trait;
+use serde_json::Value;
 use trellis_apps::{
-    __private::{is_only_denial, is_unknown, looks_like_error, misspelling},
-    Answer, Headers, NodeClient, Request, ValueRef,
+    __private::{Part, Response, Section, is_only_denial, is_unknown, looks_like_error},
+    ValueRef,
 };
-use trellis_domain::{NodeName, VerdictKind};
+use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
 use super::exchanges::conceal_planned_secrets;
 use crate::world::{Ending, Extension, TrellisWorld};
 
-/// The last response or output of a command, and the node that gave it.
+/// The last response or output of a command.
 #[derive(Default)]
 struct LastAnswer {
-    answer: Option<(NodeName, Answer)>,
-    headers: Headers,
-    /// What it answers, unless it is the output of a command.
-    request: Option<(NodeClient, Request)>,
+    response: Option<Arc<Response>>,
     /// The failure of the scenario, unless a step reads the answer.
     failure: Option<(VerdictKind, String)>,
     /// The same, once a step has claimed that the answer lacks something.
@@ -47,49 +45,53 @@ impl LastAnswer {
     }
 }
 
-/// Keeps an answer for the phrases about `the answer`.
-pub(super) fn keep_answer(world: &mut TrellisWorld, node: NodeName, answer: Answer) {
+/// Forgets the last answer, so that no later step takes it for that of a newer request.
+pub(super) fn forget_answer(world: &mut TrellisWorld) {
     let journal = world.attempt.journal.clone();
     world.extension_mut::<LastAnswer>().close(&journal);
-    conceal_planned_secrets(world, &answer);
-    world.extension_mut::<LastAnswer>().answer = Some((node, answer));
 }
 
-/// Keeps the request and the headers of that answer.
-pub(super) fn keep_details(
+/// Keeps a response for the phrases about `the answer`.
+pub(super) async fn keep_answer(world: &mut TrellisWorld, response: Response) -> Arc<Response> {
+    forget_answer(world);
+    conceal_planned_secrets(world, &response).await;
+    Arc::clone(
+        world
+            .extension_mut::<LastAnswer>()
+            .response
+            .insert(Arc::new(response)),
+    )
+}
+
+/// A value of the last answer; `None` if it is missing.
+pub(super) async fn value_in_answer(
     world: &mut TrellisWorld,
-    request: (NodeClient, Request),
-    headers: Headers,
-) {
-    let last = world.extension_mut::<LastAnswer>();
-    (last.request, last.headers) = (Some(request), headers);
+    value: &ValueRef,
+) -> StepResult<Option<Value>> {
+    let part = unread_answer(world)?.part(value).await?;
+    known_value(world, value, part)
 }
 
-/// Fails if the filter may have computed `value` of the last answer from a misspelt key. `None` stands for the whole answer.
-pub(super) fn require_known(world: &TrellisWorld, value: Option<&ValueRef>) -> StepResult {
-    let pointer = match value {
-        Some(ValueRef::Watched { pointer, .. }) => pointer,
-        _ => "",
-    };
-    let last = world.extension::<LastAnswer>();
-    let request = last.and_then(|it| it.request.as_ref());
-    let doubt = request.and_then(|(client, request)| misspelling(client, request, pointer));
-    doubt.map_or(Ok(()), |it| Err(StepError::inconclusive(it)))
-}
-
-/// The values of the header `name` of the last answer, with commas between them.
-pub(super) fn last_header(world: &TrellisWorld, name: &str) -> Option<String> {
-    let values = world
-        .extension::<LastAnswer>()?
-        .headers
-        .get_all(name)
-        .iter();
-    let values = values.map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
-    values.reduce(|a, b| format!("{a}, {b}"))
+/// The value of a `part` of the last answer, which a step now reads. Fails if it may come from a misspelt key.
+pub(super) fn known_value(
+    world: &mut TrellisWorld,
+    value: &ValueRef,
+    part: Part,
+) -> StepResult<Option<Value>> {
+    if part.hides_error {
+        // What a filter makes of an error without reading it shows no more than an absence.
+        answer_for_absence(world)?;
+    } else if Section::of(value).is_none_or(|it| it == Section::Body) {
+        last_answer(world)?;
+    }
+    match part.doubt {
+        Some(doubt) if part.value.is_some() => Err(StepError::inconclusive(doubt)),
+        _ => Ok(part.value),
+    }
 }
 
 /// The last answer, for a step that looks at what it has. That accepts an error in it.
-pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
     if let Some(last) = world.extension::<LastAnswer>() {
         _ = last.is_read.set(());
     }
@@ -97,34 +99,38 @@ pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer
 }
 
 /// The last answer, for a claim that it lacks something. An error lacks everything, so another step must still read that.
-pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<&(NodeName, Answer)> {
+pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<Arc<Response>> {
     let last = world.extension_mut::<LastAnswer>();
     last.failure = last.failure.take().or(last.failure_of_absence.take());
     unread_answer(world)
 }
 
-/// The last answer, for a step about its value. What a filter makes of an error without reading it shows no more than an absence.
-pub(super) fn filtered_answer(world: &mut TrellisWorld) -> StepResult<&(NodeName, Answer)> {
-    let last = world.extension_mut::<LastAnswer>();
-    let has_filter = last.request.as_ref().is_some_and(|(_, it)| it.has_filter());
-    let has_failed = last.answer.as_ref().is_some_and(|(_, it)| !it.is_success);
-    if has_filter && has_failed {
-        return answer_for_absence(world);
-    }
-    last_answer(world)
+pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
+    let missing = "there is no answer yet; send a request or run a command before, or await one with `the answer arrives`";
+    let last = world.extension::<LastAnswer>();
+    last.and_then(|it| it.response.clone())
+        .ok_or_else(|| StepError::mistake(missing))
 }
 
-pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<&(NodeName, Answer)> {
-    let missing = "there is no answer yet; send a request or run a command before";
-    let last = world.extension::<LastAnswer>();
-    let last = last.and_then(|it| it.answer.as_ref());
-    last.ok_or_else(|| StepError::mistake(missing))
+/// For a step that accepts an error with a successful status as the last answer. Such an error still proves no absence.
+pub(super) fn require_reading_before_absence(world: &mut TrellisWorld) {
+    let Ok(response) = unread_answer(world) else {
+        return;
+    };
+    let answer = &response.answer;
+    if !answer.is_success && matches!(answer.status, 0 | 200..300) {
+        let text = format!(
+            "the answer was {answer}\nan error lacks everything, so check it with `the answer has`"
+        );
+        world.extension_mut::<LastAnswer>().failure_of_absence =
+            Some((VerdictKind::Inconclusive, text));
+    }
 }
 
 /// If the last answer, which is `seen`, is an error with a successful status, a later step must read it.
 pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str, is_expected: bool) {
     let last = world.extension_mut::<LastAnswer>();
-    let (Some((_, answer)), Some((client, _))) = (&last.answer, &last.request) else {
+    let Some(Response { client, answer, .. }) = last.response.as_deref() else {
         return;
     };
     let failure = |kind, problem: &str| {

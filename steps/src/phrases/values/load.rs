@@ -5,9 +5,10 @@ use std::{sync::Arc, time::Duration};
 use cucumber::{gherkin::Step, then, when};
 use quick_async_trait::async_trait;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_apps::__private::with_cookies;
 use trellis_clock::timeout;
 use trellis_scenario::{
-    __private::{Aim, kind_without_success},
+    __private::{Aim, kind_without_success, with_prepared},
     Context, Latency, NoFailedRequest, Requests,
 };
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
@@ -16,6 +17,7 @@ use trellis_settings::Limit;
 use super::{
     ValueState,
     effects::{body, request},
+    outgoing::request_of,
     requests::BODY,
 };
 use crate::{
@@ -169,7 +171,7 @@ async fn keep_sending_body(
     rate: Count,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, None, None, step.docstring.as_deref()).await
+    start(world, &request, rate, None, None, Some(step)).await
 }
 
 /// Sends such load, and takes only this status for a success. For example `I keep sending GET /missing 20 times a second, expecting 404`.
@@ -192,15 +194,7 @@ async fn keep_sending_body_expecting(
     status: i32,
     step: &Step,
 ) -> StepResult {
-    start(
-        world,
-        &request,
-        rate,
-        None,
-        Some(status),
-        step.docstring.as_deref(),
-    )
-    .await
+    start(world, &request, rate, None, Some(status), Some(step)).await
 }
 
 /// Sends such load only to one node, or to every node of a kind. A node keeps its load when it is upgraded to another kind, or loses its role. For example `I keep sending GET /products 20 times a second to the proxy node`.
@@ -223,15 +217,7 @@ async fn keep_sending_body_to(
     nodes: NodesRef,
     step: &Step,
 ) -> StepResult {
-    start(
-        world,
-        &request,
-        rate,
-        Some(nodes),
-        None,
-        step.docstring.as_deref(),
-    )
-    .await
+    start(world, &request, rate, Some(nodes), None, Some(step)).await
 }
 
 /// Sends load to these nodes, and takes only this status for a success.
@@ -256,15 +242,7 @@ async fn keep_sending_body_expecting_of(
     status: i32,
     step: &Step,
 ) -> StepResult {
-    start(
-        world,
-        &request,
-        rate,
-        Some(nodes),
-        Some(status),
-        step.docstring.as_deref(),
-    )
-    .await
+    start(world, &request, rate, Some(nodes), Some(status), Some(step)).await
 }
 
 async fn start(
@@ -273,17 +251,18 @@ async fn start(
     rate: Count,
     nodes: Option<NodesRef>,
     status: Option<i32>,
-    body: Option<&str>,
+    body: Option<&Step>,
 ) -> StepResult {
     let load = current_load(world)?;
     let context = &load.context;
+    let mut prepared = request_of(world, request, body)?;
     let state = world.extension_mut::<ValueState>();
-    let rate = checked_rate(rate).map_err(StepError::mistake)?;
-    let mut requests = Requests::per_second(rate, state.template(&request.to_string())?)
-        .with_headers(state.headers.clone());
-    if let Some(body) = body {
-        requests = requests.with_body(state.template(body)?);
+    if let Some(jar) = &state.cookies {
+        prepared = with_cookies(prepared, &Arc::new(jar.snapshot()));
     }
+    let rate = checked_rate(rate).map_err(StepError::mistake)?;
+    let requests = Requests::per_second(rate, state.template(&request.to_string())?);
+    let mut requests = with_prepared(requests, prepared);
     if let Some(status) = status {
         requests = requests.expecting(status);
     }

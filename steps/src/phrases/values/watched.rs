@@ -1,7 +1,7 @@
 //! Values: phrases about the values that the application file watches.
 
 use cucumber::{gherkin::Step, then, when};
-use trellis_apps::{Claim, Condition, Quantifier};
+use trellis_apps::{__private::existence_of, Claim, Condition, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
@@ -107,7 +107,7 @@ async fn record(
         .extension_mut::<ValueState>()
         .fill_condition(&value.to_string())?;
     let nodes = Quantifier::Node(node.clone());
-    let conditions = vec![text.parse::<Condition>().map_err(StepError::mistake)?];
+    let conditions = vec![existence_of(text.parse().map_err(StepError::mistake)?)];
     let mut claim =
         Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::mistake)?;
     let view = values.watcher().check(&mut claim);

@@ -3,7 +3,7 @@
 use super::Checker;
 use crate::{
     data::template,
-    file::raw::{RawFile, RawRequest, Spanned},
+    file::raw::{RawBody, RawFile, RawRequest, Spanned},
     request::Request,
 };
 
@@ -34,10 +34,12 @@ impl RawRequest {
     /// None for an invalid request, which the check reports.
     fn ports(&self) -> Vec<String> {
         let request = match self {
-            Self::Short(text) => Request::parse(text),
-            Self::Long { request, body, .. } => {
-                Request::parse(request).map(|parsed| body.iter().fold(parsed, Request::with_body))
-            }
+            Self::Long {
+                request,
+                body: Some(RawBody::Template(body)),
+                ..
+            } => Request::parse(request).map(|parsed| parsed.with_body(body)),
+            Self::Short(request) | Self::Long { request, .. } => Request::parse(request),
         };
         request.map(|it| it.ports()).unwrap_or_default()
     }

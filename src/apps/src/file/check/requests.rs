@@ -10,11 +10,12 @@ use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
-    data::{escape::Escape, value::ValueRef},
+    data::{escape::Escape, recorded, template::SEQUENCE, value::ValueRef},
     file::{
         AppFile,
         kinds::leader_condition,
-        raw::{RawFile, RawRequest, Spanned, Text},
+        lookup::read_body,
+        raw::{RawBody, RawFile, RawRequest, Spanned, Text},
         ready::Ready,
         vocabulary::Scope,
     },
@@ -34,6 +35,15 @@ impl Checker<'_> {
             let error = self.at(span.clone(), "there is no driver to ask");
             return Err(error.with_help("set `driver` in [client]"));
         }
+        // Only the requests that steps send have `sequence`, and with it recorded values. The check of a scenario knows their names.
+        let is_for_steps = self.known.operands.contains(&SEQUENCE);
+        let sampled = |text: &str| {
+            if is_for_steps {
+                recorded::sampled(text)
+            } else {
+                text.to_owned()
+            }
+        };
         for (index, text) in request.templates().into_iter().enumerate() {
             // Other users of the machine cannot read the input of a command.
             let is_command_line = request.port().is_none() && index == 0;
@@ -42,10 +52,10 @@ impl Checker<'_> {
             } else {
                 Scope::Private
             };
-            self.template(text, span, scope)?;
+            self.template(&sampled(text), span, scope)?;
         }
         if let Some(params) = request.rpc.as_ref().and_then(|it| it.params.as_ref()) {
-            let sample = Escape::Json.render(params, &self.variables);
+            let sample = Escape::Json.render(&sampled(params), &self.variables);
             let checked = sample.map_or(Ok(()), |it| rpc::check_params(&it));
             checked.map_err(|error| self.at(span.clone(), error))?;
         }
@@ -130,7 +140,13 @@ impl Checker<'_> {
                 }
                 let mut request = request.with_headers(headers.clone());
                 (request.answer_within, request.is_text) = (*answer_within, *text);
-                body.iter().fold(request, Request::with_body)
+                match body {
+                    None => request,
+                    Some(RawBody::Template(text)) => request.with_body(text),
+                    Some(RawBody::From { from }) => read_body(&self.folder().join(from))
+                        .and_then(|content| request.with_file(content))
+                        .map_err(|error| self.at(self.span_of(&raw.span(), from), error))?,
+                }
             }
         };
         request.answer_within = request.answer_within.or(within);

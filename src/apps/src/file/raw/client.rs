@@ -130,7 +130,10 @@ impl RawTransaction {
         let long = RawRequest::Long {
             request: request.get_ref().clone(),
             headers: self.headers.clone(),
-            body: self.body.as_ref().map(|it| it.get_ref().clone()),
+            body: self
+                .body
+                .as_ref()
+                .map(|it| super::RawBody::Template(it.get_ref().clone())),
             answer_within: None,
             text: false,
         };

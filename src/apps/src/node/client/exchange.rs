@@ -77,12 +77,17 @@ impl NodeClient {
             } = self.deliver(request, current, route).await?;
 
             let url = moved_to.as_ref().unwrap_or(current.url());
+            if let Some(jar) = &request.cookies {
+                jar.store(url, &headers);
+            }
             if request.follows_redirects
                 && !self.has_custom_http
                 && redirects < REDIRECTS_MAX
                 && let Some(next) = node_http::followed_redirect(url, status, &headers)
             {
-                *redirected.insert(Box::new(copy(http))).url_mut() = next;
+                let moved = redirected.insert(Box::new(copy(http)));
+                *moved.url_mut() = next;
+                request.set_cookies(moved);
                 redirects += 1;
                 continue;
             }

@@ -10,7 +10,7 @@ use url::Url;
 use super::{NodeClient, RequestError};
 use crate::{
     data::{self, escape::Escape},
-    request::{HTTP, METRICS, Request, RequestKind},
+    request::{HTTP, METRICS, Request, RequestKind, payload::JSON},
 };
 
 impl NodeClient {
@@ -53,19 +53,29 @@ impl NodeClient {
             .as_ref()
             .map(|it| render(it, Escape::of_body(it, headers)));
         let body = body.transpose()?.map(|it| data::fill_body(it, headers));
+        let body = match &request.payload {
+            Some(payload) => {
+                let (content_type, bytes) = payload
+                    .encode(|text| render(text, Escape::Nothing).map(|it| data::fill_text(&it)))?;
+                Some((Some(content_type), bytes))
+            }
+            None => body.map(|text| (None, text.into_bytes())),
+        };
         // Strict servers refuse these methods without a length (RFC 9110, 8.6).
         let expects_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
-        let is_empty = body.as_ref().is_none_or(String::is_empty);
+        let is_empty = body.as_ref().is_none_or(|(_, bytes)| bytes.is_empty());
         if expects_body && is_empty && !has("content-length") {
             builder = builder.header(CONTENT_LENGTH, 0);
         }
-        if let Some(body) = body {
+        if let Some((content_type, body)) = body {
             if !has("content-type") {
-                builder = builder.header(CONTENT_TYPE, "application/json");
+                builder = builder.header(CONTENT_TYPE, content_type.as_deref().unwrap_or(JSON));
             }
             builder = builder.body(body);
         }
-        builder.build().map_err(failed)
+        let mut http = builder.build().map_err(failed)?;
+        request.set_cookies(&mut http);
+        Ok(http)
     }
 
     /// An external node may be known by its port `http` alone.
@@ -79,10 +89,18 @@ impl NodeClient {
     fn url(&self, port: &str, path: &str) -> Result<Url, RequestError> {
         let Some(endpoint) = self.node.endpoint(port) else {
             let known = self.node.endpoints.iter();
-            let known: Vec<&str> = known.map(|endpoint| endpoint.name().as_str()).collect();
+            // A node without ports has a placeholder.
+            let known: Vec<&str> = known
+                .map(|endpoint| endpoint.name().as_str())
+                .filter(|name| *name != "unused")
+                .collect();
             return Err(RequestError::UnknownPort {
                 port: port.to_owned(),
-                known: known.join(", "),
+                known: if known.is_empty() {
+                    "none".to_owned()
+                } else {
+                    known.join(", ")
+                },
             });
         };
         let url = endpoint.url().at(path).expose();

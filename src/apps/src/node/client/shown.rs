@@ -42,6 +42,12 @@ impl NodeClient {
                     HTTP => format!("{method} {path}"),
                     port => format!("{method} {port}:{path}"),
                 };
+                if let Some(payload) = &own.payload {
+                    return (
+                        line,
+                        Some(payload.shown(|it| data::fill_text(&render(it, Escape::Nothing)))),
+                    );
+                }
                 let body = body.as_ref();
                 let body = body.map(|it| render(it, Escape::of_body(it, headers)));
                 (line, body.map(|it| data::fill_body(it, headers)))

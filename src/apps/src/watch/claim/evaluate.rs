@@ -92,6 +92,9 @@ impl Claim {
             }
             Kind::Role(_, template) => leader_condition(name.as_str(), template)
                 .map_or(Finding::Silent, |it| self.test(&it, first, node)),
+            Kind::Answers(..) if first.expectation.is_some() => node
+                .answer(first)
+                .map_or(Finding::Silent, |it| Finding::of(it.is_success)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
                 let is_served = answer.is_success || answer.is_served_text();
                 Finding::of(expected.map_or(is_served, |status| answer.status == status))

@@ -1,0 +1,79 @@
+//! The first place at which a JSON value is not the expected one.
+
+use serde_json::{Map, Value};
+
+use super::{
+    json::{self, shown},
+    value::is_same,
+};
+
+/// Whether an object may have fields that the expected one lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OtherFields {
+    /// They are ignored, at any depth.
+    Allowed,
+    /// They are a difference.
+    Refused,
+}
+
+/// The first difference, with its JSON Pointer and both values.
+pub fn first_difference(expected: &Value, found: &Value, others: OtherFields) -> Option<String> {
+    difference_at("", Some(expected), Some(found), others)
+}
+
+fn difference_at(
+    pointer: &str,
+    expected: Option<&Value>,
+    found: Option<&Value>,
+    others: OtherFields,
+) -> Option<String> {
+    let place = || match pointer {
+        "" => "the answer".to_owned(),
+        _ => format!("{} of the answer", readable::text(pointer)),
+    };
+    if let Some((expected, found)) = expected.and_then(fields).zip(found.and_then(fields)) {
+        let unexpected = found
+            .keys()
+            .filter(|key| others == OtherFields::Refused && !expected.contains_key(*key));
+        return expected.keys().chain(unexpected).find_map(|key| {
+            let pointer = format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"));
+            difference_at(&pointer, expected.get(key), found.get(key), others)
+        });
+    }
+    match (expected, found) {
+        (Some(Value::Array(expected)), Some(Value::Array(found))) => {
+            if expected.len() != found.len() {
+                return Some(format!(
+                    "expected the length of {} to be {}; it is {}",
+                    place(),
+                    expected.len(),
+                    found.len()
+                ));
+            }
+            (0..expected.len()).find_map(|index| {
+                difference_at(
+                    &format!("{pointer}/{index}"),
+                    expected.get(index),
+                    found.get(index),
+                    others,
+                )
+            })
+        }
+        (Some(expected), Some(found)) if is_same(expected, found) => None,
+        _ => {
+            let [expected, found] =
+                [expected, found].map(|it| it.map_or("missing".to_owned(), shown));
+            Some(format!(
+                "expected {} to be {expected}; it is {found}",
+                place()
+            ))
+        }
+    }
+}
+
+/// Long numbers and missing results are stored as objects, but have no fields.
+fn fields(value: &Value) -> Option<&Map<String, Value>> {
+    value
+        .as_object()
+        .filter(|_| json::number_text(value).is_none() && !json::is_missing(value))
+}

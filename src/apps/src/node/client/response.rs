@@ -1,0 +1,338 @@
+//! The response to the request of a step. Conditions read its status, its headers and its body.
+
+use std::{future::ready, sync::Arc, time::Duration};
+
+use futures::{FutureExt as _, future::BoxFuture};
+use node_http::{__private::opened, Connections};
+use serde_json::{Map, Value};
+use trellis_clock::timeout;
+
+use super::{NodeClient, Purpose, Resend, Route, misspelling};
+use crate::{
+    data::{
+        filter::Filter, json, template::Variables, text::TextForm, value::ValueRef,
+        worker::DONE_WITHIN,
+    },
+    request::{
+        Request,
+        answer::{Answer, Received},
+        condition::Condition,
+        cookies::{conceal_cookies, cookies_in},
+        error::RequestError,
+    },
+};
+
+/// The time that a command, or a request through TLS or a proxy, gets to reach its node. Only a plain connection shows when it has.
+const HEAD_START: Duration = Duration::from_millis(500);
+/// The time limit of a request in the background. The step that awaits it has the real one.
+const BACKGROUND_WITHIN: Duration = Duration::from_hours(24);
+
+/// A response, or the output of a command.
+pub struct Response {
+    /// The client of the node that gave it.
+    pub client: NodeClient,
+    /// What it answers.
+    pub request: Request,
+    /// Its status, and its body after the filter of the request.
+    pub answer: Answer,
+    /// Before it was judged, since another filter may deal with an error in it.
+    received: Received,
+}
+
+/// The part of a response that a value refers to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Section {
+    /// `status`
+    Status,
+    /// `headers/location`
+    Headers,
+    /// `cookies/session`
+    Cookies,
+    /// `/id`, or `body/id`
+    Body,
+}
+
+/// A value of a response.
+#[derive(Default)]
+pub struct Part {
+    /// `None` if it is missing.
+    pub value: Option<Value>,
+    /// Why it proves nothing, if a filter may have computed it from a misspelt key.
+    pub doubt: Option<String>,
+    /// Whether a filter has computed it from an error that the filter does not read.
+    pub hides_error: bool,
+}
+
+impl Section {
+    /// The one that `value` names; `None` for another name.
+    pub fn of(value: &ValueRef) -> Option<Self> {
+        let ValueRef::Watched {
+            watch: Some(name),
+            pointer,
+        } = value
+        else {
+            return Some(Self::Body);
+        };
+        match name.as_str() {
+            "status" if !pointer.starts_with('/') => Some(Self::Status),
+            "headers" => Some(Self::Headers),
+            "cookies" => Some(Self::Cookies),
+            "body" => Some(Self::Body),
+            _ => None,
+        }
+    }
+}
+
+impl Response {
+    /// Sends `request` on a new connection, which no keep-alive timeout can meet.
+    ///
+    /// # Errors
+    /// No answer in time, or one that cannot be read.
+    pub fn fetch<'a>(
+        client: &'a NodeClient,
+        request: &'a Request,
+        variables: &'a Variables,
+        within: Duration,
+    ) -> BoxFuture<'a, Result<Self, RequestError>> {
+        Box::pin(async move {
+            let route = Route {
+                connections: Some(&Connections::default()),
+                resend: Resend::IfSafe,
+            };
+            Self::fetch_by(route, client, request, variables, within).await
+        })
+    }
+
+    /// Sends `request` exactly once. When it is under way, returns the future of its response.
+    ///
+    /// # Errors
+    /// A request that has failed by then, such as one whose connection was refused.
+    pub async fn begin(
+        client: NodeClient,
+        request: Request,
+    ) -> Result<BoxFuture<'static, Result<Self, RequestError>>, RequestError> {
+        let connections = Arc::new(Connections::default());
+        let watched = Arc::clone(&connections);
+        let mut response: BoxFuture<_> = Box::pin(async move {
+            let route = Route {
+                connections: Some(&connections),
+                resend: Resend::Never,
+            };
+            Self::fetch_by(
+                route,
+                &client,
+                &request.without_limit(),
+                &Variables::new(),
+                BACKGROUND_WITHIN,
+            )
+            .await
+        });
+        tokio::select! {
+            biased;
+            ended = &mut response => Ok(ready(Ok(ended?)).boxed()),
+            _ = timeout(HEAD_START, opened(&watched)) => Ok(response),
+        }
+    }
+
+    /// The same response for a step that expects `status`, which no guess overrules.
+    ///
+    /// # Errors
+    /// A body that cannot be read.
+    pub fn expecting(self, status: i32) -> BoxFuture<'static, Result<Self, RequestError>> {
+        Box::pin(async move {
+            Self::read(
+                &self.client,
+                &self.request.expecting(status),
+                self.received,
+                DONE_WITHIN,
+            )
+            .await
+        })
+    }
+
+    async fn fetch_by(
+        route: Route<'_>,
+        client: &NodeClient,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<Self, RequestError> {
+        let own = client.own(request)?;
+        let rendered = client.render(own, variables)?;
+        let received = client.send_rendered(own, &rendered, route, within).await?;
+        conceal_cookies(&received.headers);
+        Self::read(client, request, received, within).await
+    }
+
+    async fn read(
+        client: &NodeClient,
+        request: &Request,
+        received: Received,
+        within: Duration,
+    ) -> Result<Self, RequestError> {
+        let own = client.own(request)?;
+        let mut judged = received.clone();
+        client
+            .judge(own, &mut judged, Purpose::Step, within)
+            .await?;
+        client
+            .cluster
+            .reader
+            .spelling
+            .learn_from(request, own, &judged, within)
+            .await;
+        let answer = judged.read(own, within).await?;
+        Ok(Self {
+            client: client.clone(),
+            request: request.clone(),
+            answer,
+            received,
+        })
+    }
+
+    /// Whether it is that to a followed redirect.
+    pub fn was_redirected(&self) -> bool {
+        self.received.was_redirected
+    }
+
+    /// The values of a header, with commas between them.
+    pub fn header(&self, name: &str) -> Option<String> {
+        let values = self.received.headers.get_all(name).iter();
+        let values = values.map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
+        values.reduce(|all, value| format!("{all}, {value}"))
+    }
+
+    /// The names in a section, for a message that must show no value.
+    pub fn names_in(&self, section: Section) -> String {
+        let whole = self.whole(section);
+        let names: Vec<&str> = whole
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys)
+            .map(String::as_str)
+            .collect();
+        names.join(", ")
+    }
+
+    /// The part that `value` refers to.
+    ///
+    /// # Errors
+    /// A filter that fails.
+    pub fn part<'a>(&'a self, value: &'a ValueRef) -> BoxFuture<'a, Result<Part, RequestError>> {
+        Box::pin(async move {
+            let section = Section::of(value).unwrap_or(Section::Body);
+            let found = match (section, value.filter()) {
+                (Section::Body, None) => return Ok(self.in_body(value)),
+                (Section::Body, Some(_)) => return self.filtered(value).await,
+                (Section::Headers, None) => self
+                    .whole(section)
+                    .pointer(&value.pointer().unwrap_or_default().to_ascii_lowercase())
+                    .cloned(),
+                (_, None) => value.find(&self.whole(section)),
+                (_, Some(code)) => {
+                    let filter = Filter::new(code).map_err(failure_of(value))?;
+                    let text = self.whole(section).to_string();
+                    value.find(
+                        &filter
+                            .apply(&text, TextForm::String, DONE_WITHIN)
+                            .await
+                            .map_err(failure_of(value))?,
+                    )
+                }
+            };
+            Ok(Part {
+                value: found,
+                ..Part::default()
+            })
+        })
+    }
+
+    /// The part that `condition` tests. A header has no type, so `3` is a number if the condition needs one.
+    ///
+    /// # Errors
+    /// A filter that fails.
+    pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
+        let mut part = self.part(&condition.value).await?;
+        if matches!(
+            Section::of(&condition.value),
+            Some(Section::Headers | Section::Cookies)
+        ) && condition.test(part.value.as_ref()).is_err()
+            && let Some(Ok(typed)) = part
+                .value
+                .as_ref()
+                .and_then(Value::as_str)
+                .map(json::parse_json)
+        {
+            part.value = Some(typed);
+        }
+        Ok(part)
+    }
+
+    fn whole(&self, section: Section) -> Value {
+        let headers = &self.received.headers;
+        match section {
+            Section::Status => self.answer.status.into(),
+            Section::Headers => headers
+                .keys()
+                .map(|name| (name.as_str(), self.header(name.as_str())))
+                .collect(),
+            Section::Cookies => cookies_in(headers)
+                .map(|it| (it.name().to_owned(), it.value().to_owned()))
+                .collect(),
+            Section::Body => self.answer.value.clone(),
+        }
+    }
+
+    fn in_body(&self, value: &ValueRef) -> Part {
+        let found = match value {
+            // Metrics such as `job:rate 5` look like a table.
+            ValueRef::Metric { .. } if self.answer.value.is_object() => {
+                value.find(&self.answer.text.as_str().into())
+            }
+            _ => value.find(&self.answer.value),
+        };
+        Part {
+            value: found,
+            doubt: misspelling(
+                &self.client,
+                &self.request,
+                value.pointer().unwrap_or_default(),
+            ),
+            hides_error: self.request.has_filter() && !self.answer.is_success,
+        }
+    }
+
+    /// Reads the body as if the request had had the filter of `value`, so that the same rules apply.
+    async fn filtered(&self, value: &ValueRef) -> Result<Part, RequestError> {
+        let client = &self.client;
+        let request = client
+            .own(&self.request)?
+            .clone()
+            .narrowed_to(value)
+            .map_err(failure_of(value))?;
+        let mut received = self.received.clone();
+        client
+            .judge(&request, &mut received, Purpose::Step, DONE_WITHIN)
+            .await?;
+        // A step may be about an expected error, in which a key can be misspelt as well.
+        let was_success = std::mem::replace(&mut received.answer.is_success, true);
+        client
+            .cluster
+            .reader
+            .spelling
+            .learn_from(&request, &request, &received, DONE_WITHIN)
+            .await;
+        Ok(Part {
+            value: value.find(&received.value(&request, DONE_WITHIN).await?),
+            doubt: misspelling(client, &request, ""),
+            hides_error: !was_success,
+        })
+    }
+}
+
+fn failure_of(value: &ValueRef) -> impl FnOnce(String) -> RequestError {
+    move |problem| RequestError::Filter {
+        request: value.to_string(),
+        problem,
+    }
+}

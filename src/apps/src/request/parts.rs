@@ -1,0 +1,150 @@
+//! What a step adds to a request: recorded values, cookies, a form, a media type or a filter.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde_json::Value;
+
+use super::{
+    Request, RequestKind,
+    cookies::CookieJar,
+    payload::{FORM, Field, Payload},
+};
+use crate::data::{
+    self,
+    filter::Filter,
+    recorded::{self, insert_recorded},
+    value::ValueRef,
+};
+
+const CONTENT_TYPE: &str = "content-type";
+
+/// The recorded values that a request of a file needs.
+pub fn recalled_by(request: &Request) -> BTreeSet<String> {
+    request
+        .forms()
+        .flat_map(Request::templates)
+        .flat_map(recorded::names_in)
+        .collect()
+}
+
+/// A request of a file with those of the `recorded` values that it uses.
+///
+/// # Errors
+/// An expression that cannot be computed.
+pub fn with_recorded(
+    request: Request,
+    recorded: &BTreeMap<String, Value>,
+) -> Result<Request, String> {
+    let needed = recalled_by(&request);
+    let mut used = recorded.clone();
+    used.retain(|name, _| needed.contains(name));
+    request.try_changed(|form| {
+        let mut result = Ok(());
+        *form = form.with_templates(|text| match insert_recorded(text, &used, true) {
+            Ok(filled) => *text = filled,
+            Err(problem) => result = Err(problem),
+        });
+        if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
+            let code = data::fill_json(&insert_recorded(filter.code(), recorded, true)?);
+            form.filter = Some(Arc::new(Filter::new(&code)?));
+        }
+        form.text = data::fill_text(&insert_recorded(&form.text, &used, true)?);
+        result
+    })
+}
+
+/// `request` with the cookies of `jar`, which also gets those of its responses.
+pub fn with_cookies(request: Request, jar: &Arc<CookieJar>) -> Request {
+    request.changed(|it| it.cookies = Some(Arc::clone(jar)))
+}
+
+/// `request` with a form as its body.
+///
+/// # Errors
+/// A command, or a call of JSON-RPC.
+pub fn with_form(request: Request, fields: Vec<(String, Field)>) -> Result<Request, String> {
+    let form = Arc::new(Payload::Form(fields));
+    request.try_changed(|it| match &mut it.kind {
+        RequestKind::Http { headers, body, .. } if it.rpc.is_none() => {
+            headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
+            *body = None;
+            it.payload = Some(Arc::clone(&form));
+            Ok(())
+        }
+        _ => Err(format!(
+            "`{}` takes no form; write a doc string instead of the table",
+            it.text
+        )),
+    })
+}
+
+/// `request` with this `Content-Type`. A header may state a more exact type, but a form has only one.
+pub fn with_media_type(request: Request, media_type: &str) -> Request {
+    request.changed(|it| {
+        let RequestKind::Http { headers, .. } = &mut it.kind else {
+            return;
+        };
+        headers.retain(|name, _| media_type != FORM || !name.eq_ignore_ascii_case(CONTENT_TYPE));
+        if !headers
+            .keys()
+            .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))
+        {
+            headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
+        }
+    })
+}
+
+impl Request {
+    /// The same request, followed by the filter of `value` if that has one.
+    pub(crate) fn narrowed_to(self, value: &ValueRef) -> Result<Self, String> {
+        let Some(code) = value.filter() else {
+            return Ok(self);
+        };
+        self.try_changed(|it| {
+            // The first filter may end in a comment.
+            let both = it
+                .filter
+                .as_ref()
+                .map(|first| format!("{}\n| {code}", first.code()));
+            it.filter = Some(Arc::new(Filter::new(both.as_deref().unwrap_or(code))?));
+            it.text = format!("{} | {code}", it.text);
+            Ok(())
+        })
+    }
+
+    /// The same request with the content of a file as its body or input, unchanged.
+    pub(crate) fn with_file(mut self, content: Vec<u8>) -> Result<Self, String> {
+        if self.rpc.is_some() {
+            return Err(
+                "the parameters of `rpc` cannot come from a file; send the whole call with POST"
+                    .to_owned(),
+            );
+        }
+        if self.port().is_none() {
+            let text =
+                String::from_utf8(content).map_err(|_| "the input of a command must be UTF-8")?;
+            return Ok(self.with_body(data::placeholder(&text.into())));
+        }
+        self.payload = Some(Arc::new(Payload::File(content)));
+        Ok(self)
+    }
+
+    /// The same request without the time limit that its file sets.
+    pub(crate) fn without_limit(self) -> Self {
+        self.changed(|it| it.answer_within = None)
+    }
+
+    fn try_changed(
+        mut self,
+        change: impl Fn(&mut Self) -> Result<(), String>,
+    ) -> Result<Self, String> {
+        change(&mut self)?;
+        for (_, variant) in self.variants.iter_mut().flat_map(|it| &mut it.by_kind) {
+            change(variant)?;
+        }
+        Ok(self)
+    }
+}

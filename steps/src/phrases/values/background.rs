@@ -1,0 +1,284 @@
+//! Requests in the background: phrases that send a request, let later steps inject a fault, and then await its response.
+
+use std::{collections::VecDeque, time::Duration};
+
+use cucumber::{gherkin::Step, then, when};
+use quick_async_trait::async_trait;
+use tokio::sync::oneshot;
+use trellis_apps::{__private::Response, NodeClient, Request, RequestError, Variables};
+use trellis_clock::{Instant, timeout};
+use trellis_domain::{Evidence, VerdictKind};
+use trellis_sessions::{Needs, StepError, StepResult};
+
+use super::{
+    effects::{sends, sends_body, takes_time},
+    exchanges::keep_exchange,
+    last_answer::{forget_answer, keep_answer, require_reading_before_absence},
+    outgoing::request_of,
+    requests::{BODY, accept, unanswered},
+};
+use crate::{
+    phrase::{
+        Companion, NodeRef, OwnEffect,
+        Position::{Earlier, Later},
+        RequestText, Topic, Within, declare,
+    },
+    world::{Ending, Extension, TrellisWorld, Verdict},
+};
+
+const BEGIN: Companion = Companion(&["I begin sending"]);
+const AWAIT: Companion = Companion(&[
+    "the answer arrives",
+    "the request ends",
+    "no answer arrives",
+]);
+
+declare! {
+    Topic::Values.phrase();
+    "I begin sending {request} to {node}" => effects(sends).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]),
+    "I begin sending {request} to {node}:" => effects(sends_body).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]).example(BODY),
+}
+
+declare! {
+    Topic::Values.phrase().counts_as(&[AWAIT]).companions(&[(Earlier, BEGIN)]);
+    "the answer arrives within {duration}" => also(|_| Ok(OwnEffect::GetsAnswer)),
+    "the answer arrives within {duration}, expecting {int}" => also(|_| Ok(OwnEffect::GetsAnswer)),
+    "the request ends within {duration}" => also(|_| Ok(OwnEffect::GetsAnswer)),
+    "no answer arrives for {duration}" => effects(|step| takes_time(step, 0).map(|()| Vec::new())),
+}
+
+/// The requests that no step has seen end, the oldest first.
+#[derive(Default)]
+struct InFlight(VecDeque<Pending>);
+
+struct Pending {
+    client: NodeClient,
+    request: Request,
+    begun: Instant,
+    /// With the time that it took. Dropping it cancels the request.
+    result: oneshot::Receiver<(Ended, Duration)>,
+    /// Whether a step has shown that it hangs, so that it may stay open.
+    is_judged: bool,
+}
+
+type Ended = Result<Response, RequestError>;
+
+#[async_trait]
+impl Extension for InFlight {
+    async fn finish(&mut self, ending: &Ending) {
+        for pending in self
+            .0
+            .drain(..)
+            .filter(|it| ending.steps_passed && !it.is_judged)
+        {
+            let text = format!(
+                "no step has awaited {}; each `I begin sending` needs its own `the answer arrives` or `the request ends`",
+                pending.name()
+            );
+            ending.cluster.journal().failed(VerdictKind::Mistake, text);
+        }
+    }
+}
+
+impl Pending {
+    fn oldest(world: &mut TrellisWorld) -> StepResult<Self> {
+        let oldest = world.extension_mut::<InFlight>().0.pop_front();
+        oldest.ok_or_else(|| {
+            StepError::mistake("no request is in the background; write `I begin sending` before")
+        })
+    }
+
+    fn name(&self) -> String {
+        format!(
+            "{} to {}",
+            self.client.rendered(&self.request, &Variables::new()),
+            self.client.node().name()
+        )
+    }
+
+    fn evidence(&self) -> Evidence {
+        Evidence::of(self.client.node().name())
+    }
+
+    /// Its response or the error of its connection; `None` if it is still open after this time.
+    async fn wait(
+        &mut self,
+        world: &mut TrellisWorld,
+        within: Duration,
+    ) -> StepResult<Option<Ended>> {
+        let goal = format!("the answer to {}", self.name());
+        let result = timeout(within, &mut self.result);
+        let Ok(result) = world
+            .watched(
+                Needs::Nothing,
+                &goal,
+                within,
+                || "no answer".to_owned(),
+                result,
+            )
+            .await?
+        else {
+            return Ok(None);
+        };
+        let (ended, took) = result.map_err(|_| StepError::interrupted())?;
+        keep_exchange(
+            world,
+            &self.client,
+            &self.request,
+            &Variables::new(),
+            took,
+            ended.as_ref().ok(),
+        );
+        match ended {
+            Err(error)
+                if error.is_local()
+                    || !matches!(error, RequestError::Http(_) | RequestError::Body(_)) =>
+            {
+                Err(unanswered(&self.client, &self.request, error))
+            }
+            ended => Ok(Some(ended)),
+        }
+    }
+
+    /// The same for a request that must end.
+    async fn end(&mut self, world: &mut TrellisWorld, within: Duration) -> StepResult<Ended> {
+        forget_answer(world);
+        self.wait(world, within).await?.ok_or_else(|| {
+            let open = self.begun.elapsed();
+            keep_exchange(
+                world,
+                &self.client,
+                &self.request,
+                &Variables::new(),
+                open,
+                None,
+            );
+            StepError::violation(format!(
+                "expected {} to end within {within:?}; it has had no answer for {open:.1?}",
+                self.name()
+            ))
+        })
+    }
+}
+
+/// Sends a request once, and goes on without its response as soon as it is under way. Several such requests run concurrently, and later steps await them in the order in which they began.
+#[when(expr = "I begin sending {request} to {node}")]
+async fn begin_sending(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+) -> StepResult {
+    begin(world, &request, &node, None).await
+}
+
+/// The same with the text or the form below as the body.
+#[when(expr = "I begin sending {request} to {node}:")]
+async fn begin_sending_body(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    step: &Step,
+) -> StepResult {
+    begin(world, &request, &node, Some(step)).await
+}
+
+async fn begin(
+    world: &mut TrellisWorld,
+    request: &RequestText,
+    node: &NodeRef,
+    body: Option<&Step>,
+) -> StepResult {
+    let name = world.resolve(node).await?;
+    let client = world.values()?.client(&name)?;
+    let request = request_of(world, request, body)?;
+    forget_answer(world);
+    let begun = Instant::now();
+    let started = Response::begin(client.clone(), request.clone());
+    let response = world
+        .interruptible(started)
+        .await?
+        .map_err(|error| unanswered(&client, &request, error))?;
+    let (mut sender, result) = oneshot::channel();
+    let pending = Pending {
+        client,
+        request,
+        begun,
+        result,
+        is_judged: false,
+    };
+    world.cluster()?.tasks().spawn(pending.name(), async move {
+        tokio::select! {
+            ended = response => drop(sender.send((ended, begun.elapsed()))),
+            () = sender.closed() => {}
+        }
+    });
+    world.extension_mut::<InFlight>().0.push_back(pending);
+    Ok(())
+}
+
+/// Waits for the response to the oldest request in the background, and keeps it for `the answer has`. Any status but 2xx fails, and so does a broken connection.
+#[then(expr = "the answer arrives within {duration}")]
+async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
+    await_answer(world, *within, None).await
+}
+
+/// The same for a response that must have this status.
+#[then(expr = "the answer arrives within {duration}, expecting {int}")]
+async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32) -> Verdict {
+    await_answer(world, *within, Some(status)).await
+}
+
+async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option<i32>) -> Verdict {
+    let mut pending = Pending::oldest(world)?;
+    let mut response = pending.end(world, within).await?.map_err(|error| {
+        StepError::violation(format!(
+            "expected an answer to {}; it got {}",
+            pending.name(),
+            readable::in_one_line(&error)
+        ))
+    })?;
+    if let Some(status) = status {
+        response = response.expecting(status).await?;
+    }
+    accept(world, response, status).await?;
+    world.passed(pending.evidence())
+}
+
+/// Waits until the oldest request in the background has a response with any status, or its connection breaks. A response is kept for `the answer has`.
+#[then(expr = "the request ends within {duration}")]
+async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
+    let mut pending = Pending::oldest(world)?;
+    let ended = pending.end(world, *within).await?;
+    world
+        .journal()
+        .note(format!("{} ended with {}", pending.name(), outcome(&ended)));
+    if let Ok(response) = ended {
+        keep_answer(world, response).await;
+        require_reading_before_absence(world);
+    }
+    world.passed(pending.evidence())
+}
+
+/// Fails if the oldest request in the background has ended, or ends in this time. After a fault, this shows that the fault has met the request.
+#[then(expr = "no answer arrives for {duration}")]
+async fn hangs(world: &mut TrellisWorld, time: Within) -> Verdict {
+    let mut pending = Pending::oldest(world)?;
+    if let Some(ended) = pending.wait(world, *time).await? {
+        return Err(StepError::violation(format!(
+            "expected {} to stay open; it has ended with {}",
+            pending.name(),
+            outcome(&ended)
+        )));
+    }
+    pending.is_judged = true;
+    let evidence = pending.evidence();
+    world.extension_mut::<InFlight>().0.push_front(pending);
+    world.passed(evidence)
+}
+
+fn outcome(ended: &Ended) -> String {
+    match ended {
+        Ok(response) => response.answer.status.to_string(),
+        Err(error) => readable::in_one_line(error),
+    }
+}

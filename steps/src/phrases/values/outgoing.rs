@@ -1,0 +1,81 @@
+//! Builds the request of a step, with its body, and with the headers, cookies and recorded values of the scenario.
+
+use cucumber::gherkin::Step;
+use trellis_apps::{
+    __private::{Field, read_beside, with_cookies, with_form, with_media_type, with_recorded},
+    AppFile, Request, data,
+};
+use trellis_sessions::{StepError, StepResult};
+use trellis_settings::Cell;
+
+use super::{ValueState, effects::form_rows};
+use crate::{
+    phrase::{RequestText, media_type_of},
+    world::TrellisWorld,
+};
+
+/// The request that a phrase refers to, with the doc string or the table of the step `body`.
+pub(super) fn request_of(
+    world: &mut TrellisWorld,
+    written: &RequestText,
+    body: Option<&Step>,
+) -> StepResult<Request> {
+    let values = world.values()?;
+    let state = world.extension_mut::<ValueState>();
+    let text = state.template(&written.to_string())?;
+    let mut request = values
+        .file()
+        .request(&text)
+        .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
+    if !text.contains(' ') {
+        request = with_recorded(request, &state.recorded).map_err(StepError::mistake)?;
+    }
+    request = request.with_headers(state.headers.clone());
+    if let Some(jar) = &state.cookies {
+        request = with_cookies(request, jar);
+    }
+    let Some(step) = body else { return Ok(request) };
+    if request.has_params() {
+        let text = "the parameters are given twice: after the method, and below the step";
+        return Err(StepError::mistake(text));
+    }
+    if step.table.is_some() {
+        let rows = form_rows(step).map_err(StepError::mistake)?.into_iter();
+        let fields = rows.map(|[name, cell]| Ok((name, field(world, values.file(), &cell)?)));
+        return with_form(request, fields.collect::<StepResult<_>>()?).map_err(StepError::mistake);
+    }
+    if let Some(media_type) = media_type_of(step) {
+        request = with_media_type(request, &media_type);
+    }
+    if let Some(text) = &step.docstring {
+        request = request.with_body(state.template(text)?);
+    }
+    Ok(request)
+}
+
+/// The template for a cell. A secret such as that of `Bearer env(TOKEN)` is read and concealed.
+pub(super) fn cell_template(world: &mut TrellisWorld, cell: &str) -> StepResult<String> {
+    // Within a tag, `env` is the function of templates.
+    let secret = cell.find("env(").filter(|at| !cell[*at..].contains("}}"));
+    let (before, rest) = cell.split_at(secret.unwrap_or_default());
+    let rest = world.suite.settings.cell(rest)?;
+    let state = world.extension_mut::<ValueState>();
+    if matches!(rest, Cell::Variable { .. }) {
+        readable::conceal(rest.text());
+        return Ok(state.template(before)? + &data::placeholder(&rest.text().into()));
+    }
+    state.template(&format!("{before}{}", rest.text()))
+}
+
+fn field(world: &mut TrellisWorld, app: &AppFile, cell: &str) -> StepResult<Field> {
+    let Some(path) = cell
+        .strip_prefix("file(")
+        .and_then(|it| it.strip_suffix(')'))
+    else {
+        return cell_template(world, cell).map(Field::Text);
+    };
+    let path = world.extension_mut::<ValueState>().fill(path)?;
+    let content = read_beside(app, &path).map_err(StepError::mistake)?;
+    let name = path.rsplit('/').next().unwrap_or_default();
+    Ok(Field::Upload(name.to_owned(), content))
+}

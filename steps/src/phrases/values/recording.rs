@@ -1,0 +1,94 @@
+//! Recorded answers: phrases that keep a value of the last answer for later steps.
+
+use cucumber::when;
+use serde_json::Value;
+use trellis_apps::{
+    __private::{Section, conceal_token},
+    ValueRef,
+};
+use trellis_sessions::{StepError, StepResult};
+
+use super::{
+    ValueState,
+    answers::abridged,
+    effects::{recalls, records},
+    exchanges::{conceal, expect_secret, secret_is_concealed},
+    last_answer::{unread_answer, value_in_answer},
+};
+use crate::{
+    phrase::{Effect, OwnEffect, StepArguments, Topic, ValueText, declare},
+    world::{TrellisWorld, names},
+};
+
+declare! {
+    Topic::Values.phrase().passive();
+    "I record {value} of the answer as {string}" => effects(records_value),
+    "I record {value} of the answer as secret {string}" => effects(records_value).also(|step| step.get(0).map(OwnEffect::RecordsSecret)),
+    "I record the header {string} of the answer as {string}" => effects(|step| records(step, 1)),
+}
+
+fn records_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let text: String = step.get(0)?;
+    names::sampled(&text).parse::<ValueRef>()?;
+    Ok(recalls(&text).chain(records(step, 1)?).collect())
+}
+
+/// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
+#[when(expr = "I record {value} of the answer as {string}")]
+async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    record(world, &value.to_string(), name, false).await
+}
+
+/// The same for a secret, such as a token. No later message shows it, or a string in it.
+#[when(expr = "I record {value} of the answer as secret {string}")]
+async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
+    expect_secret(world);
+    record(world, &value.to_string(), name, true).await?;
+    secret_is_concealed(world);
+    Ok(())
+}
+
+/// Records a header of the last response, such as `Location` or `ETag`. [Reports leave it out](requests.md#secrets).
+#[when(expr = "I record the header {string} of the answer as {string}")]
+async fn record_header(world: &mut TrellisWorld, header: String, name: String) -> StepResult {
+    record(world, &format!("headers/{header}"), name, false).await
+}
+
+async fn record(
+    world: &mut TrellisWorld,
+    value: &str,
+    name: String,
+    is_secret: bool,
+) -> StepResult {
+    let value = world.extension_mut::<ValueState>().fill_condition(value)?;
+    let value: ValueRef = value.parse().map_err(StepError::mistake)?;
+    let section = Section::of(&value).unwrap_or(Section::Body);
+    let Some(found) = value_in_answer(world, &value).await? else {
+        let response = unread_answer(world)?;
+        // A secret may be there under another name.
+        let seen = if is_secret || section != Section::Body {
+            format!("its keys are: {}", abridged(&response.names_in(section)))
+        } else {
+            format!("it was {}", response.answer)
+        };
+        return Err(StepError::violation(format!(
+            "the answer has no {value}; {seen}"
+        )));
+    };
+    match &found {
+        _ if is_secret => conceal(&found),
+        Value::String(text) if section == Section::Headers => {
+            conceal_token(text);
+            // The token of `Bearer TOKEN` may also appear by itself.
+            text.strip_prefix("Bearer ")
+                .into_iter()
+                .for_each(conceal_token);
+        }
+        _ => {}
+    }
+    world
+        .extension_mut::<ValueState>()
+        .recorded
+        .insert(name, found);
+    Ok(())
+}

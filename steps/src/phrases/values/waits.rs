@@ -1,0 +1,133 @@
+//! Repeated requests: phrases that wait for a response.
+
+use std::time::Duration;
+
+use cucumber::{gherkin::Step, then};
+use trellis_apps::{__private::claim_of_responses, Claim, Request, Variables};
+use trellis_clock::Instant;
+
+use super::{
+    answers::condition_of,
+    await_claim,
+    effects::{answers, answers_with, body},
+    exchanges::keep_exchange,
+    last_answer::{forget_answer, keep_answer, require_reading_before_absence},
+    outgoing::request_of,
+    requests::BODY,
+};
+use crate::{
+    phrase::{ConditionText, NodesRef, OwnEffect, RequestText, Topic, Within, declare},
+    world::{TrellisWorld, Verdict},
+};
+
+declare! {
+    Topic::Values.phrase();
+    "{nodes} answer(s) {request} with {int} within {duration}" => effects(answers),
+    "{nodes} answer(s) {request} with {condition} within {duration}" => effects(answers_with).also(|_| Ok(OwnEffect::GetsAnswer)),
+    "{nodes} answer(s) {request} with {condition} within {duration}:" =>
+        effects(|step| Ok([answers_with(step)?, body(step)?].concat()))
+        .also(|_| Ok(OwnEffect::GetsAnswer))
+        .example(BODY),
+}
+
+/// Repeats a GET or HEAD request until this many nodes answer with this status. With a successful status, the filter of a named request must give neither `false` nor `null`. For example `every node answers GET /health with 200 within 10 seconds`.
+#[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
+async fn answer_within(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    request: RequestText,
+    status: i32,
+    within: Within,
+) -> Verdict {
+    let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
+    let values = world.values()?;
+    let request = request_of(world, &request, None)?;
+    let claim = Claim::answers(
+        nodes,
+        request,
+        Variables::new(),
+        Some(status),
+        values.size(),
+    );
+    await_claim(world, &values, claim.among(kind), *within).await
+}
+
+/// Polls until the responses of this many nodes meet the condition, and keeps the last such response for `the answer has`. The request is a GET, a HEAD, `rpc`, or one that the application file names. For example `NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds`.
+#[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}")]
+async fn answer_meets(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    request: RequestText,
+    condition: ConditionText,
+    within: Within,
+) -> Verdict {
+    let request = request_of(world, &request, None)?;
+    await_response(
+        world,
+        &nodes,
+        request,
+        Variables::new(),
+        &condition,
+        *within,
+    )
+    .await
+}
+
+/// The same with the text below as the body, such as a query.
+#[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}:")]
+async fn answer_to_body_meets(
+    world: &mut TrellisWorld,
+    nodes: NodesRef,
+    request: RequestText,
+    condition: ConditionText,
+    within: Within,
+    step: &Step,
+) -> Verdict {
+    let request = request_of(world, &request, Some(step))?;
+    await_response(
+        world,
+        &nodes,
+        request,
+        Variables::new(),
+        &condition,
+        *within,
+    )
+    .await
+}
+
+/// Waits until the responses of `nodes` meet `condition`. The last one that does becomes the last answer.
+pub(super) async fn await_response(
+    world: &mut TrellisWorld,
+    nodes: &NodesRef,
+    request: Request,
+    variables: Variables,
+    condition: &ConditionText,
+    within: Duration,
+) -> Verdict {
+    let quantifier = nodes.resolve(world).await?;
+    let values = world.values()?;
+    let condition = condition_of(world, &condition.to_string())?;
+    let (claim, expectation) = claim_of_responses(
+        quantifier,
+        request,
+        variables.clone(),
+        condition,
+        values.size(),
+    );
+    forget_answer(world);
+    let begun = Instant::now();
+    let passed = await_claim(world, &values, claim.among(nodes.kind()), within).await?;
+    if let Some(response) = expectation.take_response() {
+        keep_exchange(
+            world,
+            &response.client,
+            &response.request,
+            &variables,
+            begun.elapsed(),
+            Some(&response),
+        );
+        keep_answer(world, response).await;
+        require_reading_before_absence(world);
+    }
+    Ok(passed)
+}
