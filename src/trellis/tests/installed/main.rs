@@ -10,6 +10,7 @@ mod consoles;
 mod crash_points;
 mod culprits;
 mod damage;
+mod debugging;
 mod dependencies;
 mod durability;
 mod ecosystem;

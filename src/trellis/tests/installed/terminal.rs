@@ -1,5 +1,7 @@
 //! What a run shows in a log and on a terminal.
 
+mod pause;
+
 use std::{
     io::Read as _,
     process::{Command, Stdio},
