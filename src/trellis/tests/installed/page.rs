@@ -120,7 +120,7 @@ fn the_time_axis_has_leaders_of_a_file_application_faults_and_latency() {
         And I isolate the leader
         Then another leader is agreed on within 30 seconds
         And for 1 second, no node logs "no such line"
-        When I send POST /v3/maintenance/status to NODE_2:
+        When I send POST /v3/maintenance/status to NODE_2, expecting 200:
           ```
           {"from": "{{ node.name }}"}
           ```"#;
