@@ -7,7 +7,7 @@ use test_support::{
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{SLEEPER, histories::copy, texts_below, trellis, with_file};
+use super::{SLEEPER, histories::copy, systems::web_example, texts_below, trellis, with_file};
 
 /// A node that ends by itself when it is resumed.
 const FRAGILE: &str = "program = 'sh'\nargs = ['-c', 'trap \"exit 3\" CONT; echo up; sleep 1000 & wait']\nready = ['log up']\n";
@@ -20,6 +20,21 @@ fn shrunk(trellis: &TrellisCommand, name: &str) -> String {
     assert_eq!(files.count(), 2, "only the original and the result stay");
     trellis.assert_clean();
     fs::read_to_string(trellis.path(&format!("features/{name}-shrunk.feature"))).unwrap()
+}
+
+#[test]
+fn random_cuts_from_the_database_find_the_bug_of_the_web_example() {
+    let Some(trellis) = is_selected().then(web_example).flatten() else {
+        return;
+    };
+    let explore = ["explore", "searches/web.feature", "--seed", "1"];
+    let limits = ["--for", "4m", "--shrink-for", "40s", "--confirm", "1"];
+    trellis
+        .call(&[&explore[..], &limits].concat())
+        .assert(1, &["no cart was ordered twice: expected"]);
+    let feature = fs::read_to_string(trellis.path("searches/web-shrunk.feature")).unwrap();
+    assert!(feature.contains("I cut the link from DB"), "{feature}");
+    trellis.ok(&["test", "searches/web-shrunk.feature", "--app", "web-fixed"]);
 }
 
 #[test]
