@@ -90,6 +90,6 @@ fn note_if_needed(default: &SuiteApp, others: &[SuiteApp]) -> Option<String> {
     };
     let other = others.iter().find(needs_it)?.name();
     Some(format!(
-        "{name} is the default application only because its name comes first; to test {other}, which needs it, write app = \"{other}\" in trellis.toml"
+        "{name} is the default application only because its name comes first; to test {other}, which needs it, write app = \"{other}\" below [run] in trellis.toml"
     ))
 }

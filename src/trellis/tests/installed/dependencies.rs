@@ -101,6 +101,20 @@ fn a_dependency_starts_as_the_kind_that_is_needed() {
 }
 
 #[test]
+fn a_kind_without_a_port_is_told_what_it_has_inherited() {
+    for field in [
+        "ready = ['GET /']",
+        "args = ['{{ node.http.port }}']",
+        "kinds.worker.watch.a = 'GET /'",
+    ] {
+        let trellis = with_file(&format!(
+            "image = 'i'\nports.http = 80\nkinds.worker.ports = {{}}\n{field}"
+        ));
+        assert_steps(&trellis, START, 2, &["the kind worker has no port http"]);
+    }
+}
+
+#[test]
 fn a_default_application_that_another_needs_is_pointed_out() {
     let trellis = product("'base.toml'");
     trellis.write("apps/base.toml", SLEEPER);
@@ -140,7 +154,11 @@ fn a_dependency_has_disk_faults() {
 fn random_faults_hit_a_named_dependency() {
     let steps =
         format!("{START}\nWhen I inject random kills for 1 s, only on DB\nThen DB has rows = 2");
-    assert_steps(&plain_product(), &steps, 0, &[]);
+    let trellis = plain_product();
+    assert_steps(&trellis, &steps, 0, &[]);
+    trellis
+        .call(&["explore", "my.feature", "--crash-points"])
+        .assert(2, &["searches the members"]);
 }
 
 #[test]
@@ -231,7 +249,7 @@ fn needing(trellis: TrellisCommand, system: &str, file: &str) -> TrellisCommand 
         "apps/mine.toml",
         &format!("{file}needs.db = '{system}.toml'"),
     );
-    trellis.write("trellis.toml", "app = 'mine'");
+    trellis.write("trellis.toml", "run.app = 'mine'");
     trellis
 }
 

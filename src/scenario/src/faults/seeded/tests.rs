@@ -177,3 +177,47 @@ fn the_first_suspect_is_the_round_of_the_violation_or_the_one_just_after_it() {
         assert_eq!(suspects[2].rounds.len(), 2);
     }
 }
+
+fn rounds_with_database(kinds: &[FaultKind]) -> Vec<Round> {
+    let nodes = ["A", "B", "DB"].map(|it| it.parse::<NodeName>().unwrap());
+    let victims = Victims {
+        scope: Scope::Including(nodes[2..].to_vec()),
+        nodes: nodes.into(),
+        roles: &[Role::Leader],
+        ..Victims::default()
+    };
+    let random = fastrand::Rng::with_seed(1);
+    Schedule::expand(random, 0, kinds, Duration::from_mins(10), &victims).rounds
+}
+
+#[test]
+fn a_fault_of_a_dependency_is_alone_and_healed_by_name() {
+    let mut rounds = rounds_with_database(&[FaultKind::Kills, FaultKind::MemberChanges]);
+    rounds.retain(|round| round.faults.iter().any(|it| it.nodes[0].as_str() == "DB"));
+    assert!(!rounds.is_empty());
+    for round in rounds {
+        let steps = round.to_string();
+        let faults: Vec<_> = steps
+            .lines()
+            .filter(|it| !it.contains("runs for"))
+            .collect();
+        assert_eq!(faults, ["And I kill \"DB\"", "And I start \"DB\""]);
+    }
+}
+
+#[test]
+fn only_a_cut_of_an_idle_link_moves() {
+    let nodes = ["A", "B", "DB"].map(|it| it.parse::<NodeName>().unwrap());
+    let [replica, _, database] = &nodes;
+    let busy = [(replica, database), (database, replica)];
+    let is_busy = |round: &Round| {
+        let cut = &round.faults[0];
+        busy.contains(&(&cut.nodes[0], cut.peer.as_ref().unwrap()))
+    };
+    for drawn in rounds_with_database(&[FaultKind::Cuts]) {
+        let mut round = drawn.clone();
+        round.move_to(&busy, &nodes, |node| node != database);
+        assert!(is_busy(&round), "{round}");
+        assert_eq!(round == drawn, is_busy(&drawn), "{drawn}");
+    }
+}

@@ -59,6 +59,9 @@ impl Actions {
             return Err("--crash-points needs a scenario with exactly one random step".to_owned());
         };
         let (kinds, time) = step.rsplit_once(" for ").unwrap_or((step, ""));
+        if time.contains(" including ") || time.contains(" only on ") {
+            return Err("--crash-points searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
+        }
         let kinds = kinds.split(',').flat_map(|it| it.split(" and "));
         let kinds = kinds.map(str::trim).filter(|it| !it.is_empty());
         let kinds: Vec<FaultKind> = kinds.map(str::parse).collect::<Result<_, _>>()?;
