@@ -4,6 +4,7 @@ mod container;
 mod container_control;
 pub mod exit_status;
 mod ledger_entry;
+pub(crate) mod log_files;
 pub mod node_log;
 mod node_run;
 mod placed_nodes;

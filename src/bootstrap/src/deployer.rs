@@ -211,6 +211,26 @@ pub trait NodeControl: NodeOperations {
         })
     }
 
+    /// Names the files whose lines are a part of the log of a stopped node, from its next start.
+    ///
+    /// Each pattern is a path as the node sees it, or one relative to the parent of its data folder, and may have `*`. After a `!`, it names files that are not logs.
+    ///
+    /// # Errors
+    /// A backend that cannot read the files of a node.
+    async fn set_log_files(
+        &self,
+        node: &NodeName,
+        patterns: &[String],
+    ) -> Result<(), ProviderError> {
+        if patterns.iter().all(|it| it.starts_with('!')) {
+            return Ok(());
+        }
+        Err(NodeAction::Configure.failed(node, "its backend cannot read its log files"))
+    }
+
+    /// Waits until the log of the node has all that it has written to its own log files so far.
+    async fn read_log_files(&self, _node: &NodeName) {}
+
     /// Runs `command` to its end in the place of a stopped node, with its folders. The output goes to the existing file `output`, not to the log of the node.
     ///
     /// # Errors

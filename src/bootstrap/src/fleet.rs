@@ -211,6 +211,7 @@ impl Fleet {
     /// The application or the backend failed.
     pub(crate) async fn launch(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
         if !self.configures {
+            self.name_log_files(node).await?;
             return Ok(self.control.launch(node, &NodeCommand::default()).await?);
         }
         self.configure(node).await?;
@@ -218,7 +219,17 @@ impl Fleet {
         self.launch_configured(node).await
     }
 
+    async fn name_log_files(&self, node: &NodeName) -> Result<(), BootstrapError> {
+        let plan = self.record(node)?.plan;
+        let patterns = self
+            .provisioning()
+            .map_or(Ok(Vec::new()), |it| it.log_files(&plan));
+        let patterns = patterns.map_err(|error| NodeAction::Configure.failed(node, error))?;
+        Ok(self.control.set_log_files(node, &patterns).await?)
+    }
+
     async fn launch_configured(&self, node: &NodeName) -> Result<Instance, BootstrapError> {
+        self.name_log_files(node).await?;
         self.control
             .set_shutdown(node, self.profile(node).shutdown)?;
         let mut command = self.app().command(&self.record(node)?.plan);
@@ -294,6 +305,7 @@ impl Fleet {
             {
                 warn!(node = %node.name(), %error, "cannot keep the command line");
             }
+            self.control.read_log_files(node.name()).await;
             if let Err(error) = self.control.collect(&node, &target).await {
                 warn!(node = %node.name(), %error, "cannot collect the configuration");
             }

@@ -99,6 +99,10 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::backend::log_files::{
+        FileSource, FoundFile, LogFiles, Search, Selection, UNFINISHED, naming_advice,
+        unnamed_logs, unread_reason,
+    };
     pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
     pub use crate::disruption::{disruption, is_disruption};
     use crate::{DynError, Loss, Supervisor};

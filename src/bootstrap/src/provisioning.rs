@@ -74,6 +74,14 @@ pub trait Provisioning: Send + Sync + 'static {
     /// The files cannot be made.
     fn data_files(&self, node: &NodePlan) -> Result<Vec<ArtifactFile>, DynError>;
 
+    /// The patterns for [`NodeControl::set_log_files`](crate::NodeControl::set_log_files).
+    ///
+    /// # Errors
+    /// The patterns cannot be made.
+    fn log_files(&self, _node: &NodePlan) -> Result<Vec<String>, DynError> {
+        Ok(Vec::new())
+    }
+
     /// Called when the founding `nodes` are ready, and for each node that joins them or changes its kind. Each request may take `within`.
     ///
     /// # Errors

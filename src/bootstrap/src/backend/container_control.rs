@@ -2,8 +2,8 @@
 
 use std::{
     io,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -16,7 +16,9 @@ use trellis_supervisor::Supervisor;
 
 use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
-    placed_nodes::CONCURRENT_ENDS_MAX, supervision,
+    log_files::{ContainerFiles, LogFiles, Selection},
+    placed_nodes::CONCURRENT_ENDS_MAX,
+    supervision,
 };
 use crate::{
     ArtifactFile, DynError, ExitReport, Instance, Interference, LogTail, NetworkControl,
@@ -35,6 +37,9 @@ pub struct ContainerControl {
 struct Node {
     backend: Arc<dyn ContainerNode>,
     config: Mutex<NodeConfig>,
+    /// Its data folder, unless it is a service that has none.
+    data: OnceLock<PathBuf>,
+    log_files: LogFiles,
 }
 
 /// The command and files for the next start.
@@ -57,6 +62,11 @@ impl ContainerControl {
     /// Ends all containers together, so that none fails for the lack of another. Returns the errors.
     async fn end_all(&self) -> Vec<String> {
         let nodes = self.nodes.all();
+        // The files of a pod can be read only while it runs.
+        let read = |node: Arc<Node>| async move { node.read_named_files().await };
+        stream::iter(nodes.clone())
+            .for_each_concurrent(CONCURRENT_ENDS_MAX, read)
+            .await;
         // They are ended in several rounds, and those of a later one may end without their peers.
         if nodes.len() > CONCURRENT_ENDS_MAX {
             let expect = |node: Arc<Node>| async move {
@@ -94,8 +104,13 @@ impl ContainerControl {
                 );
             }
         }
-        let config = Mutex::default();
-        Ok(Node { backend, config })
+        let log = backend.process().run().log().path().to_owned();
+        Ok(Node {
+            backend,
+            config: Mutex::default(),
+            data: OnceLock::new(),
+            log_files: LogFiles::new(log, Selection::default()),
+        })
     }
 }
 
@@ -115,19 +130,49 @@ impl Node {
             command: command.ok_or("it was never launched")?,
             files,
         };
-        self.backend.clone().start(request, lock).await
+        if self.run().log().is_diverted() {
+            return self.backend.clone().start(request, lock).await;
+        }
+        // The first launch of one service starts all of them, so its files may already have new lines.
+        let may_run = self.run().is_running() || is_launch && self.data.get().is_none();
+        if !may_run && self.log_files.has_names().await {
+            self.log_files.finish(&self.files()).await;
+            self.log_files.skip_existing(&self.files()).await;
+        }
+        let instance = self.backend.clone().start(request, lock).await?;
+        self.log_files.open().await;
+        // Ends with the container, which the teardown ends.
+        tokio::spawn(async move { self.log_files.follow(&self.files()).await });
+        Ok(instance)
+    }
+
+    fn files(&self) -> ContainerFiles {
+        ContainerFiles(Arc::clone(&self.backend))
+    }
+
+    /// A download takes time, so unnamed files alone are read only on request.
+    async fn read_named_files(&self) {
+        if self.log_files.has_names().await {
+            self.log_files.read(&self.files()).await;
+        }
     }
 
     async fn signal(self: Arc<Self>, signal: Signal) -> Result<(), DynError> {
         self.run().check_launched()?;
-        if !self.backend.process().send(signal).await? {
+        // A pause would also stop the program that reads files in the container.
+        let sent = self
+            .log_files
+            .between_reads(self.backend.process().send(signal));
+        if !sent.await? {
             return Err("it is not running".into());
         }
         Ok(())
     }
 
     async fn end(self: Arc<Self>) -> Result<(), DynError> {
-        self.run().end(self.backend.process()).await
+        self.run().end(self.backend.process()).await?;
+        self.read_named_files().await;
+        Ok(())
     }
 }
 
@@ -142,7 +187,9 @@ impl NodeOperations for ContainerControl {
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
         self.nodes
             .operate(permit, |node, _| async move {
-                node.run().stop(node.backend.process(), grace).await
+                let stopped = node.run().stop(node.backend.process(), grace).await;
+                node.read_named_files().await;
+                stopped
             })
             .await
     }
@@ -155,7 +202,9 @@ impl NodeOperations for ContainerControl {
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.nodes
             .operate(permit, |node, _| async move {
-                node.run().kill(node.backend.process()).await
+                let killed = node.run().kill(node.backend.process()).await;
+                node.read_named_files().await;
+                killed
             })
             .await
     }
@@ -213,7 +262,13 @@ impl NodeControl for ContainerControl {
         let node = self.new_node(name, ports);
         let node = node.map_err(|error| NodeAction::Place.failed(name, error))?;
         self.nodes.insert(name, node)?;
-        let place = |node: Arc<Node>, _| async move { node.backend.place().await };
+        let place = |node: Arc<Node>, _| async move {
+            let placement = node.backend.place().await?;
+            if placement.data_dir.parent().is_some() {
+                node.data.get_or_init(|| placement.data_dir.clone());
+            }
+            Ok(placement)
+        };
         self.nodes.locked(NodeAction::Place, name, place).await
     }
 
@@ -249,6 +304,25 @@ impl NodeControl for ContainerControl {
         let node = self.nodes.find(NodeAction::Configure, name)?;
         node.run().set_shutdown(shutdown);
         Ok(())
+    }
+
+    async fn set_log_files(
+        &self,
+        name: &NodeName,
+        patterns: &[String],
+    ) -> Result<(), ProviderError> {
+        let node = self.nodes.find(NodeAction::Configure, name)?;
+        let data = node.data.get();
+        let home = data.and_then(|it| it.parent()).unwrap_or(Path::new("/"));
+        let selection = Selection::new(home.to_owned(), data.cloned(), patterns);
+        node.log_files.select(selection).await;
+        Ok(())
+    }
+
+    async fn read_log_files(&self, name: &NodeName) {
+        if let Ok(node) = self.nodes.find(NodeAction::Collect, name) {
+            node.log_files.read(&node.files()).await;
+        }
     }
 
     async fn run(

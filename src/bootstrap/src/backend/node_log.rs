@@ -116,7 +116,7 @@ fn last_lines(file: &mut File, lines: usize) -> io::Result<Vec<String>> {
     }
 }
 
-fn read_end(file: &mut File, size: u64, window: u64) -> io::Result<Vec<u8>> {
+pub(super) fn read_end(file: &mut File, size: u64, window: u64) -> io::Result<Vec<u8>> {
     file.seek(SeekFrom::Start(size.saturating_sub(window)))?;
     let mut end = Vec::new();
     // Limited, because the node may continue to write.

@@ -1,7 +1,11 @@
 //! The state of a node in a container or pod: whether it runs, how it ended, and its log.
 
 use std::{
-    io, os::unix::process::ExitStatusExt as _, path::PathBuf, process::ExitStatus, sync::OnceLock,
+    io,
+    os::unix::process::ExitStatusExt as _,
+    path::{Path, PathBuf},
+    process::ExitStatus,
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -49,6 +53,17 @@ pub trait NodeProcess: Send + Sync {
     #[doc(hidden)]
     async fn own_stop_grace(&self) -> Option<Duration> {
         None
+    }
+
+    /// Writes the file or folder `path` to `archive` as tar, with names relative to its parent; nothing if it does not exist.
+    /// Files whose name matches none of the shell patterns `names` can be left out.
+    async fn download(
+        &self,
+        _path: &Path,
+        _names: &[String],
+        _archive: &mut tokio::fs::File,
+    ) -> Result<(), DynError> {
+        Err("its backend cannot read the files of a node".into())
     }
 
     /// Returns `false` if the node has ended, although [`NodeRun`] does not know that yet.

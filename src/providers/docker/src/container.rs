@@ -5,7 +5,7 @@
 use std::{
     collections::BTreeMap,
     fmt, io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
@@ -17,6 +17,7 @@ use bollard::{
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use quick_async_trait::async_trait;
+use tokio::{fs::File, io::AsyncWriteExt as _};
 use trellis_bootstrap::{
     __private::disruption,
     Address, DynError, Instance, PortSpec, Transport,
@@ -26,6 +27,7 @@ use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
     engine::{failed, is_conflict, is_missing},
+    files,
     hooks::{self, Hooks},
 };
 
@@ -329,6 +331,24 @@ impl NodeProcess for Container {
             Signal::Resume => self.docker.unpause_container(&self.name).await?,
         }
         Ok(true)
+    }
+
+    async fn download(
+        &self,
+        path: &Path,
+        _names: &[String],
+        archive: &mut File,
+    ) -> Result<(), DynError> {
+        let path = path.to_string_lossy();
+        let mut parts = files::download(&self.docker, &self.name, &path);
+        while let Some(part) = parts.next().await {
+            if part.as_ref().is_err_and(is_missing) {
+                break;
+            }
+            let part = part.map_err(failed(format!("cannot download {path} from {self}")))?;
+            archive.write_all(&part).await?;
+        }
+        Ok(())
     }
 
     async fn own_stop_grace(&self) -> Option<Duration> {

@@ -13,6 +13,7 @@ mod config;
 mod connection;
 mod data;
 mod deployer;
+mod download;
 mod events;
 mod forward;
 mod helper;

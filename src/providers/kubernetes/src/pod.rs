@@ -5,6 +5,7 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -20,6 +21,7 @@ use kube::{
 };
 use quick_async_trait::async_trait;
 use tokio::{
+    fs::File,
     io::AsyncReadExt as _,
     time::{sleep, timeout},
 };
@@ -31,6 +33,7 @@ use trellis_bootstrap::{
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
+    download::download,
     events,
     forward::Target,
     helper::Helper,
@@ -320,6 +323,24 @@ impl Target for NodePod {
 impl NodeProcess for NodePod {
     fn run(&self) -> &NodeRun {
         &self.run
+    }
+
+    async fn download(
+        &self,
+        path: &Path,
+        names: &[String],
+        archive: &mut File,
+    ) -> Result<(), DynError> {
+        const NOT_RUNNING: &str = "Kubernetes shows the files of a pod only while it runs";
+        let pod = self.name();
+        if !self.run.is_running() || self.pods.is_starting(&pod) {
+            return Err(NOT_RUNNING.into());
+        }
+        let tools = self.current().tools.clone();
+        tokio::select! {
+            done = download(&self.api, &pod, &tools, path, names, archive) => done,
+            _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
+        }
     }
 
     async fn is_alive(&self) -> bool {

@@ -29,6 +29,7 @@ use crate::{
     files::{At as _, FileError, copy_folder, copy_public},
     folder::{self, ClusterFolder},
     label::Label,
+    log_files,
     members::Transition,
     node::{KILLED_WITHIN, Node},
     ports::PortPool,
@@ -334,6 +335,23 @@ impl NodeControl for LocalControl {
         let node = self.nodes.find(NodeAction::Configure, name)?;
         node.set_shutdown(shutdown);
         Ok(())
+    }
+
+    async fn set_log_files(
+        &self,
+        name: &NodeName,
+        patterns: &[String],
+    ) -> Result<(), ProviderError> {
+        let node = self.nodes.find(NodeAction::Configure, name)?;
+        let selection = log_files::selection(&node.folder, patterns);
+        node.log_files.select(selection).await;
+        Ok(())
+    }
+
+    async fn read_log_files(&self, name: &NodeName) {
+        if let Ok(node) = self.nodes.find(NodeAction::Collect, name) {
+            node.log_files.read(&*node).await;
+        }
     }
 
     async fn run(

@@ -1,116 +1,92 @@
-//! The log files that a node writes by itself, beside its output.
+//! Finds the log files that a node writes by itself, beside its output.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
-    fs::{self, File},
+    fs::{self, File, FileType},
     io,
-    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
-    time::SystemTime,
+    sync::Arc,
 };
 
-/// The most entries of folders that are looked at, the most files that are read, and the size of the end of each.
-const ENTRIES_MAX: usize = 2_000;
-const FILES_MAX: usize = 8;
-const BYTES_MAX: u64 = 1 << 20;
-/// The last bytes of a file show whether it was appended to, or written again.
-const END_BYTES: u64 = 64;
+use quick_async_trait::async_trait;
+use tokio::task::spawn_blocking;
+use trellis_bootstrap::__private::{FileSource, FoundFile, Search, Selection};
 
-/// The files `*.log` and `*.err` of a node at one time, by their names below its folder.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct LogFiles(BTreeMap<PathBuf, LogFile>);
+use crate::{folder::NodeFolder, node::Node};
 
-#[derive(Debug, Clone)]
-struct LogFile {
-    path: PathBuf,
-    length: u64,
-    modified: SystemTime,
-    end: Vec<u8>,
+/// The files of `patterns`, and any others in the working folder of the node.
+pub(crate) fn selection(folder: &NodeFolder, patterns: &[String]) -> Selection {
+    let root = folder.root().to_owned();
+    Selection::new(root.clone(), Some(root), patterns)
 }
 
-impl LogFiles {
-    /// Those below the working folder `root`, whose `data` may be mounted elsewhere. Blocks.
-    pub(crate) fn find(root: &Path, data: &Path) -> Self {
-        let mut files = BTreeMap::new();
-        let mut folders = VecDeque::from([(PathBuf::new(), root.to_owned())]);
-        let mut left = ENTRIES_MAX;
-        while let Some((above, folder)) = folders.pop_front() {
-            let folder = if above == Path::new("data") {
-                data
-            } else {
-                &folder
-            };
-            for entry in fs::read_dir(folder)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .take(left)
+#[async_trait]
+impl FileSource for Node {
+    async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
+        let walk = Walk {
+            data: self.folder.data(),
+            mounted: self.data(),
+            logs: self.folder.log_file().with_file_name(""),
+            selection,
+            pending: Vec::new(),
+            found: Vec::new(),
+        };
+        spawn_blocking(move || walk.run(search.path)).await?
+    }
+}
+
+/// A search below one path. It follows no link to a file, which may be `/dev/stdout`.
+struct Walk {
+    /// The data folder as the node sees it, and as the harness does.
+    data: PathBuf,
+    mounted: PathBuf,
+    /// The folder that gets the copies, which must not be copied again.
+    logs: PathBuf,
+    selection: Arc<Selection>,
+    pending: Vec<(PathBuf, FileType)>,
+    found: Vec<FoundFile>,
+}
+
+impl Walk {
+    fn run(mut self, root: PathBuf) -> io::Result<Vec<FoundFile>> {
+        let real = self.reach(&root);
+        let metadata = if real.is_dir() {
+            real.metadata()
+        } else {
+            real.symlink_metadata()
+        };
+        self.pending
+            .extend(metadata.map(|it| (root, it.file_type())));
+        while let Some((path, kind)) = self.pending.pop() {
+            // The node may remove files meanwhile, or keep some from being read.
+            if let Err(error) = self.visit(&path, kind)
+                && error.kind() != io::ErrorKind::NotFound
+                && (error.kind() != io::ErrorKind::PermissionDenied || self.selection.names(&path))
             {
-                left -= 1;
-                let name = above.join(entry.file_name());
-                let is_log = name
-                    .extension()
-                    .is_some_and(|it| it == "log" || it == "err");
-                match entry.file_type() {
-                    Ok(kind) if kind.is_dir() => folders.push_back((name, entry.path())),
-                    Ok(kind) if kind.is_file() && is_log => {
-                        files.extend(LogFile::at(entry.path()).map(|it| (name, it)));
-                    }
-                    _ => {}
-                }
+                return Err(io::Error::other(format!("{}: {error}", path.display())));
             }
         }
-        Self(files)
+        Ok(self.found)
     }
 
-    /// The texts that were written since `earlier`, by name. Blocks.
-    pub(crate) fn since(&self, earlier: &Self) -> Vec<(String, Vec<u8>)> {
-        let texts = self.0.iter().filter_map(|(name, file)| {
-            let begin = match earlier.0.get(name) {
-                Some(old) if (old.length, old.modified) == (file.length, file.modified) => {
-                    return None;
-                }
-                Some(old)
-                    if old.length < file.length
-                        && read_before(&file.path, old.length, END_BYTES).ok()? == old.end =>
-                {
-                    old.length
-                }
-                _ => 0,
-            };
-            let text =
-                read_before(&file.path, file.length, BYTES_MAX.min(file.length - begin)).ok()?;
-            // The write-ahead logs of many stores have such names too.
-            (!text.is_empty() && !text.contains(&0)).then(|| (name.display().to_string(), text))
-        });
-        texts.take(FILES_MAX).collect()
+    fn visit(&mut self, path: &Path, kind: FileType) -> io::Result<()> {
+        if kind.is_dir() && path != self.logs {
+            for entry in fs::read_dir(self.reach(path))? {
+                let entry = entry?;
+                let kind = entry.file_type();
+                self.pending
+                    .extend(kind.map(|kind| (path.join(entry.file_name()), kind)));
+            }
+        } else if kind.is_file() && self.selection.may_accept(path) {
+            let file = FoundFile::new(path.to_owned(), File::open(self.reach(path))?)?;
+            if self.selection.accepts(&file) {
+                self.found.push(file);
+            }
+        }
+        Ok(())
     }
-}
 
-impl LogFile {
-    fn at(path: PathBuf) -> io::Result<Self> {
-        let metadata = path.metadata()?;
-        Ok(Self {
-            length: metadata.len(),
-            modified: metadata.modified()?,
-            end: read_before(&path, metadata.len(), END_BYTES)?,
-            path,
-        })
+    fn reach(&self, path: &Path) -> PathBuf {
+        let inside = path.strip_prefix(&self.data);
+        inside.map_or_else(|_| path.to_owned(), |it| self.mounted.join(it))
     }
-}
-
-/// Writes `texts` below `folder`, without secrets. Blocks.
-pub(crate) fn keep(texts: &[(String, Vec<u8>)], folder: &Path) -> io::Result<()> {
-    for (name, text) in texts {
-        let path = folder.join(name);
-        fs::create_dir_all(path.with_file_name(""))?;
-        fs::write(path, &*readable::masked(&String::from_utf8_lossy(text)))?;
-    }
-    Ok(())
-}
-
-fn read_before(path: &Path, end: u64, most: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; usize::try_from(most.min(end)).map_err(io::Error::other)?];
-    File::open(path)?.read_exact_at(&mut bytes, end.saturating_sub(most))?;
-    Ok(bytes)
 }

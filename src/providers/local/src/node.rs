@@ -17,6 +17,7 @@ use std::{
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
+    __private::LogFiles,
     DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
     PortSpec, ProviderError, Shutdown,
     backend::supervision::Supervision,
@@ -33,7 +34,7 @@ use crate::{
     folder::NodeFolder,
     label::Label,
     listeners::{self, TcpPort},
-    log_files::LogFiles,
+    log_files,
     members::Transition,
     ports::{HeldPort, PortPool, has_listener},
     process::{Process, Watched},
@@ -54,6 +55,7 @@ pub(crate) struct Node {
     pub(crate) name: NodeName,
     pub(crate) folder: NodeFolder,
     pub(crate) label: Label,
+    pub(crate) log_files: LogFiles,
     state: Mutex<State>,
     /// How the current process ended, if that was not requested.
     report: watch::Sender<Option<ExitReport>>,
@@ -73,8 +75,6 @@ struct State {
     shutdown: Option<Shutdown>,
     /// The shared memory that its ended processes have left.
     segments: Vec<Segment>,
-    /// As they were before the last start.
-    log_files: LogFiles,
 }
 
 /// One start of a process in the place of a node.
@@ -100,7 +100,9 @@ impl State {
 impl Node {
     /// A node without ports and folders; `label` identifies its processes.
     pub(crate) fn new(name: NodeName, folder: NodeFolder, label: Label) -> Self {
+        let log = folder.log_file().to_owned();
         Self {
+            log_files: LogFiles::new(log, log_files::selection(&folder, &[])),
             name,
             folder,
             label,
@@ -270,6 +272,7 @@ impl Node {
     }
 
     async fn begin(self: Arc<Self>, spawner: &Spawner, start: Start) -> Result<Instance, DynError> {
+        let is_init = start.log != self.folder.log_file();
         let child = self.spawn(spawner, start).await;
         let watched = child.inspect_err(|_| {
             // A port conflict does not matter, because the node did not start.
@@ -284,15 +287,16 @@ impl Node {
         self.report.send_replace(None);
         self.state().process = Some(process);
         // Ends with the process, which the teardown ends.
-        tokio::spawn(self.clone().watch(watched));
+        tokio::spawn(self.clone().watch(watched, is_init));
+        if !is_init {
+            tokio::spawn(async move { self.log_files.follow(&*self).await });
+        }
         Ok(instance)
     }
 
     async fn spawn(self: &Arc<Self>, spawner: &Spawner, start: Start) -> Result<Watched, DynError> {
-        if self.process().is_some() {
-            let files = self.blocking(|node| Ok(node.log_files())).await?;
-            self.state().log_files = files;
-        }
+        self.log_files.skip_existing(&**self).await;
+        self.log_files.open().await;
         self.state().hand_over_ports();
         let (node, command) = (self.clone(), start.command.clone());
         let watched = spawner

@@ -48,12 +48,16 @@ impl CopiedLog {
         self.diverted.send_replace(to);
     }
 
+    pub(in crate::backend) fn is_diverted(&self) -> bool {
+        self.diverted.borrow().is_some()
+    }
+
     /// Creates the file, or appends a marker for another start.
     ///
     /// # Errors
     /// A folder that cannot be written, or a full disk.
     pub async fn begin(&self) -> io::Result<()> {
-        if self.diverted.borrow().is_some() {
+        if self.is_diverted() {
             return Ok(());
         }
         let path = self.path.clone();

@@ -17,7 +17,6 @@ use trellis_bootstrap::{
 use super::{KILLED_WITHIN, Node};
 use crate::{
     files::At as _,
-    log_files::{self, LogFiles},
     members,
     process::{Process, Watched},
     segments,
@@ -34,7 +33,7 @@ const DIRECT_IO_REFUSED: [&str; 3] = ["invalid argument", "einval", "o_direct"];
 
 impl Node {
     /// Waits for the end of a process. Reports it if it was not requested.
-    pub(super) async fn watch(self: Arc<Self>, mut watched: Watched) {
+    pub(super) async fn watch(self: Arc<Self>, mut watched: Watched, is_init: bool) {
         let (process, since) = (watched.process(), SystemTime::now());
         let (status, orphans) = self.ended(&mut watched).await.unwrap_or_else(|error| {
             warn!(node = %self.name, %error, "cannot watch a node process; killing it");
@@ -42,7 +41,14 @@ impl Node {
         });
         let segments = segments::created_by(process.pid(), since);
         self.state().segments.extend(segments);
-        if !process.is_end_requested() {
+        // Before the files are read: a request that comes meanwhile has not caused this end.
+        let was_requested = process.is_end_requested();
+        if is_init && status.success() {
+            self.log_files.skip_existing(&*self).await;
+        } else {
+            self.log_files.finish(&*self).await;
+        }
+        if !was_requested {
             let report = self.exit_report(status, &orphans).await;
             debug!(node = %self.name, status = %report.status, "node process ended by itself");
             self.report.send_replace(Some(report));
@@ -119,24 +125,15 @@ impl Node {
             && has_logged(log, &DIRECT_IO_REFUSED)
     }
 
-    /// The lines that may tell why its last start has failed. Its own log files are kept, since its folder is not.
+    /// The lines that may tell why its last start has failed.
     pub(crate) async fn telling_lines(self: &Arc<Self>) -> Result<LogTail, DynError> {
-        self.blocking(|node| {
-            let earlier = node.state().log_files.clone();
-            let files = node.log_files().since(&earlier);
+        self.log_files.read(&**self).await;
+        let files = self.log_files.latest_unnamed().await;
+        self.blocking(move |node| {
             let log = node.folder.log_file();
-            let mut lines = node_log::explain(log, &files).at(log)?;
-            if let Err(error) = log_files::keep(&files, &log.with_file_name("logs")) {
-                lines.source = format!("{}; cannot keep its own log files: {error}", lines.source);
-            }
-            Ok(lines)
+            Ok(node_log::explain(log, &files).at(log)?)
         })
         .await
-    }
-
-    /// Blocks.
-    pub(super) fn log_files(&self) -> LogFiles {
-        LogFiles::find(self.folder.root(), &self.data())
     }
 
     /// Reserves the ports again; returns the first one that another process uses.

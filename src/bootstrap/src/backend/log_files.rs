@@ -1,0 +1,156 @@
+//! Follows the log files that a node writes by itself, on any backend.
+//!
+//! New lines of the files that its application names are appended to `node.log`, so that a node has one log.
+//! Other files that look like logs may be data. They are copied to `logs/` beside it, and can only make a result unknown.
+
+mod archive;
+mod copier;
+mod cursor;
+mod kept;
+mod selection;
+
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
+
+use quick_async_trait::async_trait;
+use tokio::{
+    sync::{Mutex, OwnedMutexGuard},
+    task::spawn_blocking,
+};
+use trellis_clock::{Instant, sleep};
+
+pub(super) use self::archive::ContainerFiles;
+use self::copier::{Copier, Look};
+pub use self::{
+    cursor::FoundFile,
+    kept::{UNFINISHED, naming_advice, unnamed_logs, unread_reason},
+    selection::{Search, Selection},
+};
+
+/// The shortest interval between two reads of the named files.
+const READ_EVERY: Duration = Duration::from_millis(50);
+/// The interval is also this many times as long as the last read, which is slow in a container.
+const IDLE_FACTOR: u32 = 4;
+
+/// How a backend reaches the files of a node.
+#[async_trait]
+pub trait FileSource: Send + Sync {
+    /// The regular files of `search` that `selection` accepts. A missing path has none.
+    async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>>;
+
+    /// Whether the node has ended, for a backend that does not call [`LogFiles::finish`] then.
+    fn has_ended(&self) -> bool {
+        false
+    }
+}
+
+/// The log files of one node. All methods are cancel-safe.
+#[derive(Debug)]
+pub struct LogFiles(Arc<Mutex<Copier>>);
+
+type Locked = OwnedMutexGuard<Copier>;
+
+impl LogFiles {
+    /// For the node whose output goes to `log`.
+    pub fn new(log: PathBuf, selection: Selection) -> Self {
+        Self(Arc::new(Mutex::new(Copier::new(log, selection))))
+    }
+
+    /// Changes which files are read.
+    pub async fn select(&self, selection: Selection) {
+        self.lock().await.selection = Arc::new(selection);
+    }
+
+    /// Whether the application names any file.
+    pub async fn has_names(&self) -> bool {
+        self.lock().await.selection.has_names()
+    }
+
+    /// Call before a start. What the files have now was copied before, or is from a snapshot or an earlier run.
+    pub async fn skip_existing(&self, source: &dyn FileSource) {
+        look(self.lock().await, source, Look::BeforeStart).await;
+    }
+
+    /// Call at a start. The files are read from now until the node has ended.
+    pub async fn open(&self) {
+        let mut copier = self.lock().await;
+        copier.is_open = true;
+        copier.starts += 1;
+    }
+
+    /// Copies the new lines of the named files until this start has ended. Returns at once if none is named.
+    pub async fn follow(&self, source: &dyn FileSource) {
+        let start = self.lock().await.starts;
+        loop {
+            let copier = self.lock().await;
+            if !copier.is_open || copier.starts != start || !copier.selection.has_names() {
+                return;
+            }
+            let began = Instant::now();
+            look(copier, source, Look::Named).await;
+            sleep(READ_EVERY.max(began.elapsed() * IDLE_FACTOR)).await;
+        }
+    }
+
+    /// Copies all that the node has written so far, to named and other files.
+    pub async fn read(&self, source: &dyn FileSource) {
+        look(self.lock().await, source, Look::All).await;
+    }
+
+    /// The same after the end of the node, before a fault or a snapshot changes its files.
+    pub async fn finish(&self, source: &dyn FileSource) {
+        look(self.lock().await, source, Look::Last).await;
+    }
+
+    /// The name of each unnamed file, with the end of what the latest start wrote to it.
+    pub async fn latest_unnamed(&self) -> Vec<(String, Vec<u8>)> {
+        let copier = self.lock().await;
+        let texts = spawn_blocking(move || copier.latest_unnamed());
+        texts.await.unwrap_or_default()
+    }
+
+    /// Runs `work` while no file is being read.
+    pub(super) async fn between_reads<T>(&self, work: impl Future<Output = T>) -> T {
+        let _copier = self.lock().await;
+        work.await
+    }
+
+    async fn lock(&self) -> Locked {
+        Arc::clone(&self.0).lock_owned().await
+    }
+}
+
+async fn look(copier: Locked, source: &dyn FileSource, look: Look) {
+    let look = match look {
+        Look::BeforeStart => look,
+        _ if !copier.is_open => return,
+        _ if source.has_ended() => Look::Last,
+        _ => look,
+    };
+    let mut pending = Some((copier, look));
+    while let Some((mut copier, look)) = pending {
+        let found = find(source, &copier.selection, look).await;
+        let copied = spawn_blocking(move || {
+            let next = copier.update(found, look)?;
+            Some((copier, next))
+        });
+        pending = match copied.await {
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            other => other.unwrap_or_default(),
+        };
+    }
+}
+
+async fn find(
+    source: &dyn FileSource,
+    selection: &Arc<Selection>,
+    look: Look,
+) -> io::Result<Vec<FoundFile>> {
+    let mut found = Vec::new();
+    for search in selection.searches(look != Look::Named) {
+        found.extend(source.find(search, Arc::clone(selection)).await?);
+    }
+    found.sort_by(|a, b| a.path.cmp(&b.path));
+    found.dedup_by(|a, b| a.path == b.path);
+    found.sort_by_key(|file| file.modified);
+    Ok(found)
+}

@@ -1,0 +1,242 @@
+//! Decides what is new in the log files of a node, also after a rotation or a restart, and copies it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::File,
+    io, mem,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use tracing::debug;
+
+use super::{FoundFile, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs};
+use crate::backend::node_log::{self, Marker};
+
+/// The number of bytes per read. A longer line is split.
+const CHUNK_BYTES: u64 = 1 << 20;
+/// The most files that are searched for the cause of a failure.
+const TELLING_FILES_MAX: usize = 8;
+
+/// The occasion on which the files were found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Look {
+    BeforeStart,
+    /// Only the named files were searched.
+    Named,
+    All,
+    /// The look before has missed a file, which may have been in the middle of a rotation.
+    Again,
+    /// The node has ended.
+    Last,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Copier {
+    log: PathBuf,
+    pub(super) selection: Arc<Selection>,
+    /// Whether the files may have lines of the latest start that are not copied yet.
+    pub(super) is_open: bool,
+    pub(super) starts: u32,
+    cursors: Vec<Cursor>,
+    /// The named files that have existed at some time.
+    seen: BTreeSet<PathBuf>,
+    /// The length of the copy of each unnamed file before the latest start.
+    earlier: BTreeMap<PathBuf, u64>,
+    /// Why the named files were not read, as it was last noted beside the log.
+    unread: Option<String>,
+}
+
+impl Copier {
+    pub(super) fn new(log: PathBuf, selection: Selection) -> Self {
+        Self {
+            log,
+            selection: Arc::new(selection),
+            ..Self::default()
+        }
+    }
+
+    /// Copies what is new in the files, or returns the look that it needs first. Blocks.
+    pub(super) fn update(&mut self, found: io::Result<Vec<FoundFile>>, look: Look) -> Option<Look> {
+        if matches!(look, Look::BeforeStart | Look::Last) {
+            self.is_open = false;
+        }
+        let result = match found {
+            Err(error) => Err(error),
+            Ok(files) if look == Look::BeforeStart => self.skip(&files),
+            Ok(files) => {
+                let places = self.places(&files);
+                let mut cursors = self.cursors.iter().zip(&places);
+                let is_missed = cursors
+                    .any(|(cursor, place)| place.is_none() && self.selection.names(&cursor.path));
+                if is_missed && matches!(look, Look::Named | Look::All) {
+                    return Some(Look::Again);
+                }
+                self.copy_all(&files, &places, look)
+            }
+        };
+        self.note(result);
+        None
+    }
+
+    pub(super) fn latest_unnamed(&self) -> Vec<(String, Vec<u8>)> {
+        let texts = unnamed_logs(&self.log)
+            .into_iter()
+            .filter_map(|(name, copy)| {
+                let earlier = self.earlier.get(&copy).copied().unwrap_or_default();
+                let file = FoundFile::new(copy.clone(), File::open(copy).ok()?).ok()?;
+                let begin = earlier.max(file.length.saturating_sub(CHUNK_BYTES));
+                let text = file.read(begin, file.length).ok()?;
+                (!text.is_empty()).then_some((name, text))
+            });
+        texts.take(TELLING_FILES_MAX).collect()
+    }
+
+    fn skip(&mut self, files: &[FoundFile]) -> io::Result<()> {
+        if !self.log.exists() {
+            // A start that is repeated on other ports begins a new log.
+            kept::remove_copies(&self.log)?;
+        }
+        self.earlier.clear();
+        for (_, copy) in unnamed_logs(&self.log) {
+            let length = copy.metadata()?.len();
+            self.earlier.insert(copy, length);
+        }
+        self.cursors.clear();
+        for file in files.iter().filter(|it| it.length > 0) {
+            let mut cursor = self.new_cursor(file);
+            cursor.move_to(file, file.length)?;
+            self.cursors.push(cursor);
+        }
+        Ok(())
+    }
+
+    fn new_cursor(&self, file: &FoundFile) -> Cursor {
+        let mut cursor = Cursor::default();
+        cursor.path.clone_from(&file.path);
+        cursor.is_named = self.selection.names(&file.path);
+        cursor
+    }
+
+    /// For each cursor, the index of the file in which it continues: that of its name, or else a renamed one.
+    fn places(&self, files: &[FoundFile]) -> Vec<Option<usize>> {
+        let mut places = vec![None; self.cursors.len()];
+        for is_renamed in [false, true] {
+            for (number, cursor) in self.cursors.iter().enumerate() {
+                let fits = |index: &usize| {
+                    let file = &files[*index];
+                    let may_be = if is_renamed {
+                        cursor.is_named || !self.selection.names(&file.path)
+                    } else {
+                        file.path == cursor.path
+                    };
+                    may_be && !places.contains(&Some(*index)) && cursor.continues_in(file)
+                };
+                let place = places[number].or_else(|| (0..files.len()).find(fits));
+                places[number] = place;
+            }
+        }
+        places
+    }
+
+    /// An error in one file does not keep the others from being copied.
+    fn copy_all(
+        &mut self,
+        files: &[FoundFile],
+        places: &[Option<usize>],
+        look: Look,
+    ) -> io::Result<()> {
+        let mut result = Ok(());
+        let mut continued = BTreeMap::new();
+        for (cursor, place) in mem::take(&mut self.cursors).into_iter().zip(places) {
+            match place {
+                Some(index) => {
+                    continued.insert(*index, cursor);
+                }
+                // The node may have logged more between the last read and the removal.
+                None if cursor.is_active && self.selection.names(&cursor.path) => {
+                    result = result.and(node_log::mark(&self.log, Marker::LeftOut(0)));
+                }
+                // It may be among the files that were not searched.
+                None if look == Look::Named && !self.selection.names(&cursor.path) => {
+                    self.cursors.push(cursor)
+                }
+                None => {}
+            }
+        }
+        for (index, file) in files.iter().enumerate() {
+            let mut cursor = continued
+                .remove(&index)
+                .unwrap_or_else(|| self.new_cursor(file));
+            result = result.and(self.copy(&mut cursor, file, look));
+            if cursor.is_named {
+                self.seen.insert(file.path.clone());
+            }
+            if cursor.path != file.path {
+                cursor.path.clone_from(&file.path);
+                cursor.is_active = false;
+            }
+            // An empty file cannot be recognised.
+            if cursor.position > 0 {
+                self.cursors.push(cursor);
+            }
+        }
+        result
+    }
+
+    fn copy(&self, cursor: &mut Cursor, file: &FoundFile, look: Look) -> io::Result<()> {
+        while cursor.position < file.length {
+            let end = file.length.min(cursor.position + CHUNK_BYTES);
+            let mut text = file.read(cursor.position, end)?;
+            // A file that is truncated under its writer gets a hole.
+            text.retain(|byte| *byte != 0);
+            if cursor.is_named {
+                append_finished(&self.log, cursor, &text)?;
+            } else {
+                kept::append_copy(&self.log, self.selection.relative(&file.path), &text)?;
+            }
+            cursor.is_active = true;
+            cursor.move_to(file, end)?;
+        }
+        if cursor.unfinished.is_empty() {
+            return Ok(());
+        }
+        if look == Look::Last || cursor.unfinished.len() as u64 >= CHUNK_BYTES {
+            append_finished(&self.log, cursor, b"\n")?;
+        } else if look != Look::Named && !cursor.is_unfinished_shown {
+            let line = [&cursor.unfinished[..], UNFINISHED.as_bytes(), b"\n"].concat();
+            kept::append_lines(&self.log, &line)?;
+            cursor.is_unfinished_shown = true;
+        }
+        Ok(())
+    }
+
+    /// Tells the readers of the log whether it lacks a named file.
+    fn note(&mut self, result: io::Result<()>) {
+        let unread = match result {
+            Ok(()) => self.selection.unmatched(self.seen.iter()).map(|path| {
+                format!("its log file {} does not exist, or is not a regular file; check `logs` in the application file", path.display())
+            }),
+            Err(error) => {
+                debug!(log = %self.log.display(), %error, "cannot read the log files of a node");
+                self.selection.has_names().then(|| format!("cannot read its log files: {error}"))
+            }
+        };
+        if unread != self.unread && kept::set_unread(&self.log, unread.as_deref()).is_ok() {
+            self.unread = unread;
+        }
+    }
+}
+
+/// Appends the lines that `text` completes to `log`.
+fn append_finished(log: &Path, cursor: &mut Cursor, text: &[u8]) -> io::Result<()> {
+    let end = text.iter().rposition(|byte| *byte == b'\n');
+    let (lines, rest) = text.split_at(end.map_or(0, |end| end + 1));
+    if !lines.is_empty() {
+        kept::append_lines(log, &[&cursor.unfinished[..], lines].concat())?;
+        cursor.unfinished.clear();
+    }
+    cursor.unfinished.extend_from_slice(rest);
+    cursor.is_unfinished_shown = false;
+    Ok(())
+}

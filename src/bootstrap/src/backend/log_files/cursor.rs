@@ -1,0 +1,105 @@
+//! A log file at one moment, and how far it has been read.
+//!
+//! A file is recognised by its content. Rotation changes its name or its inode, and an archive has no inodes.
+
+use std::{
+    fs::File,
+    io,
+    os::unix::fs::FileExt as _,
+    path::PathBuf,
+    sync::{Arc, LazyLock},
+    time::SystemTime,
+};
+
+use regex::bytes::Regex;
+
+/// This many bytes at the beginning of a file, and before the position, identify it.
+const SAMPLE_BYTES: u64 = 256;
+
+static TIME_OF_DAY: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(?-u)\d:\d\d:\d\d|\d{10}").expect("the expression is valid"));
+
+/// A file of a node, with the length that it had when it was found.
+#[derive(Debug)]
+pub struct FoundFile {
+    pub(super) path: PathBuf,
+    /// The file itself, or an archive that has it at `offset`.
+    pub(super) holder: Arc<File>,
+    pub(super) offset: u64,
+    pub(super) length: u64,
+    pub(super) modified: SystemTime,
+}
+
+/// The read position in a file.
+#[derive(Debug, Default)]
+pub(super) struct Cursor {
+    pub(super) path: PathBuf,
+    pub(super) position: u64,
+    /// Whether its lines go to the log of the node. A rotated file keeps that.
+    pub(super) is_named: bool,
+    /// Whether the running node writes to it, so that lines may be lost with it.
+    pub(super) is_active: bool,
+    /// A last line without a line break, and whether the log shows it already.
+    pub(super) unfinished: Vec<u8>,
+    pub(super) is_unfinished_shown: bool,
+    samples: [Vec<u8>; 2],
+    modified: Option<SystemTime>,
+}
+
+impl FoundFile {
+    /// An open `file` of this machine, which the node knows as `path`.
+    pub fn new(path: PathBuf, file: File) -> io::Result<Self> {
+        let metadata = file.metadata()?;
+        Ok(Self {
+            path,
+            holder: Arc::new(file),
+            offset: 0,
+            length: metadata.len(),
+            modified: metadata.modified()?,
+        })
+    }
+
+    pub(super) fn is_text(&self) -> bool {
+        !self
+            .read(0, SAMPLE_BYTES)
+            .is_ok_and(|head| head.contains(&0))
+    }
+
+    /// The bytes from `begin`, and at most to `end`.
+    pub(super) fn read(&self, begin: u64, end: u64) -> io::Result<Vec<u8>> {
+        let count = end.min(self.length).saturating_sub(begin);
+        let mut bytes = vec![0; usize::try_from(count).map_err(io::Error::other)?];
+        self.holder.read_exact_at(&mut bytes, self.offset + begin)?;
+        Ok(bytes)
+    }
+
+    fn samples(&self, position: u64) -> io::Result<[Vec<u8>; 2]> {
+        Ok([
+            self.read(0, position.min(SAMPLE_BYTES))?,
+            self.read(position.saturating_sub(SAMPLE_BYTES), position)?,
+        ])
+    }
+}
+
+impl Cursor {
+    /// Whether `file` begins with what has been read.
+    pub(super) fn continues_in(&self, file: &FoundFile) -> bool {
+        // A new start may overwrite its log with the same lines, unless they have times. Then it was only touched.
+        let is_rewritten = !self.is_active
+            && file.path == self.path
+            && file.length == self.position
+            && Some(file.modified) != self.modified
+            && !TIME_OF_DAY.is_match(&self.samples[1]);
+        !is_rewritten
+            && file
+                .samples(self.position)
+                .is_ok_and(|it| it == self.samples)
+    }
+
+    pub(super) fn move_to(&mut self, file: &FoundFile, position: u64) -> io::Result<()> {
+        self.samples = file.samples(position)?;
+        self.position = position;
+        self.modified = Some(file.modified);
+        Ok(())
+    }
+}

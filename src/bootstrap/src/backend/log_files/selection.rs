@@ -1,0 +1,142 @@
+//! Which files of a node are logs.
+
+use std::path::{Path, PathBuf};
+
+use globset::{GlobBuilder, GlobMatcher};
+
+use super::FoundFile;
+
+/// The files that an application names, and where others are looked for. All paths are those that the node sees.
+#[derive(Debug, Default)]
+pub struct Selection {
+    /// The base of relative names.
+    home: PathBuf,
+    searched: Option<PathBuf>,
+    named: Vec<Pattern>,
+    ignored: Vec<Pattern>,
+}
+
+/// A place in which a backend looks for files.
+#[derive(Debug, Clone)]
+pub struct Search {
+    /// A file, or a folder with all below it.
+    pub path: PathBuf,
+    /// Patterns with `*` for the names of the files. Others can be left out.
+    pub names: Vec<String>,
+}
+
+#[derive(Debug)]
+struct Pattern {
+    path: PathBuf,
+    matcher: GlobMatcher,
+}
+
+impl Selection {
+    /// `patterns` are as for [`NodeControl::set_log_files`](crate::NodeControl::set_log_files).
+    pub fn new(home: PathBuf, searched: Option<PathBuf>, patterns: &[String]) -> Self {
+        let mut named = Vec::new();
+        let mut ignored = Vec::new();
+        for pattern in patterns {
+            match pattern.strip_prefix('!') {
+                Some(path) => ignored.push(Pattern::new(&home.join(path))),
+                None => named.push(Pattern::new(&home.join(pattern))),
+            }
+        }
+        Self {
+            home,
+            searched,
+            named,
+            ignored,
+        }
+    }
+
+    /// Whether a file at `path` is worth opening.
+    pub fn may_accept(&self, path: &Path) -> bool {
+        let looks_like_log = path
+            .extension()
+            .is_some_and(|it| it == "log" || it == "err")
+            || file_name(path).contains(".log.");
+        (looks_like_log || self.names(path)) && !self.ignored.iter().any(|it| it.matches(path))
+    }
+
+    /// Whether `file` is a log. The write-ahead logs of many stores have such names too, but are not text. Blocks.
+    pub fn accepts(&self, file: &FoundFile) -> bool {
+        let is_spelt_out = self.named.iter().any(|it| it.path == file.path);
+        self.may_accept(&file.path) && (is_spelt_out || file.is_text())
+    }
+
+    pub(super) fn has_names(&self) -> bool {
+        !self.named.is_empty()
+    }
+
+    /// Whether the application names the file at `path`.
+    pub fn names(&self, path: &Path) -> bool {
+        self.named.iter().any(|it| it.matches(path))
+    }
+
+    /// The first pattern that matches none of `paths`.
+    pub(super) fn unmatched<'a>(
+        &self,
+        paths: impl Iterator<Item = &'a PathBuf> + Clone,
+    ) -> Option<&Path> {
+        let is_matched = |pattern: &Pattern| paths.clone().any(|path| pattern.matches(path));
+        let pattern = self.named.iter().find(|it| !is_matched(it))?;
+        Some(self.relative(&pattern.path))
+    }
+
+    pub(super) fn relative<'a>(&self, path: &'a Path) -> &'a Path {
+        path.strip_prefix(&self.home).unwrap_or(path)
+    }
+
+    pub(super) fn searches(&self, with_unnamed: bool) -> Vec<Search> {
+        let searched = self.searched.clone().filter(|_| with_unnamed);
+        let unnamed = searched.map(|path| Search {
+            path,
+            names: ["*.log", "*.log.*", "*.err"].map(str::to_owned).into(),
+        });
+        self.named
+            .iter()
+            .map(Pattern::search)
+            .chain(unnamed)
+            .collect()
+    }
+}
+
+impl Pattern {
+    /// Only `*` is special, because the folder of a project may have any other character.
+    fn new(path: &Path) -> Self {
+        let path: PathBuf = path.components().collect();
+        let text = path.to_string_lossy();
+        let parts: Vec<String> = text.split('*').map(globset::escape).collect();
+        let glob = GlobBuilder::new(&parts.join("*"))
+            .literal_separator(true)
+            .backslash_escape(false)
+            .build();
+        let matcher = glob
+            .expect("all but the stars is escaped")
+            .compile_matcher();
+        Self { path, matcher }
+    }
+
+    fn matches(&self, path: &Path) -> bool {
+        self.matcher.is_match(path)
+    }
+
+    fn search(&self) -> Search {
+        let fixed = self
+            .path
+            .iter()
+            .take_while(|part| !part.to_string_lossy().contains('*'));
+        Search {
+            path: fixed.collect(),
+            names: vec![file_name(&self.path)],
+        }
+    }
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
+}
