@@ -114,6 +114,8 @@ pub struct AppFile {
     pub(crate) node_identity: Option<ValueRef>,
     pub(crate) network_identity: Option<ValueRef>,
     pub(crate) alarms: LogAlarms,
+    /// The patterns of the log files of a node, as templates.
+    pub(crate) logs: Vec<String>,
     values: Variables,
     node_values: BTreeMap<NodeName, Variables>,
     /// The environment variable of each secret.

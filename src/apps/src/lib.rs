@@ -76,7 +76,12 @@ pub mod __private {
         payload::Field,
     };
     pub use crate::watch::{
-        awaited::Awaited, claim::claim_of_responses, expectation::Expectation,
-        guard::look_before_action, logs::merged_marks, marks::Mark,
+        awaited::Awaited,
+        claim::claim_of_responses,
+        expectation::Expectation,
+        guard::look_before_action,
+        logs::count::{MatchingLines, matching_lines},
+        logs::merged_marks,
+        marks::Mark,
     };
 }

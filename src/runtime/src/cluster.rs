@@ -316,6 +316,7 @@ impl Cluster {
             Box::pin(self.confirm_crash_points()).await;
             Box::pin(self.confirm_interferences()).await;
             Box::pin(self.show_refused_calls()).await;
+            Box::pin(self.read_log_files_for_alarms()).await;
             self.show_excused_ends();
         }
         end(&self.inner.tasks).await;

@@ -2,6 +2,7 @@
 //!
 //! The backend writes the files (see `ClusterRequest::logs`).
 
+mod files;
 mod reader;
 mod times;
 
@@ -105,7 +106,14 @@ impl NodeLogs {
     /// Sets whether the alarms that `node` logs from now on are ignored.
     pub(crate) async fn excuse(&self, node: &NodeName, is_excused: bool) {
         self.catch_up().await;
-        self.readers().entry(node.clone()).or_default().is_excused = is_excused;
+        let node = node.clone();
+        self.blocking(move |logs| {
+            let mut readers = logs.readers();
+            let reader = readers.entry(node.clone()).or_default();
+            logs.read_unnamed(&node, reader);
+            reader.is_excused = is_excused;
+        })
+        .await;
     }
 
     /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
@@ -180,6 +188,9 @@ impl NodeLogs {
             for (node, reader) in logs.readers().iter_mut() {
                 let path = log_file(&logs.folder, node);
                 reader.find_hidden_alarms(&path, &logs.alarms_of(node), &allowed);
+                if is_first {
+                    logs.finish_unnamed(node, reader, &journal);
+                }
                 if let Some((events, attempt)) = record
                     && let Err(error) = reader
                         .excerpt(events)

@@ -50,6 +50,9 @@ impl Marks {
                 *is_first = false;
             }
         }
+        if world.attempt.plan.log_windows.contains(&key) {
+            world.read_log_files().await?;
+        }
         Ok(Self {
             step: step.value.clone(),
             folder: world.cluster_path("nodes"),

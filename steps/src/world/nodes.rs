@@ -6,6 +6,7 @@ use trellis_runtime::{
     __private::{Dependencies as _, all_nodes},
     Cluster,
 };
+use trellis_sessions::StepResult;
 
 use super::TrellisWorld;
 
@@ -18,6 +19,19 @@ impl TrellisWorld {
                 LogMarks::now(cluster.logs_folder(), &managed_nodes(cluster, |_| true))
             }),
         )
+    }
+
+    /// Waits until each log has what its node has written to its own log files so far.
+    pub(crate) async fn read_log_files(&self) -> StepResult {
+        let clusters: Vec<_> = self
+            .running()
+            .into_iter()
+            .flat_map(|it| it.owned.all())
+            .collect();
+        for cluster in clusters {
+            self.interruptible(cluster.read_log_files()).await?;
+        }
+        Ok(())
     }
 
     /// The nodes whose logs are collected.

@@ -51,6 +51,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) probes: BTreeMap<StepKey, Absence>,
     /// The actions in the windows of these claims, and whether each is the first of its window.
     pub(crate) rising: BTreeMap<StepKey, BTreeMap<Rise, bool>>,
+    /// The first action in the window of each claim about logs.
+    pub(crate) log_windows: Vec<StepKey>,
 }
 
 /// The number of a step of the feature, and its text or that of a step within it.

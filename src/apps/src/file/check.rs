@@ -6,6 +6,7 @@ mod consoles;
 mod environment;
 mod kinds;
 mod literals;
+mod logs;
 mod needs;
 mod ports;
 mod provision;
@@ -195,6 +196,7 @@ impl<'a> Checker<'a> {
                 fails: self.patterns(&raw.alarms.fail)?,
                 allows: self.patterns(&raw.alarms.allow)?,
             },
+            logs: self.logs(raw)?,
             values: sample::table(&raw.values),
             node_values: node_values.collect(),
             secrets: self.secrets(raw)?,

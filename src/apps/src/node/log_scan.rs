@@ -15,6 +15,8 @@ const CHUNK_BYTES: usize = 256 << 10;
 const ESCAPE_BYTES_MAX: usize = 4 << 10;
 /// The number of bytes at the beginning of a log that show whether it is still the same.
 const HEAD_BYTES: u64 = 256;
+/// The most of a line that is quoted before a match.
+const QUOTED_BEFORE_BYTES: usize = 300;
 
 /// The starts of a node whose output counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +46,8 @@ pub(crate) struct Scan {
     unfinished: Vec<u8>,
     /// The end of the searched output, in which a match may begin.
     overlap: Vec<u8>,
-    is_found: bool,
+    /// The first line with the text, as messages quote it.
+    line: Option<String>,
     has_gap: bool,
     /// Why the last read did not reach the end.
     error: Option<String>,
@@ -65,7 +68,7 @@ impl Scan {
             head: Vec::new(),
             unfinished: Vec::new(),
             overlap: Vec::new(),
-            is_found: false,
+            line: None,
             has_gap: false,
             error: None,
             reads: 0,
@@ -74,11 +77,15 @@ impl Scan {
 
     pub(crate) fn finding(&self) -> Finding<'_> {
         match &self.error {
-            _ if self.is_found => Finding::Logged,
+            _ if self.line.is_some() => Finding::Logged,
             Some(error) => Finding::Unknown(error),
             None if self.has_gap => Finding::Unknown("a part of its log was removed"),
             None => Finding::Absent,
         }
+    }
+
+    pub(crate) fn line(&self) -> Option<&str> {
+        self.line.as_deref()
     }
 
     /// How often the log was opened and read.
@@ -104,7 +111,7 @@ impl Scan {
                 return Some(());
             }
             // A prompt, or the last output of a killed node, has no line break.
-            self.is_found |= self.text.is_match(&self.with_overlap(&self.unfinished));
+            self.search(&self.with_overlap(&self.unfinished));
             self.error = None;
             self.reads += 1;
             None
@@ -112,7 +119,7 @@ impl Scan {
     }
 
     fn is_decided(&self) -> bool {
-        self.is_found && self.scope == Scope::AllStarts
+        self.line.is_some() && self.scope == Scope::AllStarts
     }
 
     fn fail(&mut self, error: &io::Error) {
@@ -140,17 +147,24 @@ impl Scan {
         let lines = std::mem::replace(&mut self.unfinished, rest);
         for (output, marker) in node_log::parts(&lines) {
             let mut shown = self.with_overlap(output);
-            self.is_found |= self.text.is_match(&shown);
+            self.search(&shown);
             self.overlap = shown.split_off(shown.len().saturating_sub(self.text_bytes));
             let Some(marker) = marker else { continue };
             self.overlap.clear();
             match (marker, self.scope) {
                 (Marker::Start(_), Scope::AllStarts) => {}
                 (Marker::Start(_), Scope::LastStart) => {
-                    (self.is_found, self.has_gap) = (false, false);
+                    self.line = None;
+                    self.has_gap = false;
                 }
                 _ => self.has_gap = true,
             }
+        }
+    }
+
+    fn search(&mut self, output: &[u8]) {
+        if self.line.is_none() {
+            self.line = quoted_line(output, &self.text);
         }
     }
 
@@ -170,6 +184,24 @@ pub(crate) fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
         Finding::Unknown(reason) => Err(io::Error::other(reason)),
         finding => Ok(finding == Finding::Logged),
     }
+}
+
+/// The first line of `output` that matches `pattern`. A long one is shortened around the match.
+pub(crate) fn quoted_line(output: &[u8], pattern: &Regex) -> Option<String> {
+    let is_break = |byte: &u8| *byte == b'\n';
+    let found = pattern.find(output)?.start();
+    let begin = output[..found]
+        .iter()
+        .rposition(is_break)
+        .map_or(0, |end| end + 1);
+    let line = String::from_utf8_lossy(output[begin..].split(is_break).next()?);
+    // Before the cut, after which the rest of a secret would not be recognised.
+    let line = readable::masked(&line);
+    let found = pattern.find(line.as_bytes()).map_or(0, |it| it.start());
+    let cut = line.floor_char_boundary(found.saturating_sub(QUOTED_BEFORE_BYTES));
+    let shown = node_log::shown(&line.as_bytes()[cut..]);
+    let dots = if cut > 0 { ".. " } else { "" };
+    Some(format!("{dots}{}", readable::line(&shown)))
 }
 
 /// The length of the complete lines in `bytes`, or of the first part of a long line.

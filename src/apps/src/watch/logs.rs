@@ -1,6 +1,7 @@
 //! Searches the logs of nodes for a text.
 
 pub(crate) mod count;
+mod node_scan;
 
 use std::{
     collections::BTreeMap,
@@ -13,8 +14,9 @@ use trellis_bootstrap::log_file;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{Evidence, NoEvidence, NodeName};
 
+use self::node_scan::{NodeMark, NodeScan};
 use crate::{
-    node::log_scan::{Finding, Scan, Scope},
+    node::log_scan::Finding,
     watch::quantifier::{Quantifier, Tally},
 };
 
@@ -23,14 +25,14 @@ const READ_EVERY: Duration = Duration::from_millis(100);
 
 /// An offset in the log of each node; 0 for nodes that are not listed.
 #[derive(Debug, Clone, Default)]
-pub struct LogMarks(BTreeMap<NodeName, u64>);
+pub struct LogMarks(BTreeMap<NodeName, NodeMark>);
 
 impl LogMarks {
     /// The ends of the logs of `nodes` below the folder `logs`.
     pub fn now<'a>(logs: &Path, nodes: impl IntoIterator<Item = &'a NodeName>) -> Self {
         let ends = nodes.into_iter().filter_map(|node| {
-            let length = log_file(logs, node).metadata().ok()?.len();
-            Some((node.clone(), length))
+            let mark = NodeMark::now(&log_file(logs, node))?;
+            Some((node.clone(), mark))
         });
         Self(ends.collect())
     }
@@ -41,9 +43,9 @@ pub fn merged_marks(marks: impl Iterator<Item = LogMarks>) -> LogMarks {
     LogMarks(marks.flat_map(|it| it.0).collect())
 }
 
-/// An incremental search in the output of nodes, without its colour codes and without the markers of the harness.
+/// An incremental search in the logs of nodes, without their colour codes and without the markers of the harness.
 ///
-/// A log that cannot be read, or of which a part was removed, does not show that a text is absent.
+/// A log that cannot be read, or of which a part was removed, does not show that a text is absent. Neither does one whose node has the text in a log file that its application does not name.
 #[derive(Debug)]
 pub struct LogSearch {
     /// The text.
@@ -54,7 +56,7 @@ pub struct LogSearch {
     pub logs: PathBuf,
     /// Earlier lines are ignored.
     since: LogMarks,
-    scans: BTreeMap<NodeName, Scan>,
+    scans: BTreeMap<NodeName, NodeScan>,
     begun: Instant,
 }
 
@@ -91,12 +93,13 @@ impl LogSearch {
 
     /// Reads the new output of `node`, one chunk for each item.
     fn read(&mut self, node: &NodeName) -> impl Iterator<Item = ()> {
-        let log = log_file(&self.logs, node);
-        let since = self.since.0.get(node).copied().unwrap_or_default();
-        let new = || Scan::new(&self.text, since, Scope::AllStarts);
+        let new = || {
+            let since = self.since.0.get(node).cloned().unwrap_or_default();
+            NodeScan::new(log_file(&self.logs, node), &self.text, since)
+        };
         let is_concerned = self.nodes.concerns(node);
         let scan = is_concerned.then(|| self.scans.entry(node.clone()).or_insert_with(new));
-        scan.map(|scan| scan.read(&log)).into_iter().flatten()
+        scan.map(NodeScan::read).into_iter().flatten()
     }
 
     fn verdict(&self, nodes: &[NodeName]) -> Option<bool> {
@@ -186,6 +189,13 @@ impl LogSearch {
             parts.push(format!("no node logged {:?}", self.text));
         }
         parts.join("; ")
+    }
+
+    /// The first line with the text of each node that has one, also if it is in an unnamed log file.
+    pub fn lines(&self) -> impl Iterator<Item = (&NodeName, &str)> {
+        self.scans
+            .iter()
+            .filter_map(|(node, scan)| Some((node, scan.line()?)))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads the log of one node incrementally, and summarises it.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom},
     os::unix::fs::MetadataExt as _,
@@ -9,6 +10,7 @@ use std::{
 };
 
 use trellis_bootstrap::{
+    __private::UNFINISHED,
     LogAlarms,
     backend::node_log::{self, Marker},
 };
@@ -52,6 +54,8 @@ pub(super) struct LogReader {
     /// Whether the node is being stopped, so that its further lines explain no failure.
     is_ending: bool,
     pub(super) digest: LogDigest,
+    /// The readers of the log files that the application does not name.
+    pub(super) unnamed: BTreeMap<String, Self>,
 }
 
 impl LogReader {
@@ -178,7 +182,10 @@ impl LogReader {
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
             self.note_error(before);
             rest = after;
-            if alarms.allows.iter().any(|allowed| allowed.is_match(line)) {
+            // The rest of an unfinished line may allow it.
+            if line.ends_with(UNFINISHED)
+                || alarms.allows.iter().any(|allowed| allowed.is_match(line))
+            {
                 continue;
             }
             self.digest

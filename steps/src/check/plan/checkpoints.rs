@@ -67,6 +67,13 @@ impl Planner<'_> {
         let index = self
             .windows
             .begin(definition, step.values, claim.clone(), key);
+        if matches!(
+            claim,
+            Some(EffectClaim::Logs | EffectClaim::LogsNowhere | EffectClaim::NeverLogs)
+        ) {
+            let first = self.windows.actions().into_iter().next();
+            self.plan.log_windows.extend(first.cloned());
+        }
         if let Some(EffectClaim::Rises(rise) | EffectClaim::NeverRises(rise)) = claim {
             for (position, action) in self.windows.actions().into_iter().enumerate() {
                 let rising = self.plan.rising.entry(action.clone()).or_default();

@@ -16,13 +16,19 @@ pub(super) fn mask_below(folder: &Path) -> io::Result<()> {
         let (path, kind) = (entry.path(), entry.file_type()?);
         if kind.is_dir() {
             mask_below(&path)?;
-        } else if kind.is_file()
-            && (folder.ends_with("logs") || path.extension().is_some_and(|it| it == "log"))
-        {
+        } else if kind.is_file() && (folder.ends_with("logs") || is_log(&path)) {
             mask(&path, folder)?;
         }
     }
     Ok(())
+}
+
+/// Also a rotated one, such as `server.log.1`.
+fn is_log(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.split('.')
+        .skip(1)
+        .any(|part| part == "log" || part == "err")
 }
 
 /// A log without a secret is only read.

@@ -163,6 +163,7 @@ async fn crash_at_line_within(
 ) -> StepResult {
     let name = world.resolve(&node).await?;
     let goal = format!("{name} to log {text:?}");
+    world.read_log_files().await?;
     let (nodes, since) = (Quantifier::Node(name.clone()), world.log_marks());
     let mut search = LogSearch::new(unescape(&text), nodes, world.nodes_folder(), since);
     let logged = timeout(*within, search.until_true(|| vec![name.clone()]));

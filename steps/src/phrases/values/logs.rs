@@ -1,12 +1,17 @@
-//! Logs: phrases about the output of managed nodes. Stopped nodes count, too.
+//! Logs: phrases about the output of managed nodes, and the log files that their application names. Stopped nodes count, too.
+
+use std::{fmt::Write as _, future::pending, io, path::Path};
 
 use cucumber::then;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
-use trellis_apps::{LogMarks, LogSearch, Quantifier, count_lines};
-use trellis_bootstrap::log_file;
+use trellis_apps::{__private::matching_lines, LogMarks, LogSearch, Quantifier};
+use trellis_bootstrap::{
+    __private::{naming_advice, unnamed_logs, unread_reason},
+    log_file,
+};
 use trellis_clock::timeout;
-use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_domain::{Evidence, NodeName, NodeState, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
@@ -23,6 +28,9 @@ use crate::{
     phrases::lifecycle::log_text,
     world::{Marks, TrellisWorld, Verdict, names},
 };
+
+/// The most nodes whose line a failure quotes.
+const QUOTED_MAX: usize = 5;
 
 declare! {
     Topic::Values.phrase();
@@ -91,6 +99,49 @@ fn log_search(
     Ok(LogSearch::new(text, nodes, world.nodes_folder(), since))
 }
 
+/// Whether the claim holds for all that `nodes` have logged by now.
+async fn holds(
+    world: &TrellisWorld,
+    search: &mut LogSearch,
+    nodes: &[NodeName],
+) -> StepResult<bool> {
+    world.read_log_files().await?;
+    Ok(world.interruptible(search.evaluate(nodes)).await? == Some(true))
+}
+
+/// Waits until one of `nodes` has ended by itself without having logged `text`.
+async fn ended_without(
+    world: &TrellisWorld,
+    mut nodes: Vec<NodeName>,
+    text: String,
+    since: LogMarks,
+) -> StepResult<NodeName> {
+    let cluster = world.cluster()?;
+    let mut changes = cluster.inventory().watch();
+    let has_ended = |name: &NodeName| {
+        cluster
+            .node(name)
+            .is_ok_and(|node| matches!(node.state, NodeState::Exited(_)))
+    };
+    while !nodes.is_empty() {
+        if let Some(index) = nodes.iter().position(has_ended) {
+            let node = nodes.remove(index);
+            let mut search = LogSearch::new(
+                text.clone(),
+                Quantifier::Every,
+                world.nodes_folder(),
+                since.clone(),
+            );
+            if !holds(world, &mut search, std::slice::from_ref(&node)).await? {
+                return Ok(node);
+            }
+        } else if changes.changed().await.is_err() {
+            break;
+        }
+    }
+    pending().await
+}
+
 fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
     let evidence = search.evidence()?;
     match world.cluster().ok() {
@@ -103,10 +154,14 @@ fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
 
 fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
     let kind = VerdictKind::of_unmet(search.is_decided(nodes));
+    let mut quoted = String::new();
+    for (node, line) in search.lines().take(QUOTED_MAX) {
+        let _ = write!(quoted, "\n  {node} | {line}");
+    }
     StepError::of(
         kind,
         format!(
-            "{problem} {} to log {:?}; {}\n  the logs are in {}",
+            "{problem} {} to log {:?}; {}{quoted}\n  the logs are in {}",
             search.nodes,
             search.text,
             search.shown(),
@@ -126,7 +181,7 @@ async fn logs_within(
     logging_among(world, &nodes)?;
     let quantifier = nodes.resolve(world).await?;
     let (since, from) = window(world).unwrap_or_default();
-    let mut search = log_search(world, &text, quantifier, since)?;
+    let mut search = log_search(world, &text, quantifier, since.clone())?;
     let goal = format!("{} to log {:?}", search.nodes, search.text);
     let logging = || logging_among(world, &nodes).unwrap_or_default();
     if let Quantifier::Exactly(count) = search.nodes
@@ -137,17 +192,30 @@ async fn logs_within(
         let held = search.holds_for(*within, logging);
         world.interruptible(held).await?;
         search.nodes = Quantifier::Exactly(count);
-        if world.interruptible(search.evaluate(&logging())).await? == Some(true) {
+        if holds(world, &mut search, &logging()).await? {
             return passed(world, &search);
         }
         return Err(failure(&search, &logging(), &format!("{from}expected")));
     }
+    let needed = match &search.nodes {
+        Quantifier::Node(name) => vec![name.clone()],
+        Quantifier::Every => logging(),
+        _ => Vec::new(),
+    };
+    let ended = ended_without(world, needed, search.text.clone(), since);
     let found = timeout(world.time_left(*within)?, search.until_true(logging));
-    let found = world
-        .watched(Needs::Nothing, &goal, *within, String::new, found)
-        .await?;
-    let waited = format!("{from}waited {within} for");
-    found.map_err(|_| failure(&search, &logging(), &waited))?;
+    let found = world.watched(Needs::Nothing, &goal, *within, String::new, found);
+    let problem = tokio::select! {
+        biased;
+        found = found => found?.is_err().then(|| format!("{from}waited {within} for")),
+        node = ended => Some(format!("{} has ended; {from}expected", node?)),
+    };
+    // The last read of the log files may have been well before the deadline.
+    if let Some(problem) = problem
+        && !holds(world, &mut search, &logging()).await?
+    {
+        return Err(failure(&search, &logging(), &problem));
+    }
     passed(world, &search)
 }
 
@@ -157,7 +225,7 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
     let logging = logging_among(world, &nodes)?;
     let nodes = nodes.resolve(world).await?;
     let mut search = log_search(world, &text, nodes, LogMarks::default())?;
-    if world.interruptible(search.evaluate(&logging)).await? == Some(true) {
+    if holds(world, &mut search, &logging).await? {
         return passed(world, &search);
     }
     Err(failure(&search, &logging, "expected"))
@@ -175,25 +243,54 @@ async fn has_logged_lines(
     let text = world
         .extension_mut::<ValueState>()
         .fill_pattern(&unescape(&text))?;
-    let (log, pattern) = (
-        log_file(&world.nodes_folder(), &name),
-        pattern(&text).map_err(StepError::mistake)?,
-    );
-    let counted = world
-        .interruptible(spawn_blocking(move || count_lines(&log, &pattern)))
-        .await??;
-    let unknown = |error| {
+    let log = log_file(&world.nodes_folder(), &name);
+    let pattern = pattern(&text).map_err(StepError::mistake)?;
+    world.read_log_files().await?;
+    let node = name.clone();
+    let checked = spawn_blocking(move || check_count(&node, &log, &pattern, amount));
+    world.interruptible(checked).await???;
+    world.passed(Evidence::of(name))
+}
+
+/// Blocks.
+fn check_count(node: &NodeName, log: &Path, pattern: &Regex, amount: Amount) -> StepResult {
+    let unknown = |error: io::Error| {
         StepError::from(error)
             .with_kind(VerdictKind::Inconclusive)
-            .within(format!("cannot count in the log of {name}"))
+            .within(format!("cannot count in the log of {node}"))
     };
-    let count = counted.map_err(unknown)?;
-    if amount.holds(count.into()) {
-        return world.passed(Evidence::of(name));
+    let quoted =
+        |line: Option<String>| line.map_or_else(String::new, |it| format!("\n  {node} | {it}"));
+    let unread = unread_reason(log);
+    let own = matching_lines(log, pattern).map_err(unknown)?;
+    let is_met = amount.holds(own.count.into());
+    if is_met && matches!(amount, Amount::AtLeast(_)) {
+        return Ok(());
     }
-    Err(StepError::violation(format!(
-        "expected {amount} lines matching {text:?} in the log of {name}; it has {count}"
-    )))
+    if let Some(reason) = unread {
+        return Err(unknown(io::Error::other(reason)));
+    }
+    let seen = format!(
+        "expected {amount} lines matching {:?} in the log of {node}; it has {}",
+        pattern.as_str(),
+        own.count
+    );
+    for (name, copy) in unnamed_logs(log) {
+        // The numbers are not added, because many programs write each line both to their output and to a file.
+        let other = matching_lines(&copy, pattern).map_err(unknown)?;
+        if other.count > own.count && amount.holds(other.count.into()) != is_met {
+            return Err(StepError::inconclusive(format!(
+                "{seen}, but its file {name} has {}; {}{}",
+                other.count,
+                naming_advice(&name),
+                quoted(other.first)
+            )));
+        }
+    }
+    if is_met {
+        return Ok(());
+    }
+    Err(StepError::violation(seen + &quoted(own.first)))
 }
 
 fn pattern(text: &str) -> Result<Regex, String> {
@@ -204,11 +301,15 @@ fn pattern(text: &str) -> Result<Regex, String> {
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
     Marks::note_window(world);
+    if window(world).is_none() {
+        world.read_log_files().await?;
+    }
     let (since, from) = window(world).unwrap_or_else(|| (world.log_marks(), String::new()));
     let mut search = log_search(world, &text, Quantifier::No, since)?;
     let logging = || world.logging_nodes();
     let held = search.holds_for(*duration, logging);
-    if world.interruptible(held).await? {
+    world.interruptible(held).await?;
+    if holds(world, &mut search, &logging()).await? {
         return passed(world, &search);
     }
     Err(failure(&search, &logging(), &format!("{from}expected")))

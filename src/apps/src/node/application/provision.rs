@@ -50,6 +50,13 @@ impl Provisioning for FileApp {
         profile
     }
 
+    fn log_files(&self, node: &NodePlan) -> Result<Vec<String>, DynError> {
+        let patterns = self.file_of(&node.name).logs.iter();
+        patterns
+            .map(|text| rendered(text, &self.configured_variables(node)))
+            .collect()
+    }
+
     fn probe_within(&self) -> Option<Duration> {
         let limits = self.file.with_kinds().map(|(_, file)| file.answer_within);
         limits.max().flatten()

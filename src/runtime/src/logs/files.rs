@@ -1,0 +1,87 @@
+//! The log files that nodes write by themselves. Alarms in a file that is unnamed or unread are unknown, which is no pass.
+
+use futures::future::join_all;
+use trellis_bootstrap::{
+    __private::{naming_advice, unnamed_logs, unread_reason},
+    log_file,
+};
+use trellis_domain::{NodeName, VerdictKind};
+
+use super::{KEPT_BYTES, NodeLogs, contains_any, cut_middle, reader::LogReader};
+use crate::{Cluster, Journal};
+
+impl Cluster {
+    /// Waits until the logs of the managed nodes have all that those have written to their own log files so far.
+    pub async fn read_log_files(&self) {
+        self.read_log_files_of(&self.managed_names()).await;
+    }
+
+    /// Call before the nodes are ended, since the files of a pod can be read only while it runs.
+    pub(crate) async fn read_log_files_for_alarms(&self) {
+        let logs = &self.inner.logs;
+        let mut nodes = self.managed_names();
+        nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
+        self.read_log_files_of(&nodes).await;
+        for node in nodes {
+            if let Some(reason) = unread_reason(&log_file(&logs.folder, &node)) {
+                let text = format!("cannot tell whether {node} logged an alarm: {reason}");
+                self.journal().failed(VerdictKind::Inconclusive, text);
+            }
+        }
+    }
+
+    async fn read_log_files_of(&self, nodes: &[NodeName]) {
+        if let Some(fleet) = &self.inner.fleet {
+            let reads = nodes
+                .iter()
+                .map(|node| fleet.control().read_log_files(node));
+            join_all(reads.collect::<Vec<_>>()).await;
+        }
+    }
+
+    fn managed_names(&self) -> Vec<NodeName> {
+        let inventory = self.inventory().snapshot();
+        let managed = inventory.nodes().filter(|node| node.is_managed());
+        managed.map(|node| node.name().clone()).collect()
+    }
+}
+
+impl NodeLogs {
+    /// Searches what is new in the unnamed files of `node`, whose log has this `reader`. Blocks.
+    pub(super) fn read_unnamed(&self, node: &NodeName, reader: &mut LogReader) {
+        for (name, copy) in unnamed_logs(&log_file(&self.folder, node)) {
+            let unnamed = reader.unnamed.entry(name).or_default();
+            unnamed.is_excused = reader.is_excused;
+            unnamed.update(&copy, &self.alarms_of(node), true);
+        }
+    }
+
+    /// After the end of `node`: reports an alarm that only an unnamed file has, and shortens long copies. Blocks.
+    pub(super) fn finish_unnamed(
+        &self,
+        node: &NodeName,
+        reader: &mut LogReader,
+        journal: &Journal,
+    ) {
+        self.read_unnamed(node, reader);
+        let allowed = journal.allowed_alarms();
+        let is_unexpected = |alarm: &Vec<String>| !contains_any(alarm, &allowed);
+        for (name, copy) in unnamed_logs(&log_file(&self.folder, node)) {
+            let unnamed = reader.unnamed.entry(name.clone()).or_default();
+            unnamed.find_hidden_alarms(&copy, &self.alarms_of(node), &allowed);
+            if let Some(alarm) = unnamed.digest.alarms.iter().find(|it| is_unexpected(it))
+                && !reader.digest.alarms.iter().any(is_unexpected)
+            {
+                let lines = alarm.join("\n  | ");
+                let advice = naming_advice(&name);
+                let text = format!(
+                    "the file {name} of {node} has a panic or an alarm; {advice}\n  | {lines}"
+                );
+                journal.failed(VerdictKind::Inconclusive, text);
+            }
+            if let Err(error) = cut_middle(&copy, KEPT_BYTES) {
+                tracing::warn!(%error, path = %copy.display(), "cannot shorten a log");
+            }
+        }
+    }
+}
