@@ -83,6 +83,17 @@ impl TrellisCommand {
         }
     }
 
+    /// The same in a new folder with a space and an apostrophe in its name, which break a path that is not quoted.
+    ///
+    /// # Panics
+    /// No temporary folder can be created.
+    #[must_use]
+    pub fn in_awkward_folder(mut self) -> Self {
+        self.folder =
+            TempDir::with_prefix("Ann's project").expect("a temporary folder can be created");
+        self
+    }
+
     /// The same on the path that macOS takes.
     #[must_use]
     pub fn portable(mut self) -> Self {

@@ -87,7 +87,7 @@ fn a_chain_table_gives_the_verdicts_of_the_binding() {
     if !has(&["litecoind", "--version"], "apt-get install litecoind") {
         return;
     }
-    let trellis = trellis();
+    let trellis = trellis().in_awkward_folder();
     trellis.ok(&["init", "litecoin"]);
     let file = fs::read_to_string(trellis.path("apps/litecoin.toml")).unwrap();
     trellis.write("apps/described.toml", &without_binding(&file));

@@ -14,7 +14,7 @@ use super::trellis;
 const LINES_MAX: usize = 59;
 
 fn initialised(name: &str) -> TrellisCommand {
-    let trellis = trellis().without_root();
+    let trellis = trellis().in_awkward_folder().without_root();
     trellis.ok(&["init", name]);
     let file = fs::read_to_string(trellis.path(&format!("apps/{name}.toml"))).unwrap();
     assert!(file.lines().count() <= LINES_MAX);
@@ -53,6 +53,33 @@ fn sentinels_replace_the_master_of_redis() {
         "apt-get install redis-server",
     ) {
         assert_passes(&initialised("redis-sentinel"));
+    }
+}
+
+#[test]
+fn a_cluster_of_redis_passes_its_first_feature() {
+    if has(
+        &["redis-server", "--version"],
+        "apt-get install redis-server",
+    ) {
+        assert_passes(&initialised("redis"));
+    }
+}
+
+#[test]
+fn brokers_of_mosquitto_pass_their_first_feature() {
+    if has(
+        &["sh", "-c", "command -v mosquitto"],
+        "apt-get install mosquitto",
+    ) {
+        assert_passes(&initialised("mosquitto"));
+    }
+}
+
+#[test]
+fn a_cluster_of_nats_passes_its_first_feature() {
+    if has(&["nats-server", "--version"], "apt-get install nats-server") {
+        assert_passes(&initialised("nats"));
     }
 }
 

@@ -1,0 +1,157 @@
+//! The log of a node: its output, the files that its application names, and those that it does not.
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, assert_steps, texts_below, trellis};
+
+const NAMED: &str = "logs = ['{{ node.data }}/a.log']";
+const ALARM: &str = "alarms.fail = ['^bad']";
+const ABSENT: &str = "Then no node has logged \"bad\"";
+const NEVER: &str = "Then for 1 second, no node logs \"bad\"";
+const UNCOUNTED: &str = "Then NODE_1 has logged exactly 0 lines matching \"^bad\"";
+
+fn project(file: &str) -> TrellisCommand {
+    let trellis = trellis().in_awkward_folder();
+    trellis.write("apps/mine.toml", file);
+    trellis
+}
+
+/// A step that runs `script` in the data folder, in the place of the node.
+fn writes(script: &str) -> String {
+    format!("When I run \"env -C {{{{ node.data }}}} sh -c '{script}'\" on NODE_1")
+}
+
+#[track_caller]
+fn check(fields: &[&str], steps: &[&str], code: i32, parts: &[&str]) {
+    let trellis = project(&format!("{SLEEPER}{}", fields.join("\n")));
+    let steps = format!("Given a cluster of 1 node\n{}", steps.join("\n"));
+    assert_steps(&trellis, &steps, code, parts);
+}
+
+#[test]
+fn a_line_is_a_violation_in_a_named_file_and_inconclusive_in_another() {
+    // Without a line break, as a buffer leaves it.
+    let bad = writes("printf bad-%s 7 >>a.log");
+    for (alarm, claim) in [("", ABSENT), ("", NEVER), ("", UNCOUNTED), (ALARM, "")] {
+        check(&[NAMED, alarm], &[&bad, claim], 1, &["violation", "bad-7"]);
+        let parts = ["inconclusive", "bad-7", r#"logs = ["data/a.log"]"#];
+        check(&[alarm], &[&bad, claim], 1, &parts);
+    }
+}
+
+#[test]
+fn other_lines_and_data_files_leave_an_absence_true() {
+    let files = writes(
+        "echo good >a.log; echo good >b.log; echo bad >c.log; (head -c 1 /dev/zero; echo bad) >d.log",
+    );
+    let names = "logs = ['data/a*', '!data/c.log']";
+    check(&[names, ALARM], &[&files, NEVER, ABSENT, UNCOUNTED], 0, &[]);
+}
+
+#[test]
+fn a_window_leaves_out_the_earlier_lines_of_all_files() {
+    let steps = [
+        &writes("echo bad | tee a.log b.log"),
+        &writes("true"),
+        NEVER,
+    ];
+    check(&[NAMED], &steps, 0, &[]);
+}
+
+#[test]
+fn a_named_file_that_is_missing_or_was_truncated_proves_no_absence() {
+    for (alarm, claim) in [("", ABSENT), ("", UNCOUNTED), (ALARM, "")] {
+        let parts = ["inconclusive", "data/a.log does not exist"];
+        check(&[NAMED, alarm], &[claim], 1, &parts);
+    }
+    let steps = [
+        &writes("echo good >a.log"),
+        ABSENT,
+        &writes(": >a.log"),
+        ABSENT,
+    ];
+    check(&[NAMED], &steps, 1, &["inconclusive", "was removed"]);
+}
+
+#[test]
+fn each_line_counts_once_across_rotations_and_unfinished_lines() {
+    let count = |lines| format!("Then NODE_1 has logged exactly {lines} lines matching \"^line\"");
+    let steps = [
+        writes("printf line >a.log"),
+        count(1),
+        writes("(echo -1; echo line-2) >>a.log; mv a.log a.log.1; echo line-3 >a.log"),
+        count(3),
+        writes("echo line-4 >>a.log; cp a.log a.log.2; echo line-5 >a.log"),
+        "When I restart NODE_1".to_owned(),
+        count(5),
+    ];
+    check(&[NAMED], &steps.each_ref().map(String::as_str), 0, &[]);
+}
+
+#[test]
+fn a_line_of_a_file_makes_each_start_ready_and_splits_no_line_of_the_output() {
+    for redirect in [">", ">>"] {
+        let trellis = project(&format!(
+            "program = 'sh'\nready = ['log up']\n{NAMED}
+            args = ['-c', 'mkfifo data/go; printf no-; echo up {redirect}data/a.log; cat data/go; exec sleep 1000']"
+        ));
+        let steps = format!(
+            "Given a cluster of 1 node\n{}
+            Then NODE_1 logs \"quorum\" within 30 seconds
+            And NODE_1 has logged \"no-quorum\"
+            When I restart NODE_1
+            Then NODE_1 has logged exactly 2 lines matching \"^up$\"",
+            writes("echo quorum >go")
+        );
+        assert_steps(&trellis, &steps, 0, &[]);
+    }
+}
+
+#[test]
+fn a_failure_keeps_unnamed_files_under_names_that_can_be_uploaded() {
+    let trellis = project(SLEEPER);
+    let step = writes("echo 4711 >12:30.log");
+    trellis.write_scenario(&format!(
+        "Given a cluster of 1 node\n{step}\nThen the answer contains \"x\""
+    ));
+    let printed = trellis.call(&["test"]);
+    let bundle = printed
+        .out
+        .lines()
+        .find_map(|it| it.strip_prefix("  bundle:"));
+    let kept = trellis
+        .path(bundle.unwrap().trim())
+        .join("nodes/NODE_1/logs/data/12_30.log");
+    assert_eq!(texts_below(&kept), "4711\n");
+}
+
+#[test]
+fn a_failed_absence_quotes_its_line_from_the_middle_of_the_output() {
+    let script = "seq -s, 500 | tr -d \"\\n\"; echo bad-$((3+4)); seq 900; echo up";
+    let trellis = project(&SLEEPER.replace("echo up", script));
+    let steps = format!("Given a cluster of 1 node\n{ABSENT}");
+    assert_steps(&trellis, &steps, 1, &["NODE_1 | .. ", "500bad-7"]);
+}
+
+#[test]
+fn a_wait_for_a_line_ends_with_its_node() {
+    let trellis = project(&SLEEPER.replace(
+        "echo up; exec sleep 1000",
+        "mkfifo data/go; echo up; cat data/go",
+    ));
+    let steps = format!(
+        "Given a cluster of 1 node\n{}\nThen NODE_1 logs \"never\" within 1 minute",
+        writes("echo >go")
+    );
+    assert_steps(&trellis, &steps, 1, &["NODE_1 has ended;"]);
+}
+
+#[test]
+fn a_folder_is_refused_as_a_log_file() {
+    check(
+        &["logs = ['{{ node.data }}']"],
+        &[],
+        2,
+        &["expected the path of a file"],
+    );
+}
