@@ -68,7 +68,8 @@ class Api(Handler):
             return 200, {}, query("select * from products order by name")
         if route == "POST /products":
             product = json.loads(body)
-            return 201, {}, query("insert into products values ($1, $2) returning *", product["name"], product["price"])[0]
+            sql = "insert into products values ($1, $2) on conflict (name) do update set price = $2 returning *"
+            return 201, {}, query(sql, product["name"], product["price"])[0]
         if route == "POST /login" and dict(parse_qsl(body.decode())) == {"user": "customer", "password": "open sesame"}:
             return 200, {"Set-Cookie": f"{SESSION}; HttpOnly"}, {"user": "customer"}
         if self.headers["Cookie"] != SESSION:

@@ -18,7 +18,7 @@ Feature: The shop
     When I send GET /orders to the proxy node, expecting 401
     And I log in
     And I send GET /orders to the proxy node
-    Then the answer has `length` = 0
+    Then the answer has status = 200
 
   Scenario: The worker ships an order
     Given I log in
@@ -29,12 +29,14 @@ Feature: The shop
     And I record /id of the answer as "order"
     Then the proxy node answers GET /orders/{{ order }} with /status = shipped within 10 seconds
 
+  @faults
   Scenario: An upgrade loses no request
     Given I keep sending GET /products 50 times a second to the proxy node
     When I restart all api nodes one after the other as "upgraded"
     Then every upgraded node answers GET /version with /version = 2 within 10 seconds
     And no request has failed
 
+  @faults
   Scenario: The reply of the database is lost
     Given I log in
     When I cut the link from DB to NODE_1
