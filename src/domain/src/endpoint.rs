@@ -163,6 +163,11 @@ impl Endpoint {
         &self.name
     }
 
+    /// Whether it only identifies a node that listens on no port.
+    pub fn is_placeholder(&self) -> bool {
+        self.name.as_str() == "unused"
+    }
+
     /// The canonical host and port.
     pub fn address(&self) -> &HostPort {
         &self.address

@@ -9,9 +9,6 @@ pub use fit::fit_tables;
 /// An empty cell.
 pub(crate) const EMPTY: &str = "-";
 
-/// The placeholder port of a node that listens on none.
-const NO_PORT: &str = "unused";
-
 /// One line for each row, below the headings, without trailing spaces and without a final line break.
 pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
     let headings = headings
@@ -60,11 +57,7 @@ pub fn nodes_table(nodes: &[NodeHandle]) -> String {
             list(&node.origins),
             node.ownership.to_string(),
             node.state.to_string(),
-            list(
-                node.endpoints
-                    .iter()
-                    .filter(|it| it.name().as_str() != NO_PORT),
-            ),
+            list(node.endpoints.iter().filter(|it| !it.is_placeholder())),
             node.instance.clone().unwrap_or_else(|| EMPTY.to_owned()),
         ]
     };

@@ -147,7 +147,7 @@ impl<'a> Probes<'a> {
 
 /// Whether `node` has TCP endpoints, and none accepts a connection.
 async fn refuses_connections(node: &NodeHandle) -> bool {
-    let endpoints = node.endpoints.iter();
+    let endpoints = node.endpoints.iter().filter(|it| !it.is_placeholder());
     let tcp = endpoints.filter(|it| it.url().expose().scheme() != "udp");
     let mut connections: FuturesUnordered<_> = tcp
         .map(|it| TcpStream::connect((it.address().host(), it.address().port())))
