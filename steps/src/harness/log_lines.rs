@@ -23,7 +23,7 @@ const LINES_MAX: usize = 7;
 const LINES_OF_NODE_MAX: usize = 3;
 const LINE_BYTES_MAX: usize = 300;
 
-/// The new messages of each node that has any, the most severe first.
+/// The new messages of each node, the most severe first.
 pub(super) type NewLines = BTreeMap<NodeName, Vec<String>>;
 
 /// For each step, the time at which it began and the length of each log then.
@@ -53,17 +53,19 @@ pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
     let of_node = move |(node, log): (NodeName, PathBuf)| {
         // An unreadable log is an incident of its own.
         let (before, after) = read_around(&log, *lengths.get(&node)?).ok()?;
-        let lines = new_messages(&before, &after);
-        (!lines.is_empty()).then_some((node, lines))
+        Some((node, new_messages(&before, &after)))
     };
     let read = tokio::task::spawn_blocking(move || logs.into_iter().filter_map(of_node).collect());
     read.await.unwrap_or_default()
 }
 
 /// For each node its alarm, else its `new` messages, else its first error or its last line. They are in this order, since a report cuts the list.
+///
+/// An error from before the fault is not shown: most are messages of the start, which only mislead.
 pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
     let nodes = world.cluster().map(all_nodes).unwrap_or_default();
-    let room = (LINES_MAX / new.len().max(1)).clamp(1, LINES_OF_NODE_MAX);
+    let affected = new.values().filter(|it| !it.is_empty()).count();
+    let room = (LINES_MAX / affected.max(1)).clamp(1, LINES_OF_NODE_MAX);
     let mut alarms = Vec::new();
     let mut of_fault = Vec::new();
     let mut others = Vec::new();
@@ -85,14 +87,16 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
         });
         if let Some(alarm) = alarm {
             alarms.push(line("first error", true, alarm));
-        } else if let Some(texts) = new.get(&node) {
+        } else if let Some(texts) = new.get(&node).filter(|it| !it.is_empty()) {
             of_fault.extend(
                 texts
                     .iter()
                     .take(room)
                     .map(|text| line("since the fault", false, text)),
             );
-        } else if let Some(error) = &log.first_error {
+        } else if let Some(error) = &log.first_error
+            && !new.contains_key(&node)
+        {
             others.push(line("first error", true, error));
         } else if let Some(last) = &log.last_line {
             others.push(line("last line", false, last));

@@ -266,6 +266,9 @@ impl Harness {
             options.concurrency(),
             suite.budget
         ));
+        if let Some(cluster) = &options.against {
+            screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail"));
+        }
         if let Some(variant) = default.filter(|it| it.sources().len() > 1)
             && options.run.app.is_none()
             && plans.values().any(|it| it.app.is_none())

@@ -32,6 +32,8 @@ fn a_failure_shows_kinds_dependencies_and_what_was_logged_since_the_fault() {
         r#"{CLUSTER}
         When I run "sh say {{{{ node.data }}}} 'ERROR no cache yet' 'served 1'" on NODE_1
         Then NODE_1 logs "served 1" within 30 seconds
+        When I run "sh say {{{{ node.data }}}} 'ERROR still starting' accepting" on DB
+        Then DB logs "accepting" within 30 seconds
         When I stop DB
         And I run "sh say {{{{ node.data }}}} 'served 2' reconnecting 'WARN store gone' 'served 3'" on NODE_1
         Then NODE_1 logs "served 3" within 30 seconds
@@ -41,7 +43,7 @@ fn a_failure_shows_kinds_dependencies_and_what_was_logged_since_the_fault() {
     printed.assert(1, &[
         "DB stopped (suspect), NODE_1 (api) running, NODE_2 (worker) running",
         "DB managed (local) owned stopped - ",
-        "logs: NODE_1 (api, since the fault): WARN store gone NODE_1 (api, since the fault): reconnecting DB (last line): up",
+        "logs: NODE_1 (api, since the fault): WARN store gone NODE_1 (api, since the fault): reconnecting DB (last line): accepting",
     ]);
     assert!(!printed.out.contains("unused"), "{printed:?}");
 }

@@ -103,7 +103,8 @@ class Timeline {
   draw() {
     const { attempt } = this, { Leader = {}, Nodes = {} } = attempt.states;
     this.width = this.element.clientWidth;
-    this.left = this.width < 500 ? 72 : 100;
+    const labels = Object.keys(Nodes).map(name => 8 * withKind(attempt, name).length);
+    this.left = this.width < 500 ? 72 : Math.min(Math.max(100, ...labels), this.width / 4);
     this.y = 22;
     fill(this.axis);
     if (attempt.steps.length) this.drawSteps();
