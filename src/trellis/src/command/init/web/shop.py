@@ -88,7 +88,8 @@ class Proxy(Handler):
     def respond(self, body: bytes) -> Response:
         replicas = sys.argv[3:]
         random.shuffle(replicas)
-        for replica in replicas:
+        # During an upgrade, the first replica may come back just as the second one stops.
+        for replica in replicas * 2:
             try:
                 return self.forward(replica, body)
             except (OSError, http.client.HTTPException) as error:
