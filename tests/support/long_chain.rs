@@ -5,7 +5,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, LazyLock},
-    time::{Duration, Instant},
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use axum::{
@@ -85,6 +85,7 @@ impl LongChain {
                 .route("/", post(ethereum))
                 .route("/chain/id", get(async move || Json(chain_id)))
                 .route("/network/info", get(async move || Json(peer)))
+                .route("/time/info", get(time))
                 .route("/cryptarchia/info", get(info))
                 .route("/cryptarchia/headers", get(headers))
                 .route("/cryptarchia/blocks", get(final_blocks))
@@ -134,6 +135,11 @@ async fn info(chain: Chain) -> Json<Value> {
     )
 }
 
+async fn time(chain: Chain) -> Json<Value> {
+    let slot_ms = chain.block_time.as_millis() / u128::from(GAP);
+    Json(json!({"slot_duration_ms": slot_ms, "current_slot": chain.slot(chain.tip())}))
+}
+
 /// Only blocks down to the last final one are listed.
 async fn headers(chain: Chain, query: Parameters<String>) -> Json<Vec<String>> {
     let from = chain.height_of(&query["from"]).unwrap_or(0);
@@ -159,8 +165,10 @@ async fn ethereum(chain: Chain, call: Json<Value>) -> Json<Value> {
             let parent = height
                 .checked_sub(1)
                 .map_or("0".repeat(64), |it| chain.id(it));
+            let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+            let age = chain.tip().saturating_sub(height) * chain.block_time.as_secs();
             json!({"number": format!("{height:#x}"), "hash": format!("0x{}", chain.id(height)),
-                "parentHash": format!("0x{parent}")})
+                "parentHash": format!("0x{parent}"), "timestamp": now.saturating_sub(age)})
         }))
     };
     let about = call["params"][0].as_str().unwrap_or_default();

@@ -237,12 +237,6 @@ impl NodeFacts {
         self.head.is_some_and(|it| it.is_empty())
     }
 
-    pub(super) fn has_grown(&self) -> bool {
-        self.first
-            .zip(self.head)
-            .is_some_and(|((_, first), head)| head.height > first)
-    }
-
     pub(super) fn unchanged_for(&self) -> Duration {
         self.moved.elapsed()
     }

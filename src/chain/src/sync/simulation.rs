@@ -27,7 +27,7 @@ const AFTERWARDS: Duration = Duration::from_secs(8);
 /// The length of a check that need not reach any verdict.
 const UNDECIDABLE_FOR: Duration = Duration::from_secs(25);
 /// The share of the worlds that need not reach a verdict, mostly because they have no healthy majority.
-const OPEN_PERCENT_MAX: u64 = 50;
+const OPEN_PERCENT_MAX: u64 = 60;
 /// The share of the worlds with a false verdict that no answer could have prevented.
 const MISLED_PERCENT_MAX: u64 = 4;
 

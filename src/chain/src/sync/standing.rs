@@ -10,6 +10,7 @@ use super::{
     facts::{Facts, PeerFacts, VALID_FOR},
     voters::{Voter, are_apart, are_on_two_networks},
 };
+use crate::agreement::majority_of;
 
 /// Why a peer cannot know where the chain is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub(super) enum Standing {
     Unidentified,
     OtherNetwork,
     Forked,
-    /// The same for a stale peer, while a current one confirms the node. Either branch may be the dead one.
+    /// The same for a peer that may be stale, while a current one confirms the node or most are not on its side. Either branch may be the dead one.
     LeftBehind,
     /// It has so many blocks more, and is not known to be on another branch.
     Higher(u64),
@@ -97,10 +98,18 @@ impl SyncCheck {
         let is_live = confirming
             .iter()
             .any(|it| self.is_current(it.facts) || has_new_block(it));
+        // Stale peers shrink the majority, which must not let a few others decide that may have halted too.
+        let forked = || voters.iter().filter(|it| alone(it) == Standing::Forked);
+        let is_fork_doubtful = forked().count() < majority_of(facts.peers.len())
+            && forked().all(|it| self.may_have_halted(it))
+            && voters
+                .iter()
+                .any(|it| matches!(alone(it), Standing::Stale(_)));
         let among_all = |it: &Voter<'_>| match alone(it) {
             Standing::Forked if self.staleness(it, voters).is_some() && !confirming.is_empty() => {
                 Standing::LeftBehind
             }
+            Standing::Forked if is_fork_doubtful => Standing::LeftBehind,
             Standing::Confirms(_) if !is_live && self.is_steady(it.facts) => Standing::Undated,
             standing => standing,
         };
@@ -184,17 +193,27 @@ impl SyncCheck {
             .map(Stale::Old)
     }
 
+    fn may_have_halted(&self, voter: &Voter<'_>) -> bool {
+        self.is_steady(voter.facts) && !self.is_current(voter.facts) && !voter.facts.has_grown()
+    }
+
     fn is_steady(&self, peer: &PeerFacts) -> bool {
         peer.freshness.is_steady || self.stall_after.is_some()
     }
 
     fn old_age(&self, peer: &PeerFacts) -> Option<Duration> {
-        let is_new = peer.freshness.has_own_clock && peer.node.has_grown();
+        let is_new = peer.freshness.has_own_clock && peer.has_grown();
         peer.freshness.old_age(self.recent()).filter(|_| !is_new)
     }
 }
 
 impl PeerFacts {
+    fn has_grown(&self) -> bool {
+        self.node
+            .head
+            .is_some_and(|it| it.height > self.initial_height)
+    }
+
     fn is_forked_from(&self, local: usize) -> bool {
         let relation = self.votes[local].comparison.map(|it| it.relation);
         matches!(relation, Some(Relation::Different { .. }))

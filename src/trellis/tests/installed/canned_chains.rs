@@ -27,7 +27,10 @@ const SLOTS: &str = "image = 'none'
     block = 'GET /headers/{{ id }} | {parent, slot}'";
 
 /// Substrate gives no times, so a steady chain would have to grow.
-const IDLE_SUBSTRATE: &str = "extends = 'substrate'\nchain.steady = false";
+fn idle_substrate() -> String {
+    include_str!("../../../systems/apps/substrate.toml")
+        .replace("\n[chain]\n", "\n[chain]\nsteady = false\n")
+}
 
 /// Serves JSON on the loopback, by the path and the body of each request. `null` is status 404.
 fn serve(answer: impl Fn(&str, &Value) -> Value + Send + 'static) -> String {
@@ -201,7 +204,7 @@ fn external(app: &str, url: &str) -> String {
 #[test]
 fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
     let trellis = with_file(SLOTS);
-    trellis.write("apps/idle.toml", IDLE_SUBSTRATE);
+    trellis.write("apps/idle.toml", &idle_substrate());
     let kinds = [
         ("cometbft", Chain::cometbft as fn(Chain) -> String),
         ("idle", Chain::substrate),
@@ -234,7 +237,7 @@ fn peers_that_limit_the_rate_by_an_error_of_json_rpc_get_slower_requests() {
     let peers = [(); 3].map(|()| chain.substrate_with_gaps(Duration::from_millis(220)));
     let options = "--app mine --every-ms 1 --within 1m";
     let printed = check(
-        &with_file(IDLE_SUBSTRATE),
+        &with_file(&idle_substrate()),
         options,
         &chain.substrate(),
         &peers,

@@ -98,7 +98,7 @@ fn a_write_that_cannot_be_undone_makes_a_claim_about_losses_inconclusive() {
         echo up; exec sleep 1000"""]
         ready = ["log up"]
         [client]
-        write = "run sh -c 'printf %s $1 >$0; sync $0 ${0%/*}' {{ node.data }}/{{ key }} {{ value }}"
+        write = "run sh -c 'echo $* >$0; sync $0 ${0%/*}' {{ node.data }}/{{ key }} {{ value }}"
         read = { request = "run sh -c '[ ! -e $0 ] || cat $0' {{ node.data }}/{{ key }}", text = true }"#;
     let steps = "Given a cluster of 1 node
         And the disks keep only what is synced

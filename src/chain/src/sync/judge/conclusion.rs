@@ -168,6 +168,9 @@ impl Judge<'_> {
                 format!("{it} ({})", facts.node.problem)
             }
             _ if facts.node.has_no_block() => "has no block yet".to_owned(),
+            (Some(Standing::LeftBehind), _) if facts.freshness.age.is_none() => {
+                "is on another branch, whose age is unknown".to_owned()
+            }
             (Some(standing), _) => standing.to_string(),
             (None, Some(head)) if facts.node.head.is_none() => format!(
                 "was at height {}, and {}",

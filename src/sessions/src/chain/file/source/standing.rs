@@ -19,7 +19,7 @@ const WALKED_BLOCKS: usize = 8;
 /// A block without a time gets its age from one of so many ancestors.
 const UNTIMED_MAX: usize = 64;
 /// The number of these that one call requests; the next call continues.
-const UNTIMED_REQUESTS_MAX: usize = 8;
+const UNTIMED_REQUESTS_MAX: usize = 2;
 const SYNCING_EVERY: Duration = Duration::from_secs(5);
 /// Some nodes say that they are syncing while they import the newest block.
 const JUST_MADE: Duration = Duration::from_mins(1);
