@@ -40,9 +40,14 @@ const SILENCE_CANNOT_MATTER: &[(&str, &[&str])] = &[
             "the answer is {string}",
             "the header {string} of the answer is {string}",
             "the answer is:",
+            "the answer includes:",
             "the answer is, in any order:",
             "transaction {string} is rejected during preverification",
         ],
+    ),
+    (
+        "it claims that a node is silent",
+        &["no answer arrives for {duration}"],
     ),
     (
         "it reads a record that is complete even if nodes hang",

@@ -77,6 +77,7 @@ impl Backend {
                 node,
                 method: http.method().to_string(),
                 path: http.url().path().to_owned(),
+                headers: http.headers().clone(),
                 body: String::from_utf8_lossy(body.unwrap_or_default()).into_owned(),
                 log_file: backend.log_file(&name(node)),
             };

@@ -11,5 +11,6 @@ mod runtime;
 mod spelling;
 mod stores;
 mod system;
+mod web;
 mod windows;
 mod worlds;

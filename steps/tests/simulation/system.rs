@@ -42,6 +42,7 @@ pub(crate) struct Request {
     pub(crate) node: usize,
     pub(crate) method: String,
     pub(crate) path: String,
+    pub(crate) headers: reqwest::header::HeaderMap,
     pub(crate) body: String,
     pub(crate) log_file: PathBuf,
 }

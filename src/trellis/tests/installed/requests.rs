@@ -1,5 +1,11 @@
 //! Requests and commands of application files: time limits, input, plain text, and messages.
 
+use std::{
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
+    thread,
+};
+
 use super::{SLEEPER, assert_steps, with_file};
 
 const ONE: &str = "Given a cluster of 1 node";
@@ -132,5 +138,59 @@ fn varying_load_that_cannot_be_judged_blames_no_node() {
             "{ONE}\nWhen I keep sending ask 5 times a second\nAnd the cluster runs for 5 seconds\nThen the slowest of 95 % of answers took less than 5 seconds"
         );
         assert_steps(&trellis, &steps, 1, &[expected]);
+    }
+}
+
+#[test]
+fn a_command_reads_a_doc_string_or_a_file() {
+    let trellis = with_file(&format!(
+        "{SLEEPER}requests.seed = {{ request = 'run cat', body = {{ from = 'seed.sql' }} }}"
+    ));
+    trellis.write("apps/seed.sql", "{% raw");
+    let steps = format!(
+        "{ONE}\nWhen I send seed to NODE_1\nThen the answer is \"{{% raw\"
+        When I run \"wc -l\" on NODE_1:\n```\none\ntwo\n```\nThen the answer has / = 3"
+    );
+    assert_steps(&trellis, &steps, 1, &["expected / = 3; it is 2"]);
+}
+
+#[test]
+fn cookies_tokens_and_recorded_headers_stay_out_of_reports() {
+    let secrets @ [cookie, header, token] = ["c00kie-value", "h3ader-value", "t0ken-value"];
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().take(100).flatten() {
+            BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .find(String::is_empty);
+            let head = format!("HTTP/1.0 200 OK\r\nSet-Cookie: id={cookie}\r\nX-Csrf: {header}");
+            let _ = write!(stream, "{head}\r\n\r\n{:?}", [cookie, header, token]);
+        }
+    });
+    let trellis = with_file("image = 'none'\nports.http = 80\nready = ['GET /']");
+    let steps = format!(
+        r#"Given external nodes:
+        | node | url |
+        | WEB | http://{address} |
+        And the nodes are ready
+        And requests keep cookies
+        When I send POST /login to WEB
+        And I record the header "X-Csrf" of the answer as "csrf"
+        And I record `last` of the answer as secret "token"
+        And I send GET /{{{{ csrf }}}}/{{{{ token | upper }}}} to WEB
+        Then the answer has cookies/id = other"#
+    );
+    assert_steps(
+        &trellis,
+        &steps,
+        1,
+        &[r#"it is "***""#, r#"["***","***","***"]"#],
+    );
+    let reports = super::texts_below(&trellis.path("")).to_lowercase();
+    assert!(reports.contains("get /***/***"));
+    for secret in secrets {
+        assert!(!reports.contains(secret), "{secret}");
     }
 }
