@@ -48,7 +48,7 @@ pub mod __private {
     pub use crate::data::{
         difference::{OtherFields, first_difference},
         json::written_number,
-        recorded::{TAG, insert_recorded},
+        recorded::{TAG, insert_recorded, names_in},
         template::{SEQUENCE, check_functions},
         text::conceal_token,
     };

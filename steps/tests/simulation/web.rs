@@ -82,6 +82,7 @@ fn conditions_read_the_status_the_headers_and_the_body() {
         ("body/items/0/count = {{ id - 5 }}", Pass, ""),
         ("`.items | length` = 3", Violation, "= 3; it is 2"),
         ("`.note == {{ note }}`", Pass, ""),
+        ("/id = {{ ib + 1 }}", Mistake, "known: id, note"),
         ("`.paid`", Violation, "it is false"),
         ("`.items | map(select(.count > 2))`", Violation, "it is []"),
         ("`all(.items[]; .amount < 1)`", Inconclusive, ".amount"),
@@ -171,6 +172,11 @@ fn a_wait_judges_the_content_of_responses() {
         stuck = 'GET /stuck | .state == "done"'
         other = 'GET /jobs/{{ job }}'"#;
     for (claim, verdict, text) in [
+        (
+            "NODE_1 answers GET /cart with `.items[] | select(.count > 2)`",
+            Violation,
+            "missing",
+        ),
         ("NODE_1 answers done with 200", Pass, ""),
         (
             "NODE_1 answers stuck with 200",

@@ -46,8 +46,8 @@ pub fn insert_recorded(
     failure.map_or(Ok(filled.into_owned()), Err)
 }
 
-/// The names in a template of a file that only a scenario can record. One with a dot is more likely a misspelt variable.
-pub(crate) fn names_in(text: &str) -> Vec<String> {
+/// The names in a template that only a scenario can record. One with a dot is more likely a misspelt variable.
+pub fn names_in(text: &str) -> Vec<String> {
     let mut names = template::variables_in(text).unwrap_or_default();
     names.retain(|name| !name.contains('.') && !is_built_in(name));
     names

@@ -80,6 +80,11 @@ impl Condition {
         !matches!(self.test, Test::Exists)
     }
 
+    /// Whether it is a filter alone, for which no result is a plain "no", as with `select`.
+    pub(crate) fn is_bare_filter(&self) -> bool {
+        matches!(self.test, Test::IsSet)
+    }
+
     /// Whether it asks for a text, and `found` has that.
     pub(crate) fn finds_text_in(&self, found: &Value) -> bool {
         matches!(

@@ -126,7 +126,9 @@ impl Expectation {
         let was_reported = self
             .was_reported
             .fetch_or(found.is_some(), Ordering::Relaxed);
-        if found.is_none() && !was_reported && condition.compares() {
+        let needs_value =
+            condition.compares() && (self.needs_denials || !condition.is_bare_filter());
+        if found.is_none() && !was_reported && needs_value {
             return unknown(format!("{seen} in every response, so check its spelling"));
         }
         match condition.test(found) {

@@ -2,7 +2,7 @@
 
 use cucumber::gherkin::Step;
 use trellis_apps::{
-    __private::{SEQUENCE, Section, check_functions},
+    __private::{SEQUENCE, Section, check_functions, names_in},
     Condition, Quantifier, ValueRef,
 };
 
@@ -69,13 +69,26 @@ pub(super) fn exact_takes_time(
     }
 }
 
+/// The recorded values that a condition uses, also in an expression. Within quotes, other braces may be data.
+fn operands(condition: &str) -> Vec<Effect> {
+    let unquoted = condition.split('"').next().filter(|it| it.contains("{{"));
+    let mut names = names::in_text(condition);
+    names.extend(unquoted.into_iter().flat_map(names_in));
+    names.sort();
+    names.dedup();
+    names
+        .into_iter()
+        .map(|name| Effect::Recalls(Recorded::Value, name))
+        .collect()
+}
+
 fn condition(text: &str) -> Effects {
     if text.contains(" != ") {
         visible(text)?;
     }
     let condition: Condition = names::sampled(text).parse()?;
     let reads = Effect::Reads(Reads::Value(condition.value));
-    Ok(recalls(text).chain([reads]).collect())
+    Ok([operands(text), vec![reads]].concat())
 }
 
 /// The conditions in the first column of the table.
@@ -275,7 +288,7 @@ pub(super) fn of_answer(texts: &[String]) -> Effects {
                 "every answer has `{text}`; compare it, or write /{text} for a field of the body"
             ));
         }
-        effects.extend(recalls(text));
+        effects.extend(operands(text));
     }
     Ok(effects)
 }
