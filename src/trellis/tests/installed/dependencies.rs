@@ -224,7 +224,8 @@ fn a_lost_reply_is_found_shrunk_and_replayed() {
         Then no node has logged \"charged twice\"",
     );
     let explore = ["explore", "features/a.feature", "--seed", "1"];
-    let limits = ["--for", "3m", "--shrink-for", "40s", "--confirm", "2"];
+    // Shrinking runs to its end, so that the result does not depend on the speed of the machine.
+    let limits = ["--for", "3m", "-j", "4", "--confirm", "2"];
     trellis
         .call(&[&explore[..], &limits].concat())
         .assert(1, &["to 1. Hit rate: 2 of 2 runs"]);
