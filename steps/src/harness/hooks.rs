@@ -11,7 +11,7 @@ use std::{
 };
 
 use trellis_domain::VerdictKind;
-use trellis_report::{Attempt, FailedStep, FailureReport, LogLine};
+use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
 
 use super::{
@@ -190,6 +190,9 @@ impl Context {
             panic!("{error}");
         }
         // The times of the attempt count from here.
+        self.suite
+            .run
+            .record(Some(&key.recorded()), Event::AttemptStarted);
         world.attempt.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
         let suffix = match self.repeat {
             Some(times) => format!(", run {attempt} of {times}"),

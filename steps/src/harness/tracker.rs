@@ -208,10 +208,7 @@ impl Tracker {
 
     /// Begins the attempt at the first call. Its time in the queue is over then.
     fn running(&mut self, key: &AttemptKey) -> &mut Running {
-        self.running.entry(key.clone()).or_insert_with(|| {
-            self.recording.add(Some(key), Event::AttemptStarted);
-            Running::new()
-        })
+        self.running.entry(key.clone()).or_insert_with(Running::new)
     }
 
     fn failed(&mut self, key: &AttemptKey, error: String) {
