@@ -64,7 +64,7 @@ class LogView {
     this.boxes = sources.map(value => html('input', { type: 'checkbox', checked: '', value }));
     this.filter = html('input', { id: 'filter', type: 'search', placeholder: 'Filter lines', 'aria-label': 'Filter lines' });
     const longest = sources.reduce((length, source) => Math.max(length, withKind(attempt, source).length), 0);
-    this.list = html('div', { id: 'lines', class: 'box', tabindex: 0, style: `--source: ${Math.min(longest, 20)}ch` });
+    this.list = html('div', { id: 'lines', class: 'box', tabindex: 0, style: `--source: ${Math.min(longest, 26)}ch` });
     const tools = html('div', { class: 'tools' }, this.boxes.map(box => html('label', { style: this.style(box.value) }, box, withKind(attempt, box.value))), this.filter);
     tools.oninput = () => this.show(this.at);
     const files = attempt.logs.filter(log => log.state !== 'removed');
