@@ -37,10 +37,9 @@ impl Harness {
             .block_on(provider.ok_or_else(unusable)?.layout(&attach.cluster))
             .map_err(|error| HarnessError::Against(in_one_line(&error)))?
             .ok_or_else(unusable)?;
-        options
-            .run
-            .app
-            .get_or_insert_with(|| layout.app.to_string());
+        if !options.is_app_given {
+            options.run.app = Some(layout.app.to_string());
+        }
         self.against = Some(Against { name, layout });
         Ok(())
     }

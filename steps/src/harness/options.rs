@@ -132,6 +132,9 @@ pub(crate) struct HarnessOptions {
     pub(crate) against: Option<String>,
     #[command(flatten)]
     pub(crate) run: RunSettings,
+    /// Whether the application was chosen by `--app`, and not by the settings file.
+    #[arg(skip)]
+    pub(crate) is_app_given: bool,
     /// `--apps`, without the default of the settings file.
     #[arg(skip)]
     pub(crate) given_apps: Option<PathBuf>,
@@ -185,6 +188,7 @@ impl HarnessOptions {
         let matches = definition.try_get_matches_from_mut(arguments);
         let matches = matches.map_err(|error| name_variable(error, &definition))?;
         let mut options = Self::from_arg_matches(&matches)?;
+        options.is_app_given = options.run.app.is_some();
         options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);

@@ -46,6 +46,8 @@ fn a_failure_shows_kinds_dependencies_and_what_was_logged_since_the_fault() {
         "logs: NODE_1 (api, since the fault): WARN store gone NODE_1 (api, since the fault): reconnecting DB (last line): accepting",
     ]);
     assert!(!printed.out.contains("unused"), "{printed:?}");
+    let page = texts_below(&trellis.path("target/trellis/latest/run.html"));
+    assert!(page.contains(r#""NODE_2":["worker"]"#));
 }
 
 #[test]
@@ -73,6 +75,7 @@ fn data_is_kept_on_request_and_nothing_pauses_without_a_terminal() {
 fn commands_and_features_use_a_cluster_that_is_up_with_its_kinds_and_dependencies() {
     let trellis = product();
     trellis.write("apps/another.toml", SLEEPER);
+    trellis.write("trellis.toml", "[run]\napp = 'another'");
     let against = |steps: &str| {
         trellis.write_scenario(steps);
         trellis.call(&["test", "--against", "up:mine"])

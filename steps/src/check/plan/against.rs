@@ -7,7 +7,7 @@ use trellis_bootstrap::ClusterLayout;
 use trellis_domain::{KindName, NodeName, Operation, Origin};
 
 use super::Planner;
-use crate::phrase::{Effect, KindEffect, NodeRef, OwnEffect};
+use crate::phrase::{Effect, KindEffect, OwnEffect};
 
 type Nodes = BTreeMap<NodeName, Option<KindName>>;
 
@@ -30,11 +30,10 @@ impl Planner<'_> {
     ) -> bool {
         let sets_up = |effect: &Effect| match effect {
             Effect::Attaches(cluster) => *cluster != against.name,
-            Effect::BootsBorrowed => !self.borrowed.is_attached(),
+            Effect::BootsBorrowed | Effect::Starts(_) => !self.borrowed.is_attached(),
             Effect::Founds(_)
             | Effect::Capacity(_)
             | Effect::Describes(_)
-            | Effect::Starts(_)
             | Effect::StartsAll(_)
             | Effect::Configures(_)
             | Effect::Overrides(..)
@@ -53,9 +52,6 @@ impl Planner<'_> {
                     );
                 }
                 self.borrow_instead(against, nodes, step);
-            }
-            [Effect::Starts(name)] if self.borrowed.is_attached() && own_effect.is_none() => {
-                self.operate(Operation::Start, &NodeRef::Named(name.clone()), step);
             }
             _ if effects.iter().any(sets_up) => {
                 self.uncertain = true;
