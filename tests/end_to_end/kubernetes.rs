@@ -171,6 +171,17 @@ fn a_failed_wait_shows_why_a_pod_has_not_started() {
 }
 
 #[test]
+fn a_node_whose_launch_is_late_is_not_probed_at_its_service() {
+    let Some(trellis) = project() else { return };
+    // With a network fault, the launch waits for the pod, which no machine takes.
+    trellis.write_scenario("Given nodes must be ready within 5 seconds\nAnd a cluster of 2 nodes\nWhen I isolate NODE_1");
+    trellis.write("pod.yaml", "spec: { nodeSelector: { disk: none } }");
+    let printed = trellis.call(&["test", "--kube-pod=pod.yaml"]);
+    printed.assert(1, &["NODE_1: not ready"]);
+    assert!(!format!("{printed:?}").contains("/health"), "{printed:?}");
+}
+
+#[test]
 fn nothing_is_left_of_a_job_that_is_interrupted_or_abandoned() {
     let Some(trellis) = project() else { return };
     trellis.write_scenario("Given a cluster of 1 node\nWhen the cluster runs for 10 minutes");

@@ -139,8 +139,12 @@ impl ReadinessBarrier<'_> {
         let since = Instant::from_real(since);
         let deadline = since + self.within;
         let (states, mut changes) = watch::channel(initial_states(nodes));
-        let watches: FuturesUnordered<_> =
-            nodes.iter().map(|node| self.watch(node, &states)).collect();
+        // A launch that has missed the deadline leaves a node with the address for its peers, which may be a stranger's from here.
+        let is_late = Instant::now() >= deadline;
+        let launched = nodes
+            .iter()
+            .filter(|node| !(is_late && node.is_managed() && node.incarnation == 0));
+        let watches: FuturesUnordered<_> = launched.map(|node| self.watch(node, &states)).collect();
         let is_decided =
             |states: &ProbeStates| verdict(policy, missing, states) != ReadinessVerdict::NotYet;
         let decided = async { drop(changes.wait_for(is_decided).await) };

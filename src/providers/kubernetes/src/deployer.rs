@@ -18,7 +18,7 @@ use crate::{
     cluster::KubernetesCluster,
     connection::connect,
     helper,
-    images::KnownImages,
+    images::{KnownImages, PodImages},
     scope::OwnedScope,
 };
 
@@ -75,9 +75,17 @@ impl Deployer for KubernetesDeployer {
     async fn check(&self) -> Result<(), ProviderError> {
         let additions = self.config.additions()?;
         self.config.limits()?;
-        let client = connect(self.config.context.as_deref()).await?.client;
+        let connection = connect(self.config.context.as_deref()).await?;
         if self.network.is_some() {
-            helper::check(client, &additions).await?;
+            helper::check(connection.client, &additions).await?;
+            let images = PodImages {
+                known: self.images.clone(),
+                location: connection.location,
+            };
+            // Otherwise the large image of the helper would use up the first readiness deadline. The launch reports errors.
+            if let Ok(program) = env::current_exe() {
+                let _ = images.build(&program).await;
+            }
         }
         Ok(())
     }
