@@ -35,6 +35,8 @@ pub(super) fn isolate(mut model: Value, project: &str, run: &RunId) -> Value {
         add(service, "labels", &label);
         if let Some(build) = service.get_mut("build").and_then(Value::as_object_mut) {
             add(build, "labels", &label);
+            // The teardown finds images by this label, which Compose adds only if it has buildx.
+            add(build, "labels", &json!({ engine::PROJECT: project }));
             // The original could use images with these names.
             build.remove("tags");
             build.remove("cache_to");
