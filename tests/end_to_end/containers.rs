@@ -327,7 +327,13 @@ fn network_faults_work_in_a_job_container_with_the_settings_of_the_manual() {
         env!("CARGO_MANIFEST_DIR"),
         "/../fixtures/shop/base-image"
     ));
-    assert!(image.args([IMAGE, program]).status().unwrap().success());
+    assert!(
+        image
+            .args([IMAGE, program, env!("CARGO_BIN_EXE_openraft-kv-node")])
+            .status()
+            .unwrap()
+            .success()
+    );
     let trellis = TrellisCommand::new(program);
     trellis.write_scenario(
         "Given a cluster of 3 nodes

@@ -85,23 +85,19 @@ mod with_user {
 mod changing_user {
     use super::*;
 
-    static BACKEND: LazyLock<Backend> =
-        LazyLock::new(|| backend(import("changing", r#"["/program", "as", "999"]"#, "0")));
-
-    /// Private files need the advice of the book.
+    /// Private files and the data volume need the advice of the book.
     static WITH_USER: LazyLock<(Backend, NamedTempFile)> = LazyLock::new(|| {
         let user = "spec: { securityContext: { runAsUser: 999, runAsGroup: 999 } }";
         let (mut backend, file) = with_additions(user);
-        backend.program.clone_from(&BACKEND.program);
+        backend.program = import("changing", r#"["/program", "as", "999"]"#, "0");
         (backend, file)
     });
 
-    contract_tests!(with_user: nodes_have_their_files_and_can_be_reached,);
-    contract_tests!(shared: saved_data_can_be_restored_on_the_same_and_on_another_node,);
-
-    fn shared() -> Backend {
-        BACKEND.clone()
-    }
+    contract_tests!(
+        with_user:
+        nodes_have_their_files_and_can_be_reached,
+        saved_data_can_be_restored_on_the_same_and_on_another_node,
+    );
 
     fn with_user() -> Backend {
         WITH_USER.0.clone()
