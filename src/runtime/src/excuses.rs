@@ -85,6 +85,16 @@ impl<'a> Excuses<'a> {
 
     /// The begin of the first fault that explains the failure of a request which was under way during `span_us`. Without a `node`, any could have served it.
     pub fn explain(self, node: Option<&NodeName>, span_us: RangeInclusive<u64>) -> Option<u64> {
+        self.explain_among(node, span_us, |_| true)
+    }
+
+    /// The same, if only the members that `count` are needed for a majority.
+    pub fn explain_among(
+        self,
+        node: Option<&NodeName>,
+        span_us: RangeInclusive<u64>,
+        count: impl Fn(&NodeName) -> bool,
+    ) -> Option<u64> {
         let since_us = *span_us.start();
         let since = Duration::from_micros(since_us);
         let before = |length| {
@@ -104,7 +114,7 @@ impl<'a> Excuses<'a> {
                     || node.is_some_and(|node| {
                         fault.excuses(node, Symptom::Failure) && !self.spares(fault, node, since_us)
                     })
-                    || !self.left_majority_at(since_us, |_| true))
+                    || !self.left_majority_at(since_us, &count))
         });
         fault.map(|it| it.begin_us)
     }

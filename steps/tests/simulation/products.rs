@@ -123,6 +123,39 @@ fn aimed_load_asks_and_judges_only_its_targets() {
 }
 
 #[test]
+fn a_proxy_is_excused_only_while_all_of_its_backends_are_down() {
+    for (nodes, victims, expected) in [
+        ("2 proxy and 1 api", "NODE_3", Pass),
+        ("2 proxy and 2 api", "NODE_3", Violation),
+        (
+            "1 proxy, 1 api and 2 worker",
+            "NODE_3 and NODE_4",
+            Violation,
+        ),
+    ] {
+        let steps = format!(
+            "Given a cluster of {nodes} nodes
+            {LOAD} to every proxy node
+            {WAIT}
+            And I kill {victims}
+            {BREAK}
+            And the cluster runs for 1 minute
+            And I send POST /mend to NODE_1
+            And I start the stopped nodes"
+        );
+        let mut is_broken = false;
+        let outcome = play(&steps, APP, move |request| {
+            is_broken = (is_broken || request.path == "/break") && request.path != "/mend";
+            if is_broken && request.path == "/items" {
+                return Response::new(502, "bad gateway");
+            }
+            Response::ok(r#"{"up": true}"#)
+        });
+        assert_eq!(outcome.verdict, expected, "{steps}\n{}", outcome.message);
+    }
+}
+
+#[test]
 fn load_without_a_possible_target_is_a_mistake() {
     for (nodes, text) in [
         ("the worker node", "its port"),

@@ -62,24 +62,24 @@ impl Selector {
         }
     }
 
-    /// The targets of `request` in any state, and the other nodes.
-    pub(super) fn split(
-        &self,
-        values: &NodeValues,
-        request: &Request,
-    ) -> (Vec<NodeClient>, Vec<NodeClient>) {
+    /// The targets of `request` in any state.
+    pub(super) fn targets(&self, values: &NodeValues, request: &Request) -> Vec<NodeClient> {
         let mut matched = self.matched.lock().unwrap_or_else(PoisonError::into_inner);
-        values.clients().into_iter().partition(|client| {
-            let node = client.node();
-            let is_meant = match &self.aim {
-                Aim::All => true,
-                Aim::Kind(kind) => node.kind.as_ref() == Some(kind),
-                Aim::Node(name) => node.name() == name,
-            };
-            if is_meant && takes_request(client, request) {
-                matched.insert(node.name().clone());
-            }
-            matched.contains(node.name())
-        })
+        values
+            .clients()
+            .into_iter()
+            .filter(|client| {
+                let node = client.node();
+                let is_meant = match &self.aim {
+                    Aim::All => true,
+                    Aim::Kind(kind) => node.kind.as_ref() == Some(kind),
+                    Aim::Node(name) => node.name() == name,
+                };
+                if is_meant && takes_request(client, request) {
+                    matched.insert(node.name().clone());
+                }
+                matched.contains(node.name())
+            })
+            .collect()
     }
 }

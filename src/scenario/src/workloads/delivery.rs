@@ -1,6 +1,7 @@
 //! Whether a workload has delivered its load: its successes against the failures that no fault explains, and its successes in the end.
 
 mod ledger;
+mod parts;
 
 use std::{
     collections::BTreeSet,
@@ -12,7 +13,7 @@ use futures::future::join_all;
 use tokio::{sync::broadcast::Receiver, time::Instant};
 use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
 use trellis_clock::{sleep, timeout, timeout_at};
-use trellis_domain::NodeName;
+use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::{__private::Excuses, Timeline};
 
 use crate::{
@@ -77,11 +78,15 @@ impl Delivery {
         }
     }
 
-    /// The workload asks no member that is `left_out`, and may ask a `dependency` instead.
-    pub(super) fn aim(&self, left_out: BTreeSet<NodeName>, dependency: Option<NodeName>) {
-        let mut ledger = self.ledger();
-        ledger.left_out = left_out;
-        ledger.dependency = dependency;
+    /// The workload asks only the `targets`. Returns the other `members`.
+    pub(super) fn aim(
+        &self,
+        members: &[&NodeHandle],
+        targets: &BTreeSet<NodeName>,
+    ) -> BTreeSet<NodeName> {
+        let parts = &mut self.ledger().parts;
+        parts.update(members, targets);
+        parts.left_out.clone()
     }
 
     pub(super) fn has_success_of(&self, node: &NodeName) -> bool {

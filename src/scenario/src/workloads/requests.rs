@@ -1,7 +1,7 @@
 //! Requests at a constant rate.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     convert::Infallible,
     fmt,
     sync::{Arc, Mutex, PoisonError},
@@ -135,7 +135,7 @@ impl Requests {
             context.latencies().note_default_limit();
         }
         let selector = Selector::new(aim);
-        let Some(any_client) = selector.split(values, &request).0.into_iter().next() else {
+        let Some(any_client) = selector.targets(values, &request).into_iter().next() else {
             return Err(StepError::mistake(
                 "no such node has this request and its port; send it to other nodes",
             ));
@@ -143,8 +143,8 @@ impl Requests {
         let delivery = Arc::new(Delivery::begin(context));
         let connections = Arc::default();
         let find_targets = || -> Targets {
-            let (mut clients, others) = selector.split(values, &request);
-            note_targets(context, &delivery, values, &clients, &others);
+            let mut clients = selector.targets(values, &request);
+            note_targets(context, &delivery, &clients);
             clients.retain(|it| it.node().state.is_running());
             let targets = clients.into_iter().map(|client| {
                 let node = context.latencies().index_of(client.node().name());
@@ -286,27 +286,14 @@ impl Requests {
     }
 }
 
-/// Lets no verdict wait for a member that is not among the `targets`. Those and the `others` are the nodes of `values`.
-fn note_targets(
-    context: &Context,
-    delivery: &Delivery,
-    values: &NodeValues,
-    targets: &[NodeClient],
-    others: &[NodeClient],
-) {
-    let names = |clients: &[NodeClient]| -> BTreeSet<NodeName> {
-        clients.iter().map(|it| it.node().name().clone()).collect()
-    };
-    let (left_out, dependency) = if values.cluster().id() == context.cluster.id() {
-        (names(others), None)
-    } else {
-        (
-            names(&context.values().clients()),
-            names(targets).pop_first(),
-        )
-    };
-    context.latencies().leave_out(&left_out);
-    delivery.aim(left_out, dependency);
+/// Lets no verdict wait for a member that is not among the `targets`.
+fn note_targets(context: &Context, delivery: &Delivery, targets: &[NodeClient]) {
+    let inventory = context.cluster.inventory().snapshot();
+    let members: Vec<_> = inventory.nodes().collect();
+    let targets = targets.iter().map(|it| it.node().name().clone()).collect();
+    context
+        .latencies()
+        .leave_out(&delivery.aim(&members, &targets));
 }
 
 /// Succeeds if a request to `node` does, or to any node if none is named.

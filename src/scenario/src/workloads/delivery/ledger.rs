@@ -1,10 +1,6 @@
 //! The outcomes of a workload with their nodes and times.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Range,
-    time::Duration,
-};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use trellis_domain::NodeName;
 use trellis_runtime::{
@@ -12,7 +8,7 @@ use trellis_runtime::{
     FaultKind, FaultPeriod, TimelineView,
 };
 
-use super::{Outage, Recovery};
+use super::{Outage, Recovery, parts::Parts};
 use crate::latency::micros;
 
 /// A request may always wait for this long without being overdue.
@@ -25,10 +21,7 @@ const BUCKET_US: u64 = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     began_us: u64,
-    /// The members that the workload does not ask.
-    pub(super) left_out: BTreeSet<NodeName>,
-    /// The dependency that it asks instead of any member.
-    pub(super) dependency: Option<NodeName>,
+    pub(super) parts: Parts,
     succeeded: u64,
     /// The begin of the latest success, of any node and of each.
     success_us: Option<u64>,
@@ -136,7 +129,7 @@ impl Ledger {
                 let (is_gone, success_us) = match node.as_ref().filter(|_| recovery.is_of_each_node)
                 {
                     Some(node) => (
-                        Excuses(view).of(node, Symptom::Failure).is_some(),
+                        self.is_excused(view, node, Symptom::Failure),
                         self.successes_us.get(node).copied(),
                     ),
                     None => (!self.can_ask(view), self.success_us),
@@ -171,7 +164,7 @@ impl Ledger {
             }
         }
         let faulty = self.successes_us.iter();
-        let faulty = faulty.filter(|(node, _)| Excuses(view).of(node, Symptom::Failure).is_some());
+        let faulty = faulty.filter(|(node, _)| self.is_excused(view, node, Symptom::Failure));
         let mut outages = faulty.map(|(node, at_us)| (Some(node), outage(Some(node), *at_us)));
         outages.find(|(_, length)| *length >= Excuses(view).failover())
     }
@@ -191,14 +184,18 @@ impl Ledger {
             // A request that hung before a fault began is not its victim.
             let overdue_us = since_us + micros(self.overdue_after());
             let is_explained = |node: Option<&NodeName>| {
-                let begin_us = Excuses(view).explain(node, span_us.clone());
+                let serves = |member: &NodeName| !self.parts.workers.contains(member);
+                let begin_us = Excuses(view).explain_among(node, span_us.clone(), serves);
                 begin_us.is_some_and(|begin_us| begin_us <= overdue_us)
             };
             // All targets may be down although most members are not.
             let had_no_target = node.is_none()
-                && !self.left_out.is_empty()
+                && !self.parts.left_out.is_empty()
                 && self.targets(view).all(|target| is_explained(Some(target)));
-            !(is_declared || had_no_target || is_explained(node.as_ref()))
+            let had_no_backend = self
+                .parts
+                .lack_a_backend(|backend| is_explained(Some(backend)));
+            !(is_declared || had_no_target || had_no_backend || is_explained(node.as_ref()))
         })
     }
 
@@ -220,7 +217,7 @@ impl Ledger {
         let fault = self.last_fault(view);
         let from_us = Some(self.needed_from_us(view, recovery));
         let mut healthy: Vec<&NodeName> = self.targets(view).collect();
-        healthy.retain(|node| Excuses(view).of(node, Symptom::Failure).is_none());
+        healthy.retain(|node| !self.is_excused(view, node, Symptom::Failure));
         if recovery.is_of_each_node && fault.is_some() && !healthy.is_empty() {
             healthy.retain(|node| self.successes_us.get(*node).copied() < from_us);
             return healthy.into_iter().cloned().map(Some).collect();
@@ -235,16 +232,22 @@ impl Ledger {
         let members = view
             .members()
             .map(|it| &it.name)
-            .filter(|_| self.dependency.is_none());
+            .filter(|_| self.parts.dependency.is_none());
         members
-            .filter(|it| !self.left_out.contains(*it))
-            .chain(&self.dependency)
+            .filter(|it| !self.parts.left_out.contains(*it))
+            .chain(&self.parts.dependency)
     }
 
     /// Whether one of them must still answer.
     fn can_ask(&self, view: &TimelineView) -> bool {
         self.targets(view)
-            .any(|node| Excuses(view).of(node, Symptom::Silence).is_none())
+            .any(|node| !self.is_excused(view, node, Symptom::Silence))
+    }
+
+    /// Whether an open fault of `node`, or of a whole backend, excuses `symptom`.
+    fn is_excused(&self, view: &TimelineView, node: &NodeName, symptom: Symptom) -> bool {
+        let is_victim = |node: &NodeName| Excuses(view).of(node, symptom).is_some();
+        is_victim(node) || self.parts.lack_a_backend(is_victim)
     }
 }
 
