@@ -39,6 +39,7 @@ mod violation;
 pub use coverage::{Counts, Gap};
 pub use file::{FORMAT_VERSION, FormatError};
 pub use history::{ClientKind, History, OPERATIONS_MAX, Ticket};
+pub use jepsen::{InitialValue, import_edn};
 pub use logs::Offset;
 pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
@@ -46,9 +47,3 @@ pub use queues::Undelivered;
 pub use series::Interval;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::jepsen::{InitialValue, import_edn};
-}

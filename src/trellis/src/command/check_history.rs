@@ -8,8 +8,8 @@ use std::{
 
 use clap::Args;
 use trellis_sessions::kv::consistency::{
-    __private::{InitialValue, import_edn},
-    Action, Anomaly, ClientKind, Gap, History, Isolation, Outcome, Violation,
+    Action, Anomaly, ClientKind, Gap, History, InitialValue, Isolation, Outcome, Violation,
+    import_edn,
 };
 
 use super::{

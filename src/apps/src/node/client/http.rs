@@ -89,10 +89,9 @@ impl NodeClient {
     fn url(&self, port: &str, path: &str) -> Result<Url, RequestError> {
         let Some(endpoint) = self.node.endpoint(port) else {
             let known = self.node.endpoints.iter();
-            // A node without ports has a placeholder.
             let known: Vec<&str> = known
+                .filter(|endpoint| !endpoint.is_placeholder())
                 .map(|endpoint| endpoint.name().as_str())
-                .filter(|name| *name != "unused")
                 .collect();
             return Err(RequestError::UnknownPort {
                 port: port.to_owned(),
