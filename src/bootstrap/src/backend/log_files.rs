@@ -22,7 +22,7 @@ pub(super) use self::archive::ContainerFiles;
 use self::copier::{Copier, Look};
 pub use self::{
     cursor::FoundFile,
-    kept::{UNFINISHED, naming_advice, unnamed_logs, unread_reason},
+    kept::{LOST_FILE, UNFINISHED, naming_advice, unnamed_logs, unread_reason, unsearched_reason},
     selection::{Search, Selection},
 };
 

@@ -71,3 +71,37 @@ pub async fn a_node_with_network_faults_is_initialised_and_upgraded(backend: Bac
         a_node_is_initialised_upgraded_and_stopped_by_its_signal(backend).await;
     }
 }
+
+/// Another text log is copied beside the log, and a data file is left alone.
+pub async fn a_named_log_file_is_a_part_of_the_log(backend: Backend) {
+    let cluster = TestCluster::new(backend).await;
+    let control = &cluster.control;
+    let name = node("NODE_1");
+    let placement = control.place(&name, &[http()]).await.unwrap();
+    let patterns = ["data/named*", "!data/data.log"].map(str::to_owned);
+    control.set_log_files(&name, &patterns).await.unwrap();
+    let command = serve(&cluster.backend.program, &placement, "obedient");
+    let instance = control.launch(&name, &command).await.unwrap();
+    let running = TestNode::new(cluster.ledger.run().as_str(), &placement, &instance);
+    for file in ["named.txt", "other.log", "data.log"] {
+        assert_eq!(
+            running.ask(&format!("write {file} in-{file}")).await,
+            "written"
+        );
+    }
+
+    control.read_log_files(&name).await;
+    let log = cluster.log_file("NODE_1");
+    let text = fs::read_to_string(&log).unwrap();
+    assert!(
+        text.contains("in-named.txt") && !text.contains(".log"),
+        "{text}"
+    );
+    let copies = log.with_file_name("logs/data");
+    assert_eq!(
+        fs::read_to_string(copies.join("other.log")).unwrap(),
+        "in-other.log"
+    );
+    assert!(!copies.join("data.log").exists());
+    control.teardown().await.unwrap();
+}

@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use trellis_bootstrap::{
-    __private::{naming_advice, unnamed_logs, unread_reason},
+    __private::{naming_advice, unnamed_logs, unread_reason, unsearched_reason},
     log_file,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -23,7 +23,13 @@ impl Cluster {
         nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         self.read_log_files_of(&nodes).await;
         for node in nodes {
-            if let Some(reason) = unread_reason(&log_file(&logs.folder, &node)) {
+            let log = log_file(&logs.folder, &node);
+            if let Some(reason) = unsearched_reason(&log) {
+                self.tell(format!(
+                    "only the output of {node} was searched for alarms; {reason}"
+                ));
+            }
+            if let Some(reason) = unread_reason(&log) {
                 let text = format!("cannot tell whether {node} logged an alarm: {reason}");
                 self.journal().failed(VerdictKind::Inconclusive, text);
             }
@@ -56,7 +62,7 @@ impl NodeLogs {
         }
     }
 
-    /// After the end of `node`: reports an alarm that only an unnamed file has, and shortens long copies. Blocks.
+    /// After the end of `node`: reports the alarms that its log may lack, and shortens long copies. Blocks.
     pub(super) fn finish_unnamed(
         &self,
         node: &NodeName,
@@ -66,6 +72,12 @@ impl NodeLogs {
         self.read_unnamed(node, reader);
         let allowed = journal.allowed_alarms();
         let is_unexpected = |alarm: &Vec<String>| !contains_any(alarm, &allowed);
+        if reader.has_lost_file && !reader.digest.alarms.iter().any(is_unexpected) {
+            let text = format!(
+                "cannot tell whether {node} logged an alarm: one of its log files was removed or truncated; keep rotated files, and name them in `logs`"
+            );
+            journal.failed(VerdictKind::Inconclusive, text);
+        }
         for (name, copy) in unnamed_logs(&log_file(&self.folder, node)) {
             let unnamed = reader.unnamed.entry(name.clone()).or_default();
             unnamed.find_hidden_alarms(&copy, &self.alarms_of(node), &allowed);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use trellis_bootstrap::{
-    __private::UNFINISHED,
+    __private::{LOST_FILE, UNFINISHED},
     LogAlarms,
     backend::node_log::{self, Marker},
 };
@@ -54,6 +54,8 @@ pub(super) struct LogReader {
     /// Whether the node is being stopped, so that its further lines explain no failure.
     is_ending: bool,
     pub(super) digest: LogDigest,
+    /// Whether an alarm of the application may have been lost with a named log file.
+    pub(super) has_lost_file: bool,
     /// The readers of the log files that the application does not name.
     pub(super) unnamed: BTreeMap<String, Self>,
 }
@@ -176,6 +178,8 @@ impl LogReader {
 
     /// Searches complete lines, without their colours.
     fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
+        self.has_lost_file |= !alarms.fails.is_empty()
+            && node_log::parts(lines).any(|(_, marker)| marker == Some(LOST_FILE));
         let lines = node_log::without_escapes(lines);
         let text = String::from_utf8_lossy(&lines);
         let mut rest = self.continue_alarm(&text, alarms);

@@ -71,6 +71,12 @@ fn a_named_file_that_is_missing_or_was_truncated_proves_no_absence() {
         ABSENT,
     ];
     check(&[NAMED], &steps, 1, &["inconclusive", "was removed"]);
+    check(
+        &[NAMED, ALARM],
+        &steps[..3],
+        1,
+        &["inconclusive", "was removed"],
+    );
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn a_path_is_one_argument_and_a_value_may_be_several() {
 #[test]
 fn commands_and_drivers_bypass_a_proxy_for_nodes_and_keep_the_exceptions_of_the_user() {
     let trellis = with_file(&format!(
-        "{SLEEPER}client.driver = 'run sh {{{{ app.dir }}}}/driver.sh'\nwatch.direct = 'driver direct'"
+        "{SLEEPER}client.driver = 'run sh {{{{ app.dir }}}}/driver.sh {{{{ node.name }}}}'\nwatch.direct = 'driver direct'"
     ));
     let driver = r#"while read -r _; do echo "{\"ok\": {\"hosts\": \"$no_proxy\"}}"; done"#;
     trellis.write("apps/driver.sh", driver);

@@ -111,7 +111,7 @@ fn only_a_lost_reply_shows_the_bug_of_the_web_example() {
         return;
     };
     let failure = [
-        "FAILED  features/web.feature:38: The reply of the database is lost",
+        "at And no cart was ordered twice",
         "| no cart was ordered twice: expected",
         "kind: violation",
         "4 passed, 1 failed, 0 skipped",

@@ -64,6 +64,7 @@ fn entries(mut archive: File, root: &Path, selection: &Selection) -> io::Result<
             holder: Arc::clone(&holder),
             offset: entry.raw_file_position(),
             length: entry.size(),
+            inode: None,
             modified: SystemTime::UNIX_EPOCH
                 .checked_add(modified)
                 .unwrap_or(SystemTime::UNIX_EPOCH),

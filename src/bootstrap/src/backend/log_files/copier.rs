@@ -8,10 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use tracing::debug;
-
-use super::{FoundFile, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs};
-use crate::backend::node_log::{self, Marker};
+use super::{FoundFile, LOST_FILE, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs};
+use crate::backend::node_log;
 
 /// The number of bytes per read. A longer line is split.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -31,6 +29,14 @@ pub(super) enum Look {
     Last,
 }
 
+/// What a file has in common with one that was read before.
+#[derive(Clone, Copy)]
+enum Kinship {
+    Inode,
+    Name,
+    Content,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Copier {
     log: PathBuf,
@@ -43,8 +49,8 @@ pub(super) struct Copier {
     seen: BTreeSet<PathBuf>,
     /// The length of the copy of each unnamed file before the latest start.
     earlier: BTreeMap<PathBuf, u64>,
-    /// Why the named files were not read, as it was last noted beside the log.
-    unread: Option<String>,
+    /// The notes beside the log, by the name of their file.
+    notes: BTreeMap<&'static str, Option<String>>,
 }
 
 impl Copier {
@@ -67,8 +73,10 @@ impl Copier {
             Ok(files) => {
                 let places = self.places(&files);
                 let mut cursors = self.cursors.iter().zip(&places);
-                let is_missed = cursors
-                    .any(|(cursor, place)| place.is_none() && self.selection.names(&cursor.path));
+                let is_missed = cursors.any(|(cursor, place)| {
+                    self.selection.names(&cursor.path)
+                        && place.is_none_or(|index| files[index].inode != cursor.inode)
+                });
                 if is_missed && matches!(look, Look::Named | Look::All) {
                     return Some(Look::Again);
                 }
@@ -114,22 +122,25 @@ impl Copier {
     fn new_cursor(&self, file: &FoundFile) -> Cursor {
         let mut cursor = Cursor::default();
         cursor.path.clone_from(&file.path);
+        cursor.inode = file.inode;
         cursor.is_named = self.selection.names(&file.path);
         cursor
     }
 
-    /// For each cursor, the index of the file in which it continues: that of its name, or else a renamed one.
+    /// For each cursor, the index of the file in which it continues: that of its inode, or else of its name, or else any.
     fn places(&self, files: &[FoundFile]) -> Vec<Option<usize>> {
         let mut places = vec![None; self.cursors.len()];
-        for is_renamed in [false, true] {
+        for kinship in [Kinship::Inode, Kinship::Name, Kinship::Content] {
             for (number, cursor) in self.cursors.iter().enumerate() {
                 let fits = |index: &usize| {
                     let file = &files[*index];
-                    let may_be = if is_renamed {
-                        cursor.is_named || !self.selection.names(&file.path)
-                    } else {
-                        file.path == cursor.path
+                    let is_akin = match kinship {
+                        Kinship::Inode => file.inode.is_some() && file.inode == cursor.inode,
+                        Kinship::Name => file.path == cursor.path,
+                        Kinship::Content => true,
                     };
+                    // The lines of an unnamed file are not in the log yet.
+                    let may_be = is_akin && (cursor.is_named || !self.selection.names(&file.path));
                     may_be && !places.contains(&Some(*index)) && cursor.continues_in(file)
                 };
                 let place = places[number].or_else(|| (0..files.len()).find(fits));
@@ -155,7 +166,7 @@ impl Copier {
                 }
                 // The node may have logged more between the last read and the removal.
                 None if cursor.is_active && self.selection.names(&cursor.path) => {
-                    result = result.and(node_log::mark(&self.log, Marker::LeftOut(0)));
+                    result = result.and(node_log::mark(&self.log, LOST_FILE));
                 }
                 // It may be among the files that were not searched.
                 None if look == Look::Named && !self.selection.names(&cursor.path) => {
@@ -172,6 +183,7 @@ impl Copier {
             if cursor.is_named {
                 self.seen.insert(file.path.clone());
             }
+            cursor.inode = file.inode;
             if cursor.path != file.path {
                 cursor.path.clone_from(&file.path);
                 cursor.is_active = false;
@@ -211,19 +223,25 @@ impl Copier {
         Ok(())
     }
 
-    /// Tells the readers of the log whether it lacks a named file.
+    /// Tells the readers of the log what could not be read.
     fn note(&mut self, result: io::Result<()>) {
-        let unread = match result {
-            Ok(()) => self.selection.unmatched(self.seen.iter()).map(|path| {
-                format!("its log file {} does not exist, or is not a regular file; check `logs` in the application file", path.display())
-            }),
-            Err(error) => {
-                debug!(log = %self.log.display(), %error, "cannot read the log files of a node");
-                self.selection.has_names().then(|| format!("cannot read its log files: {error}"))
-            }
+        let error = result
+            .err()
+            .map(|error| format!("cannot read its log files: {error}"));
+        let missing = self.selection.unmatched(self.seen.iter()).map(|path| {
+            format!("its log file {} does not exist, or is not a regular file; check `logs` in the application file", path.display())
+        });
+        let notes = if self.selection.has_names() {
+            [(kept::UNREAD, error.or(missing)), (kept::UNSEARCHED, None)]
+        } else {
+            [(kept::UNREAD, None), (kept::UNSEARCHED, error)]
         };
-        if unread != self.unread && kept::set_unread(&self.log, unread.as_deref()).is_ok() {
-            self.unread = unread;
+        for (name, text) in notes {
+            if self.notes.get(name) != Some(&text)
+                && kept::set_note(&self.log, name, text.as_deref()).is_ok()
+            {
+                self.notes.insert(name, text);
+            }
         }
     }
 }

@@ -1,11 +1,11 @@
 //! A log file at one moment, and how far it has been read.
 //!
-//! A file is recognised by its content. Rotation changes its name or its inode, and an archive has no inodes.
+//! A file is recognised by its content. Its inode only helps, because a rotation may copy it, and an archive has no inodes.
 
 use std::{
     fs::File,
     io,
-    os::unix::fs::FileExt as _,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
     path::PathBuf,
     sync::{Arc, LazyLock},
     time::SystemTime,
@@ -28,6 +28,7 @@ pub struct FoundFile {
     pub(super) offset: u64,
     pub(super) length: u64,
     pub(super) modified: SystemTime,
+    pub(super) inode: Option<u64>,
 }
 
 /// The read position in a file.
@@ -42,6 +43,7 @@ pub(super) struct Cursor {
     /// A last line without a line break, and whether the log shows it already.
     pub(super) unfinished: Vec<u8>,
     pub(super) is_unfinished_shown: bool,
+    pub(super) inode: Option<u64>,
     samples: [Vec<u8>; 2],
     modified: Option<SystemTime>,
 }
@@ -56,6 +58,7 @@ impl FoundFile {
             offset: 0,
             length: metadata.len(),
             modified: metadata.modified()?,
+            inode: Some(metadata.ino()),
         })
     }
 

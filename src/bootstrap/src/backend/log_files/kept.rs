@@ -6,13 +6,16 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use crate::backend::node_log;
+use crate::backend::node_log::{self, Marker};
 
 /// Ends a line of a log that the node had not finished. The whole line follows when it does.
 pub const UNFINISHED: &str = " [unfinished line]";
+/// Stands where a named file was removed or truncated, so that an unknown number of lines is missing.
+pub const LOST_FILE: Marker = Marker::LeftOut(0);
 
 const COPIES: &str = "logs";
-const UNREAD: &str = "unread-logs.txt";
+pub(super) const UNREAD: &str = "unread-logs.txt";
+pub(super) const UNSEARCHED: &str = "unsearched-logs.txt";
 /// The most of an unfinished line of the output that is repeated.
 const REPEATED_BYTES_MAX: u64 = 8 << 10;
 
@@ -47,8 +50,13 @@ pub fn unread_reason(log: &Path) -> Option<String> {
     fs::read_to_string(log.with_file_name(UNREAD)).ok()
 }
 
-pub(super) fn set_unread(log: &Path, reason: Option<&str>) -> io::Result<()> {
-    let path = log.with_file_name(UNREAD);
+/// Why the node with this `log`, whose application names no file, could not be searched for others.
+pub fn unsearched_reason(log: &Path) -> Option<String> {
+    fs::read_to_string(log.with_file_name(UNSEARCHED)).ok()
+}
+
+pub(super) fn set_note(log: &Path, name: &str, reason: Option<&str>) -> io::Result<()> {
+    let path = log.with_file_name(name);
     match reason {
         Some(reason) => fs::write(path, &*readable::masked(reason)),
         None => node_log::remove(&path),

@@ -25,6 +25,7 @@ fn limited(config: DockerConfig) -> Backend {
 }
 
 contract_tests!(docker);
+contract_tests!(docker: a_named_log_file_is_a_part_of_the_log,);
 
 /// A supervisor replaces the entry point and the PID namespace of a node, which must not change its life.
 mod supervised {

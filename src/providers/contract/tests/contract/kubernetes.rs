@@ -17,6 +17,7 @@ fn kubernetes() -> Backend {
 }
 
 contract_tests!(kubernetes);
+contract_tests!(kubernetes: a_named_log_file_is_a_part_of_the_log,);
 
 #[tokio::test]
 async fn out_of_memory_is_reported() {

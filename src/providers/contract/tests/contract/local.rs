@@ -13,3 +13,4 @@ fn local() -> Backend {
 }
 
 contract_tests!(local);
+contract_tests!(local: a_named_log_file_is_a_part_of_the_log,);
