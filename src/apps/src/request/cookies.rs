@@ -15,8 +15,8 @@ use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
 use trellis_clock::Instant;
 use url::Url;
 
-use super::{Request, RequestKind};
-use crate::data::text::conceal_token;
+use super::{Request, RequestKind, answer::Received};
+use crate::data::text::{conceal_token, is_token};
 
 /// As in RFC 6265, 6.1.
 const COOKIES_MAX: usize = 3_000;
@@ -126,6 +126,14 @@ pub(crate) fn cookies_in(headers: &HeaderMap) -> impl Iterator<Item = Cookie<'_>
 
 pub(crate) fn conceal_cookies(headers: &HeaderMap) {
     cookies_in(headers).for_each(|it| conceal_token(it.value_trimmed()));
+}
+
+/// The values of the cookies that a response sets, and also has in its body, which a message may quote.
+pub(crate) fn quoted_cookies(received: &Received) -> Vec<String> {
+    cookies_in(&received.headers)
+        .map(|cookie| cookie.value_trimmed().to_owned())
+        .filter(|value| is_token(value) && received.answer.text.contains(value))
+        .collect()
 }
 
 fn lifetime(cookie: &Cookie<'_>) -> Duration {

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     data::text::BYTES_MAX,
-    request::{Request, answer::Received},
+    request::{Request, answer::Received, cookies::quoted_cookies},
 };
 
 /// How a request travels.
@@ -100,6 +100,12 @@ impl NodeClient {
             );
             received.location = redirect::location(url, status, &headers);
             received.headers = headers;
+            // Load may get a new cookie with each response, so it masks only its own messages.
+            if !matches!(route.resend, Resend::AsLoad) {
+                for cookie in quoted_cookies(&received) {
+                    readable::conceal(&cookie);
+                }
+            }
             return Ok(received);
         }
     }

@@ -18,6 +18,7 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
+        cookies::quoted_cookies,
     },
 };
 
@@ -125,6 +126,19 @@ impl Unread<'_> {
     /// # Errors
     /// A success with broken JSON, or on which the filter does not begin `within` this time, fails, or gives `false`, `null` or nothing.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
+        let cookies = quoted_cookies(&self.received);
+        let mut result = self.judged(within).await;
+        if let Ok(Answer { text, .. }) | Err(RequestError::Filter { problem: text, .. }) =
+            &mut result
+        {
+            for cookie in cookies {
+                *text = text.replace(&cookie, "***");
+            }
+        }
+        result
+    }
+
+    async fn judged(self, within: Duration) -> Result<Answer, RequestError> {
         let mut received = self.received;
         if let Some(expected) = self.request.expected {
             let is_success = received.answer.status == expected;
