@@ -2,7 +2,9 @@
 
 use cucumber::{then, when};
 use trellis_scenario::Transfers;
-use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
+use trellis_sessions::{
+    __private::require_complete_power_losses, StepError, StepResult, chain::ChainFeature,
+};
 
 use super::wallets::Wallets;
 use crate::{
@@ -60,5 +62,7 @@ async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) 
 /// Waits until each transaction that was ever final for any node is on the chain of every running node, and their final blocks are on one chain. Nothing is submitted again. A transaction must have become final, and after faults one before a fault, and one in a block from after the last.
 #[then(expr = "every node has every final transaction within {duration}")]
 async fn finals_are_everywhere(world: &mut TrellisWorld, within: Within) -> Verdict {
-    world.passed(world.chain()?.confirm_finals_everywhere(*within).await?)
+    let evidence = world.chain()?.confirm_finals_everywhere(*within).await?;
+    require_complete_power_losses(world.cluster()?)?;
+    world.passed(evidence)
 }
