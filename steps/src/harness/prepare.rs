@@ -267,7 +267,7 @@ impl Harness {
             suite.budget
         ));
         if let Some(cluster) = &options.against {
-            screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail"));
+            screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail; its logs are not checked for alarms"));
         }
         if let Some(variant) = default.filter(|it| it.sources().len() > 1)
             && options.run.app.is_none()

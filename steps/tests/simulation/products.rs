@@ -176,6 +176,49 @@ fn no_fault_excuses_a_failed_request() {
 }
 
 #[test]
+fn a_fault_between_two_requests_is_named() {
+    let load = "When I keep sending GET /items 1 times a second to the proxy node";
+    let fault = "And I pause NODE_1\nAnd I resume NODE_1";
+    check(
+        &[load, WAIT, fault, WAIT, NONE_FAILED],
+        Pass,
+        "raise the rate",
+    );
+}
+
+#[test]
+fn only_a_wait_for_one_node_leaves_an_answer() {
+    for (nodes, expected) in [
+        ("the proxy node", Violation),
+        ("NODE_1", Pass),
+        ("every node", Mistake),
+    ] {
+        let wait = format!("Then {nodes} answers GET /items with status >= 200 within 2 seconds");
+        check(
+            &[BREAK, &wait, "And the answer has status = 200"],
+            expected,
+            "",
+        );
+    }
+}
+
+#[test]
+fn a_failure_of_load_or_of_a_wait_quotes_no_cookie() {
+    let load = format!("{LOAD}\n{WAIT}\n{NONE_FAILED}");
+    let wait = "Then NODE_3 answers GET /items with 200 within 2 seconds";
+    for (steps, cookie) in [(&*load, "s3ssion-of-load"), (wait, "s3ssion-of-wait")] {
+        let response = Response::new(500, format!("bad session {cookie}"))
+            .with_header("Set-Cookie", format!("id={cookie}"));
+        let outcome = check_with(response, &[BREAK, steps], Violation, "bad session");
+        assert!(
+            !readable::masked(&outcome.message).contains(cookie),
+            "{}",
+            outcome.message
+        );
+    }
+}
+
+#[test]
 fn a_claim_of_no_failure_awaits_open_requests_and_needs_each_target() {
     let late = |status| Response::new(status, "").after(Duration::from_secs(5));
     let steps = [LOAD, BREAK, WAIT, NONE_FAILED];

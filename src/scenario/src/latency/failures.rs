@@ -6,7 +6,7 @@ use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use trellis_domain::{Evidence, VerdictKind};
 
-use super::{LATENCY_MAX, State, Tally, expectation::unasked_target};
+use super::{LATENCY_MAX, State, Tally, expectation::unasked_target, micros};
 use crate::{Context, Expectation, StepError, StepResult};
 
 /// Each of the [`Requests`](crate::Requests) has succeeded. No fault excuses a failure.
@@ -45,12 +45,33 @@ impl NoFailedRequest {
         let answers = tally.nodes.iter().map(|node| (&node.name, node.answered()));
         let evidence = Evidence::of_answers(answers, tally.duration);
         let evidence = evidence.map_err(|_| StepError::inconclusive("no request was sent"))?;
+        note_missed_faults(context, &tally);
         match unasked_target(context, &evidence) {
             Some(node) => Err(StepError::inconclusive(format!(
                 "{node} has had no request yet; let the load run longer"
             ))),
             None => Ok(context.cluster.with_left_out(evidence)),
         }
+    }
+}
+
+/// A fault that fits between two requests may have met none.
+fn note_missed_faults(context: &Context, tally: &Tally) {
+    let cluster = &context.cluster;
+    let duration_us = micros(tally.duration);
+    let interval_us = duration_us / tally.due().max(1);
+    let now_us = cluster.timeline().now_us();
+    let view = cluster.timeline().view();
+    let mut faults = view.during(now_us.saturating_sub(duration_us), now_us);
+    if let Some(fault) = faults.find(|it| {
+        it.end_us
+            .is_some_and(|end_us| end_us < it.begin_us + interval_us)
+    }) {
+        let note = format!(
+            "the {fault} was shorter than the time between two requests; raise the rate to test it"
+        );
+        cluster.progress().note(&format!("note: {note}"));
+        cluster.journal().note(note);
     }
 }
 

@@ -224,7 +224,7 @@ impl Sender {
         let reason = if has_targets {
             format!("{IN_FLIGHT_MAX} requests are not answered yet, which is the limit of Trellis")
         } else {
-            "no node is running".to_owned()
+            "no node is running that could take it".to_owned()
         };
         let due = self.schedule.take(backlog);
         (self.job.latencies).enter_unsent(backlog, due, reason.clone());

@@ -106,7 +106,7 @@ pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<Arc<Res
 }
 
 pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
-    let missing = "there is no answer yet; send a request or run a command before, or await one with `the answer arrives`";
+    let missing = "there is no answer yet; send a request to one node or run a command before, or await one with `the answer arrives`";
     let last = world.extension::<LastAnswer>();
     last.and_then(|it| it.response.clone())
         .ok_or_else(|| StepError::mistake(missing))

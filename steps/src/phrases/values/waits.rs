@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::{gherkin::Step, then};
-use trellis_apps::{__private::claim_of_responses, Claim, Request, Variables};
+use trellis_apps::{__private::claim_of_responses, Claim, Quantifier, Request, Variables};
 use trellis_clock::Instant;
 
 use super::{
@@ -105,6 +105,7 @@ pub(super) async fn await_response(
     within: Duration,
 ) -> Verdict {
     let quantifier = nodes.resolve(world).await?;
+    let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
     let condition = condition_of(world, &condition.to_string())?;
     let (claim, expectation) = claim_of_responses(
@@ -126,8 +127,11 @@ pub(super) async fn await_response(
             begun.elapsed(),
             Some(&response),
         );
-        keep_answer(world, response).await;
-        require_reading_before_absence(world);
+        // Of several nodes, a later step would judge whichever has responded last.
+        if is_one_node {
+            keep_answer(world, response).await;
+            require_reading_before_absence(world);
+        }
     }
     Ok(passed)
 }
