@@ -4,7 +4,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use futures::{StreamExt as _, stream};
@@ -40,6 +40,7 @@ struct Node {
     /// Its data folder, unless it is a service that has none.
     data: OnceLock<PathBuf>,
     log_files: LogFiles,
+    placed: SystemTime,
 }
 
 /// The command and files for the next start.
@@ -109,6 +110,7 @@ impl ContainerControl {
             backend,
             config: Mutex::default(),
             data: OnceLock::new(),
+            placed: SystemTime::now(),
             log_files: LogFiles::new(log, Selection::default()),
         })
     }
@@ -147,7 +149,10 @@ impl Node {
     }
 
     fn files(&self) -> ContainerFiles {
-        ContainerFiles(Arc::clone(&self.backend))
+        ContainerFiles {
+            node: Arc::clone(&self.backend),
+            placed: self.placed,
+        }
     }
 
     /// A download takes time, so unnamed files alone are read only on request.

@@ -37,6 +37,11 @@ pub trait FileSource: Send + Sync {
     /// The regular files of `search` that `selection` accepts. A missing path has none.
     async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>>;
 
+    /// The files and folders outside that of `selection` in which the node may have unnamed logs.
+    async fn other_places(&self, _selection: &Selection) -> io::Result<Vec<PathBuf>> {
+        Ok(Vec::new())
+    }
+
     /// Whether the node has ended, for a backend that does not call [`LogFiles::finish`] then.
     fn has_ended(&self) -> bool {
         false
@@ -146,7 +151,17 @@ async fn find(
     look: Look,
 ) -> io::Result<Vec<FoundFile>> {
     let mut found = Vec::new();
-    for search in selection.searches(look != Look::Named) {
+    let mut searches = selection.searches(look != Look::Named);
+    if look != Look::Named {
+        searches.extend(
+            source
+                .other_places(selection)
+                .await?
+                .into_iter()
+                .map(Search::for_unnamed),
+        );
+    }
+    for search in searches {
         found.extend(source.find(search, Arc::clone(selection)).await?);
     }
     found.sort_by(|a, b| a.path.cmp(&b.path));

@@ -66,6 +66,16 @@ pub trait NodeProcess: Send + Sync {
         Err("its backend cannot read the files of a node".into())
     }
 
+    /// The paths that the node has added or changed outside its volumes, as far as the backend can tell.
+    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
+        Ok(Vec::new())
+    }
+
+    /// The mount points of the volumes and folders that the node can write to.
+    async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
+        Ok(Vec::new())
+    }
+
     /// Returns `false` if the node has ended, although [`NodeRun`] does not know that yet.
     async fn is_alive(&self) -> bool {
         true

@@ -351,6 +351,34 @@ impl NodeProcess for Container {
         Ok(())
     }
 
+    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
+        let changes = match self.docker.container_changes(&self.name).await {
+            Err(error) if is_missing(&error) => None,
+            listed => listed.map_err(failed(format!("cannot list the changed files of {self}")))?,
+        };
+        Ok(changes
+            .into_iter()
+            .flatten()
+            .map(|it| it.path.into())
+            .collect())
+    }
+
+    async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
+        let found = self
+            .inspect()
+            .await
+            .map_err(failed(format!("cannot list the volumes of {self}")))?;
+        let volumes = found
+            .mounts
+            .into_iter()
+            .flatten()
+            .filter(|it| it.rw == Some(true));
+        Ok(volumes
+            .filter_map(|it| it.destination)
+            .map(PathBuf::from)
+            .collect())
+    }
+
     async fn own_stop_grace(&self) -> Option<Duration> {
         stop_grace(&self.inspect().await.ok()?)
     }

@@ -3,7 +3,7 @@
 use std::{
     fs::File,
     io::{self, Seek as _},
-    path::Path,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -13,18 +13,21 @@ use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
 use trellis_clock::timeout;
 
 use super::{FileSource, FoundFile, Search, Selection};
-use crate::{backend::ContainerNode, in_one_line};
+use crate::{DynError, backend::ContainerNode, in_one_line};
 
 const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
 
-pub(crate) struct ContainerFiles(pub(crate) Arc<dyn ContainerNode>);
+pub(crate) struct ContainerFiles {
+    pub(crate) node: Arc<dyn ContainerNode>,
+    pub(crate) placed: SystemTime,
+}
 
 #[async_trait]
 impl FileSource for ContainerFiles {
     async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
         let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
         let download = self
-            .0
+            .node
             .process()
             .download(&search.path, &search.names, &mut archive);
         let Ok(downloaded) = timeout(DOWNLOADED_WITHIN, download).await else {
@@ -33,15 +36,43 @@ impl FileSource for ContainerFiles {
                 "{path} was not downloaded within {DOWNLOADED_WITHIN:?}"
             )));
         };
-        downloaded.map_err(|error| io::Error::other(in_one_line(&*error)))?;
+        downloaded.map_err(|error| failed(&error))?;
         archive.flush().await?;
         let archive = archive.into_std().await;
-        spawn_blocking(move || entries(archive, &search.path, &selection)).await?
+        // An archive has times in whole seconds.
+        let placed = self.placed - Duration::from_secs(1);
+        spawn_blocking(move || {
+            let mut found = entries(archive, &search.path, &selection)?;
+            // A service may mount a folder with the logs of earlier runs.
+            if selection.searched.is_none() {
+                found.retain(|file| file.modified >= placed || selection.names(&file.path));
+            }
+            Ok(found)
+        })
+        .await?
+    }
+
+    async fn other_places(&self, selection: &Selection) -> io::Result<Vec<PathBuf>> {
+        let process = self.node.process();
+        let mut places = process
+            .changed_paths()
+            .await
+            .map_err(|error| failed(&error))?;
+        places.retain(|path| selection.may_accept(path));
+        // A service of Compose has no data folder of ours.
+        if selection.searched.is_none() {
+            places.extend(process.volumes().await.map_err(|error| failed(&error))?);
+        }
+        Ok(places)
     }
 
     fn has_ended(&self) -> bool {
-        !self.0.process().run().is_running()
+        !self.node.process().run().is_running()
     }
+}
+
+fn failed(error: &DynError) -> io::Error {
+    io::Error::other(in_one_line(&**error))
 }
 
 /// The log files in the `archive` of the file or folder `root`. Blocks.

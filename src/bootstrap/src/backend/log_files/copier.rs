@@ -170,7 +170,7 @@ impl Copier {
                 }
                 // It may be among the files that were not searched.
                 None if look == Look::Named && !self.selection.names(&cursor.path) => {
-                    self.cursors.push(cursor)
+                    self.cursors.push(cursor);
                 }
                 None => {}
             }

@@ -11,7 +11,7 @@ use super::FoundFile;
 pub struct Selection {
     /// The base of relative names.
     home: PathBuf,
-    searched: Option<PathBuf>,
+    pub(super) searched: Option<PathBuf>,
     named: Vec<Pattern>,
     ignored: Vec<Pattern>,
 }
@@ -90,15 +90,21 @@ impl Selection {
 
     pub(super) fn searches(&self, with_unnamed: bool) -> Vec<Search> {
         let searched = self.searched.clone().filter(|_| with_unnamed);
-        let unnamed = searched.map(|path| Search {
-            path,
-            names: ["*.log", "*.log.*", "*.err"].map(str::to_owned).into(),
-        });
+        let unnamed = searched.map(Search::for_unnamed);
         self.named
             .iter()
             .map(Pattern::search)
             .chain(unnamed)
             .collect()
+    }
+}
+
+impl Search {
+    pub(super) fn for_unnamed(path: PathBuf) -> Self {
+        Self {
+            path,
+            names: ["*.log", "*.log.*", "*.err"].map(str::to_owned).into(),
+        }
     }
 }
 
