@@ -369,3 +369,16 @@ fn requests_in_the_background_are_awaited_in_their_order() {
         );
     }
 }
+
+#[test]
+fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
+    let steps = format!("{READ_CART}\nAnd I send noted to NODE_1\nThen the answer has / = false");
+    for (name, verdict, text) in [
+        ("note", Violation, "it is true"),
+        ("ntoe", Mistake, "did you mean"),
+        ("customer", Pass, ""),
+    ] {
+        let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
+        check(&app, &steps, verdict, text);
+    }
+}

@@ -48,12 +48,31 @@ pub fn with_recorded(
             Err(problem) => result = Err(problem),
         });
         if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
+            check_spelling(filter.code(), recorded)?;
             let code = data::fill_json(&insert_recorded(filter.code(), recorded, true)?);
             form.filter = Some(Arc::new(Filter::new(&code)?));
         }
         form.text = data::fill_text(&insert_recorded(&form.text, &used, true)?);
         result
     })
+}
+
+/// Braces in a filter may be plain text. A name in them that resembles a recorded one is not, and would let a claim of absence pass.
+fn check_spelling(code: &str, recorded: &BTreeMap<String, Value>) -> Result<(), String> {
+    let names = recorded::TAG
+        .find_iter(code)
+        .flat_map(|tag| recorded::names_in(tag.as_str()));
+    for name in names.filter(|it| !recorded.contains_key(it)) {
+        if let Some(similar) = recorded
+            .keys()
+            .find(|it| strsim::osa_distance(it, &name) <= name.len().div_ceil(3))
+        {
+            return Err(format!(
+                "the filter uses {name:?}, which no step has recorded; did you mean {similar:?}?"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// `request` with the cookies of `jar`, which also gets those of its responses.
