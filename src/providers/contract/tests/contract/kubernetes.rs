@@ -142,8 +142,9 @@ async fn only_runs_without_a_heartbeat_are_stale() {
 fn a_cluster_on_another_machine_is_refused_with_advice() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("kubeconfig");
+    // With this proxy, nothing leaves the machine even if the refusal breaks.
     let config = r#"
-clusters: [{ name: far, cluster: { server: "https://192.0.2.1:6443" } }]
+clusters: [{ name: far, cluster: { server: "https://192.0.2.1:6443", proxy-url: "http://127.0.0.1:0" } }]
 users: [{ name: me, user: { token: x } }]
 contexts: [{ name: production, context: { cluster: far, user: me } }]
 current-context: production
