@@ -52,7 +52,7 @@ async fn answer_within(
     await_claim(world, &values, claim.among(kind), *within).await
 }
 
-/// Polls until the responses of this many nodes meet the condition, and keeps the last such response for `the answer has`. The request is a GET, a HEAD, `rpc`, or one that the application file names. For example `NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds`.
+/// Polls until the responses of this many nodes meet the condition. If the step names one node, that response is kept for `the answer has`. The request is a GET, a HEAD, `rpc`, or one that the application file names. For example `NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds`.
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}")]
 async fn answer_meets(
     world: &mut TrellisWorld,
@@ -95,7 +95,7 @@ async fn answer_to_body_meets(
     .await
 }
 
-/// Waits until the responses of `nodes` meet `condition`. The last one that does becomes the last answer.
+/// Waits until the responses of `nodes` meet `condition`. That of a single node becomes the last answer.
 pub(super) async fn await_response(
     world: &mut TrellisWorld,
     nodes: &NodesRef,
