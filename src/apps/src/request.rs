@@ -277,16 +277,15 @@ impl Request {
     pub fn with_body(self, text: impl Into<String>) -> Self {
         let text = Some(text.into());
         self.changed(|it| match &mut it.kind {
-            RequestKind::Http { body, .. } => match &mut it.rpc {
-                Some(call) => {
+            RequestKind::Http { body, .. } => {
+                if let Some(call) = &mut it.rpc {
                     call.params.clone_from(&text);
                     *body = Some(call.body());
-                }
-                None => {
+                } else {
                     body.clone_from(&text);
                     it.payload = None;
                 }
-            },
+            }
             RequestKind::Command(_) => it.input.clone_from(&text),
             RequestKind::Driver(_) => {}
         })

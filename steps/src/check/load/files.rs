@@ -82,7 +82,7 @@ impl Selection {
                 match files.get_mut(&file) {
                     // Selecting the whole file overrides selected lines.
                     Some(known) if known.lines.is_empty() || lines.is_empty() => {
-                        known.lines.clear()
+                        known.lines.clear();
                     }
                     Some(known) => known.lines.extend(&lines),
                     None => {

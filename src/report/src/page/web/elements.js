@@ -1,5 +1,5 @@
 // Builds elements, and formats values. All text enters the page here, and never as markup.
-/* exported html, svg, fill, visible, statusLabel, statusIcon, duration, offset, shortened, byName, colours, address, STATUSES */
+/* exported html, svg, fill, visible, statusLabel, statusIcon, duration, offset, shortened, byName, withKind, colours, address, STATUSES */
 'use strict';
 
 /** @typedef {Node | string | false | null | undefined} Child */
