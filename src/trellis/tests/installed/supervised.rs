@@ -5,7 +5,7 @@
 use std::fs;
 
 use test_support::{
-    machine::{has_etcd, has_namespaces},
+    machine::{has, has_etcd, has_namespaces},
     trellis_command::{TrellisCommand, is_alive},
 };
 
@@ -114,6 +114,9 @@ fn a_write_that_cannot_be_undone_makes_a_claim_about_losses_inconclusive() {
 
 #[test]
 fn a_refused_call_is_named_in_a_failure_and_in_a_pass() {
+    if !has(&["perl", "--version"], "apt-get install perl-base") {
+        return;
+    }
     let refused = "Trellis refused its calls of io_setup";
     let steps = "Given a cluster of 1 node\nWhen I cut the power of NODE_1";
     for (reaction, code, before) in [("exit 7", 1, "exit code 7;"), ("true", 0, "note: NODE_1:")] {
