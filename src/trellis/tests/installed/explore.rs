@@ -33,7 +33,11 @@ fn random_cuts_from_the_database_find_the_bug_of_the_web_example() {
         .call(&[&explore[..], &limits].concat())
         .assert(1, &["no cart was ordered twice: expected"]);
     let feature = fs::read_to_string(trellis.path("searches/web-shrunk.feature")).unwrap();
-    assert!(feature.contains("I cut the link from DB"), "{feature}");
+    assert!(
+        feature.contains(r#"I cut the link from "DB""#)
+            && feature.contains("in its step `the answer is"),
+        "{feature}"
+    );
     trellis.ok(&["test", "searches/web-shrunk.feature", "--app", "web-fixed"]);
 }
 

@@ -147,8 +147,14 @@ impl Record {
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
                     let kind = if template.has_step(&step.text) {
-                        let error = beginning(&step.error.unwrap_or_default());
-                        format!("`{}` fails: {error}", step.text)
+                        let error = step.error.unwrap_or_default();
+                        // An own phrase begins all of its errors with its words, and names its failed step below.
+                        let inner = error.lines().rfind(|it| it.starts_with("in its step `"));
+                        format!(
+                            "`{}` fails: {}",
+                            step.text,
+                            beginning(inner.unwrap_or(&error))
+                        )
                     } else if step.text.starts_with("I start ") {
                         "a node does not start again".to_owned()
                     } else {
