@@ -8,6 +8,7 @@
 //! | `shop` | claims about the effects of steps |
 //!
 //! `TRELLIS_TEST_WORLDS` sets the number of worlds, and `TRELLIS_TEST_WORLD` repeats one, with its events.
+//! With a number, each verdict is printed, so that two versions of the code can be compared.
 
 mod bodies;
 mod nodes;
@@ -145,6 +146,9 @@ fn each_world_gets_its_verdict() {
         let verdict = played.outcome.verdict;
         if count == 1 {
             println!("{}", played.outcome.events.join("\n"));
+        }
+        if count != WORLDS {
+            println!("world {seed}: {verdict:?}");
         }
         if !played.accepted.contains(&verdict) {
             println!("TRELLIS_TEST_WORLD={seed}: {played}");
