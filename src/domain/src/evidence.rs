@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use readable::__private::abridged;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -114,7 +115,7 @@ impl Evidence {
 impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plural = if self.samples() == 1 { "" } else { "s" };
-        let sources = listed(self.sources.iter().cloned());
+        let sources = abridged(&self.sources, ", ", SHOWN_NAMES_MAX);
         let seconds = self.duration().as_secs_f64();
         write!(
             f,
@@ -126,16 +127,8 @@ impl fmt::Display for Evidence {
         }
         let left_out = self.left_out.iter();
         let left_out = left_out.map(|(node, reason)| format!("{node} ({reason})"));
-        write!(f, "; left out: {}", listed(left_out))
-    }
-}
-
-fn listed(names: impl ExactSizeIterator<Item = String>) -> String {
-    let more = names.len().saturating_sub(SHOWN_NAMES_MAX);
-    let shown = names.take(SHOWN_NAMES_MAX).collect::<Vec<_>>().join(", ");
-    match more {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
+        let left_out = abridged(left_out, ", ", SHOWN_NAMES_MAX);
+        write!(f, "; left out: {left_out}")
     }
 }
 

@@ -4,6 +4,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures::FutureExt;
+use readable::__private::panic_text;
 use tokio::{
     select,
     time::{Instant, sleep},
@@ -17,7 +18,7 @@ use crate::{
     observer::Observer,
     shared::{Shared, SharedOf},
     source::{DynError, SourceProvider},
-    status::{CycleFailure, CyclePhase, FailureKind, StopReason, panic_message},
+    status::{CycleFailure, CyclePhase, FailureKind, StopReason},
 };
 
 /// The observer, its state and the loop that polls it.
@@ -155,7 +156,7 @@ where
 
 fn panicked(panic: &(dyn std::any::Any + Send)) -> FailureKind {
     FailureKind::Panicked {
-        message: panic_message(panic),
+        message: panic_text(panic).to_owned(),
     }
 }
 

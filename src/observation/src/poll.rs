@@ -3,13 +3,13 @@
 use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use readable::__private::panic_text;
 use thiserror::Error;
 use trellis_clock::timeout;
 
 use crate::{
     health::Request,
     source::{DynError, ObservedSource},
-    status::panic_message,
 };
 
 /// The result of polling one source.
@@ -112,7 +112,7 @@ async fn poll_source<T, E: Into<DynError>>(
         }),
         Ok(Err(_elapsed)) => Err(SourcePollError::TimedOut { within }),
         Err(panic) => Err(SourcePollError::Panicked {
-            message: panic_message(panic.as_ref()),
+            message: panic_text(panic.as_ref()).to_owned(),
         }),
     };
     request.end(result.as_ref().err());

@@ -1,6 +1,6 @@
 //! Prints errors with their causes, and with advice for "too many open files".
 
-use std::{error::Error, io};
+use std::{any::Any, error::Error, io};
 
 use rustix::{
     io::Errno,
@@ -27,6 +27,13 @@ pub fn with_causes(error: &(dyn Error + 'static), separator: &str) -> String {
         cause = error.source();
     }
     crate::text(&shown).into_owned()
+}
+
+/// The message of a panic that was caught.
+pub fn panic_text(panic: &(dyn Any + Send)) -> &str {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    let literal = panic.downcast_ref::<&str>().copied();
+    formatted.or(literal).unwrap_or("a panic without a message")
 }
 
 /// The message of one error, without its causes.

@@ -8,6 +8,7 @@
 //! - [`conceal`] registers a secret, and [`masked`] removes it where output leaves the process.
 
 mod error;
+mod lists;
 mod node_url;
 mod secrets;
 mod text;
@@ -20,3 +21,10 @@ pub use secrets::{conceal, mask, mask_json, masked};
 pub use text::{json, line, text};
 pub use time::rounded;
 pub use workflow::{is_github_actions, without_workflow_commands};
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::error::panic_text;
+    pub use crate::lists::{abridged, counted, joined};
+}

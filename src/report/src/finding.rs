@@ -2,6 +2,7 @@
 
 use std::{fmt, time::Duration};
 
+use readable::__private::abridged;
 use serde::{Deserialize, Serialize};
 
 use crate::OperationRecord;
@@ -61,11 +62,11 @@ impl Finding {
         };
         let leaders = match &self.leaders[..] {
             [] => String::new(),
-            leaders => format!("; led by {}", listed(leaders, ", then ")),
+            leaders => format!("; led by {}", abridged(leaders, ", then ", NAMED_MAX)),
         };
         match &self.faults[..] {
             [] => format!("no fault {span}{leaders}"),
-            faults => format!("{span}: {}{leaders}", listed(faults, ", ")),
+            faults => format!("{span}: {}{leaders}", abridged(faults, ", ", NAMED_MAX)),
         }
     }
 }
@@ -79,15 +80,4 @@ impl fmt::Display for FaultFact {
             None => write!(f, "{} (from {begin:.1} s on)", self.name),
         }
     }
-}
-
-fn listed(items: &[impl ToString], separator: &str) -> String {
-    let rest = (items.len() > NAMED_MAX).then(|| format!("{} more", items.len() - NAMED_MAX));
-    items
-        .iter()
-        .take(NAMED_MAX)
-        .map(ToString::to_string)
-        .chain(rest)
-        .collect::<Vec<_>>()
-        .join(separator)
 }

@@ -150,11 +150,10 @@ impl Drop for StepError {
 
 /// The error of a step function whose `panic` this thread has just caught.
 pub fn error_of_panic(panic: &(dyn Any + Send)) -> StepError {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+    let text = readable::__private::panic_text(panic);
     match UNWOUND.take() {
-        Some((unwound, kind)) if text == Some(&unwound) => StepError::of(kind, unwound),
-        _ => StepError::new(text.unwrap_or("a panic without a message")),
+        Some((unwound, kind)) if text == unwound => StepError::of(kind, unwound),
+        _ => StepError::new(text),
     }
 }
 

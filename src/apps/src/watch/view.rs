@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
+use readable::__private::joined;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 
@@ -213,11 +214,8 @@ impl ValuesView {
         }
         let mut text = String::new();
         for (name, node) in &self.nodes {
-            let description: Vec<String> = readings
-                .iter()
-                .map(|reading| node.description(reading))
-                .collect();
-            let _ = write!(text, "\n  {name}: {}", description.join(", "));
+            let description = readings.iter().map(|reading| node.description(reading));
+            let _ = write!(text, "\n  {name}: {}", joined(description, ", "));
         }
         text
     }

@@ -2,6 +2,7 @@
 
 use std::{fmt::Write as _, path::PathBuf, sync::Arc};
 
+use readable::__private::abridged;
 use trellis_domain::Operation;
 use trellis_supervisor::{Loss, Scope, Supervisor, SupervisorError, Syncs, Undone};
 
@@ -114,8 +115,5 @@ fn describe(undone: &Undone) -> String {
 }
 
 pub(crate) fn names<'a>(paths: impl ExactSizeIterator<Item = &'a PathBuf>) -> String {
-    let more = paths.len().saturating_sub(SHOWN_MAX);
-    let names = paths.take(SHOWN_MAX).map(|it| it.display().to_string());
-    let more = (more > 0).then(|| format!("{more} more"));
-    names.chain(more).collect::<Vec<_>>().join(", ")
+    abridged(paths.map(|it| it.display()), ", ", SHOWN_MAX)
 }

@@ -73,12 +73,9 @@ const NAMED_MAX: usize = 10;
 
 /// A list of names for a message: `node-1, node-2`, or the first ten with `and 9990 more`.
 pub fn in_short<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
-    let mut names = names.into_iter();
-    let named: Vec<&str> = names.by_ref().take(NAMED_MAX).map(String::as_str).collect();
-    match (named.is_empty(), names.count()) {
-        (true, _) => "none".to_owned(),
-        (false, 0) => named.join(", "),
-        (false, more) => format!("{} and {more} more", named.join(", ")),
+    match readable::__private::abridged(names, ", ", NAMED_MAX) {
+        listed if listed.is_empty() => "none".to_owned(),
+        listed => listed,
     }
 }
 

@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use readable::__private::joined;
 use trellis_bootstrap::{Damage, DynError, FilePattern};
 
 use crate::files::{At as _, FileError, remove_contents};
@@ -105,11 +106,9 @@ fn matching(mut files: Vec<DataFile>, pattern: &FilePattern) -> Result<Vec<DataF
     if files.is_empty() {
         return Err(NO_FILES.into());
     }
-    let names = files
-        .iter()
-        .take(SHOWN_MAX)
-        .map(|it| it.name.display().to_string());
-    let (names, count) = (names.collect::<Vec<_>>().join(", "), files.len());
+    let count = files.len();
+    let names = files.iter().map(|it| it.name.display());
+    let names = joined(names.take(SHOWN_MAX), ", ");
     files.retain(|file| pattern.matches(&file.name));
     if files.is_empty() {
         let text = format!("none of its {count} files matches {pattern}; they include {names}");

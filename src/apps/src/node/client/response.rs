@@ -4,6 +4,7 @@ use std::{future::ready, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
 use node_http::{__private::opened, Connections};
+use readable::__private::joined;
 use serde_json::{Map, Value};
 use trellis_clock::timeout;
 
@@ -205,13 +206,7 @@ impl Response {
     /// The names in a section, for a message that must show no value.
     pub fn names_in(&self, section: Section) -> String {
         let whole = self.whole(section);
-        let names: Vec<&str> = whole
-            .as_object()
-            .into_iter()
-            .flat_map(Map::keys)
-            .map(String::as_str)
-            .collect();
-        names.join(", ")
+        joined(whole.as_object().into_iter().flat_map(Map::keys), ", ")
     }
 
     /// The part that `value` refers to.

@@ -13,6 +13,7 @@ use axum::{
     Json,
     response::{IntoResponse as _, Response},
 };
+use readable::__private::panic_text;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -139,9 +140,7 @@ async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, String> {
                 Err(panic) => Poll::Ready(Err(panic)),
             },
         );
-    caught.await.map_err(|panic| {
-        let text = panic.downcast_ref::<&str>().copied();
-        let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-        format!("panic: {}", text.unwrap_or("no message"))
-    })
+    caught
+        .await
+        .map_err(|panic| format!("panic: {}", panic_text(&*panic)))
 }
