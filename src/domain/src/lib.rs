@@ -8,6 +8,7 @@ mod capability;
 mod context;
 mod endpoint;
 mod evidence;
+mod impact;
 mod invariant;
 mod inventory;
 mod kind;
@@ -44,3 +45,9 @@ pub use sources::{
     AttachSpec, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec, SourcesError, start_waves,
 };
 pub use verdict::VerdictKind;
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::impact::Impact;
+}

@@ -57,15 +57,16 @@ impl<'a> Excuses<'a> {
             .find(|it| it.excuses(node, symptom) && !self.spares(it, node, u64::MAX))
     }
 
+    /// The members that may fail their clients until this open `fault` ends.
+    pub fn excused_by(self, fault: &FaultPeriod) -> impl Iterator<Item = &'a NodeName> {
+        let names = self.0.members().map(|it| &it.name);
+        let victims = names.filter(|it| fault.excuses(it, Symptom::Failure));
+        victims.filter(move |it| !self.spares(fault, it, u64::MAX))
+    }
+
     /// Whether `fault` excuses `symptom` on any node.
     pub fn are_given_by(fault: &FaultPeriod, symptom: Symptom) -> bool {
         row(fault.kind).0.contains(&symptom)
-    }
-
-    /// The members that have no such fault.
-    pub fn lacking(self, symptom: Symptom) -> impl Iterator<Item = &'a NodeName> {
-        let names = self.0.members().map(|it| &it.name);
-        names.filter(move |node| self.of(node, symptom).is_none())
     }
 
     /// Whether open faults leave more than half of the members able to serve.

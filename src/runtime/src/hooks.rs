@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError, Weak};
 
 use quick_async_trait::async_trait;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{__private::Impact, NodeName, Operation};
 
 use crate::Cluster;
 
@@ -28,9 +28,10 @@ impl Cluster {
         operation: Operation,
         node: &NodeName,
     ) -> Vec<Box<dyn Send>> {
+        let announced = Impact::of(operation).announced_as;
         let mut results = Vec::new();
         for hook in self.hooks() {
-            results.push(hook.before(operation, node).await);
+            results.push(hook.before(announced, node).await);
         }
         results
     }

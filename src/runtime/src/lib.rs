@@ -47,6 +47,7 @@ pub mod __private {
     pub use crate::{
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},
+        operations::require_all,
         run::dependency_as,
     };
 

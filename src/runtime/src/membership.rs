@@ -76,16 +76,14 @@ impl Cluster {
         name: &NodeName,
         change: impl Future<Output = Result<(), E>>,
     ) -> Result<(), E> {
-        let (permit, begun) = (
-            self.permit(name, Operation::ChangeMembership)?,
-            Instant::now(),
-        );
+        let permit = self.permit(name, Operation::ChangeMembership)?;
+        let begun = Instant::now();
         let name = permit.name();
         if self.is_removed(name) {
             let problem = "it was removed before";
             return Err(OperationError::pointless(format!("remove {name}"), problem).into());
         }
-        let _announced = self.announce(Operation::Stop, name).await;
+        let _announced = self.announce(permit.operation(), name).await;
         let set = |is_open| self.timeline().set(FaultKind::Removal, name, is_open);
         set(true);
         self.expect_crashes(permit.node(), true).await;

@@ -154,20 +154,7 @@ impl Cluster {
         F: Future<Output = Result<T, OperationError>>,
     {
         let run = |node: &NodeName| operation(self.clone(), node.clone());
-        let results = join_all(nodes.iter().map(run)).await;
-        let mut failures = Vec::new();
-        let mut values = Vec::with_capacity(results.len());
-        for result in results {
-            match result {
-                Ok(value) => values.push(value),
-                Err(failure) => failures.push(failure),
-            }
-        }
-        match failures.len() {
-            0 => Ok(values),
-            1 => Err(failures.remove(0)),
-            _ => Err(OperationError::Several(failures)),
-        }
+        require_all(join_all(nodes.iter().map(run)).await)
     }
 
     /// Saves the data folder of a stopped node as `label`.
@@ -312,5 +299,22 @@ impl Cluster {
             duration_us: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
             result: result.to_owned(),
         });
+    }
+}
+
+/// The values of `results`, or all of their failures.
+pub fn require_all<T>(results: Vec<Result<T, OperationError>>) -> Result<Vec<T>, OperationError> {
+    let mut failures = Vec::new();
+    let mut values = Vec::with_capacity(results.len());
+    for result in results {
+        match result {
+            Ok(value) => values.push(value),
+            Err(failure) => failures.push(failure),
+        }
+    }
+    match failures.len() {
+        0 => Ok(values),
+        1 => Err(failures.remove(0)),
+        _ => Err(OperationError::Several(failures)),
     }
 }

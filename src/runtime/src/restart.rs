@@ -23,10 +23,8 @@ impl Cluster {
         let name = permit.name();
         let (instance, took) = if self.prepare_start(permit).await? {
             let _announced = self.announce(permit.operation(), name).await;
-            let (begun, failed) = (
-                Instant::now(),
-                OperationError::bootstrap(permit.operation(), name),
-            );
+            let begun = Instant::now();
+            let failed = OperationError::bootstrap(permit.operation(), name);
             let instance = self.fleet(permit)?.relaunch(name).await.map_err(failed)?;
             (instance, begun.elapsed())
         } else {

@@ -135,11 +135,7 @@ impl Tasks {
 
 /// The message of a panic that was caught.
 pub fn panic_message(panic: &(dyn Any + Send)) -> String {
-    panic
-        .downcast_ref::<String>()
-        .cloned()
-        .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()))
-        .unwrap_or_else(|| "no message".to_owned())
+    readable::__private::panic_text(panic).to_owned()
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration, time::Instant};
 use tokio::sync::watch;
 use trellis_bootstrap::SharedInventory;
 use trellis_clock::Epoch;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{__private::Impact, NodeName, Operation};
 use trellis_network::NetworkFault;
 use trellis_report::{Fact, Finding};
 
@@ -112,15 +112,16 @@ impl Timeline {
 
     /// Opens the fault that `operation` causes, if any: a node refuses requests long before its stop is complete.
     pub(crate) fn begin(&self, operation: Operation, node: &NodeName) -> Injection<'_> {
-        let kind = match operation {
-            Operation::Stop | Operation::Kill => Some(FaultKind::Downtime),
-            Operation::Pause => Some(FaultKind::Pause),
-            _ => None,
+        let impact = Impact::of(operation);
+        let kind = if impact.takes_down() {
+            Some(FaultKind::Downtime)
+        } else {
+            impact.silences().then_some(FaultKind::Pause)
         };
         let announce = |kind| {
             self.change(|view, now_us| {
                 let index = view.announce(kind, node, self.is_dependency, now_us)?;
-                view.rename(index, &operation.to_string());
+                view.rename(index, &impact.announced_as.to_string());
                 Some(index)
             })
         };

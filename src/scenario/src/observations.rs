@@ -158,16 +158,12 @@ impl Observations {
 
     /// Settles the background work, so that what is `upcoming` hides nothing. The owners of that work report its failures.
     pub async fn checkpoint(&self, upcoming: Upcoming) {
-        self.settle_before(upcoming, upcoming == Upcoming::Shutdown)
-            .await;
-    }
-
-    /// The same. If `is_last`, the chain gets the checks of the end.
-    pub(crate) async fn settle_before(&self, upcoming: Upcoming, is_last: bool) {
+        let is_last = upcoming == Upcoming::Shutdown;
         self.settle(upcoming, is_last, &Awaited::All).await;
     }
 
-    async fn settle(&self, upcoming: Upcoming, is_last: bool, awaited: &Awaited) {
+    /// The same. If `is_last`, the chain gets the checks of the end.
+    pub(crate) async fn settle(&self, upcoming: Upcoming, is_last: bool, awaited: &Awaited) {
         let settles = match upcoming {
             Upcoming::Action => return self.values.check_invariants(false, awaited).await,
             // Nodes may be taken down one after the other.

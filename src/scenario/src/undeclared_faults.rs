@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
+use trellis_apps::__private::Awaited;
 use trellis_clock::Instant;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{__private::Impact, NodeName, Operation};
 use trellis_runtime::OperationHook;
 
 use crate::{Observations, Upcoming};
@@ -59,9 +60,8 @@ pub(crate) async fn without_checkpoints<F: Future>(work: F) -> F::Output {
 #[async_trait]
 impl OperationHook for UndeclaredFaults {
     async fn before(&self, operation: Operation, _: &NodeName) -> Box<dyn Send> {
-        use Operation::{DisturbNetwork, Kill, LimitDisk, Pause, Stop};
-        let is_fault = matches!(operation, Stop | Kill | Pause | DisturbNetwork | LimitDisk);
-        if !is_fault || IS_DECLARED.try_with(|it| *it) == Ok(true) {
+        let impact = Impact::of(operation);
+        if !impact.disturbs() || IS_DECLARED.try_with(|it| *it) == Ok(true) {
             return Box::new(());
         }
         let mut healed = self.healed.lock().await;
@@ -70,9 +70,8 @@ impl OperationHook for UndeclaredFaults {
         let follows = self.injected.borrow().elapsed() < TOGETHER_WITHIN;
         if !follows || *healed != count {
             // It may be the first of all nodes to go down.
-            let is_last = matches!(operation, Stop | Kill);
             self.observations
-                .settle_before(Upcoming::LastingFault, is_last)
+                .settle(Upcoming::LastingFault, impact.takes_down(), &Awaited::All)
                 .await;
             *healed = count;
         }

@@ -14,7 +14,7 @@ use trellis_apps::{
     Watcher, nodes_variable,
 };
 use trellis_clock::timeout;
-use trellis_domain::{KindName, NodeName, Operation};
+use trellis_domain::{__private::Impact, KindName, NodeName, Operation};
 use trellis_runtime::{__private::Dependencies as _, Cluster, OperationHook};
 
 use crate::{StepError, StepResult};
@@ -66,10 +66,7 @@ impl Invariants {
 impl OperationHook for Invariants {
     /// Checks the invariants while the node can still show a breach. Their owners report it.
     async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
-        if matches!(
-            operation,
-            Operation::Stop | Operation::Kill | Operation::Pause
-        ) {
+        if Impact::of(operation).silences() {
             let awaited = Awaited::Nodes(vec![node.clone()]);
             self.check(LAST_CHECK_WITHIN, &awaited).await;
         }

@@ -54,6 +54,8 @@ pub mod chain {
 pub mod domain {
     #[doc(hidden)]
     pub use trellis_domain::*;
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
     pub use trellis_domain::{
         AppName, Capability, CapabilitySet, Credential, Endpoint, EndpointError, EndpointName,
         Evidence, ExternalNode, HostPort, KindName, ManagedNode, NameError, NetworkIdentity,

@@ -367,11 +367,9 @@ impl Cluster {
         place: &str,
     ) -> Result<(), OperationError> {
         let permit = self.permit(name, crash.operation())?;
-        let _injection = self.timeline().begin(Operation::Kill, name);
-        let (control, failed) = (
-            Arc::clone(self.fleet(&permit)?.control()),
-            OperationError::provider(&permit),
-        );
+        let _injection = self.timeline().begin(permit.operation(), name);
+        let control = Arc::clone(self.fleet(&permit)?.control());
+        let failed = OperationError::provider(&permit);
         let Crash::PowerLoss(loss) = crash else {
             control.kill(&permit).await.map_err(failed)?;
             return self.record_state(&permit, Duration::ZERO, NodeState::Stopped, place);

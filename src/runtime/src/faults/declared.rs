@@ -42,10 +42,8 @@ impl DeclaredFault {
         request: AdminRequest<'_>,
         verb: &str,
     ) -> Result<(), OperationError> {
-        let (permit, begun) = (
-            cluster.permit(&self.node, Operation::InjectDeclared)?,
-            Instant::now(),
-        );
+        let permit = cluster.permit(&self.node, Operation::InjectDeclared)?;
+        let begun = Instant::now();
         let app = cluster.app().provisioning();
         let app = app.ok_or_else(|| self.failed(verb, "its application declares no faults"))?;
         cluster.record_opt_in(&permit);
@@ -65,8 +63,9 @@ impl fmt::Display for DeclaredFault {
 #[async_trait]
 impl Fault for DeclaredFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        // It may silence the node as a pause does, so observers take their last look.
-        let _announced = cluster.announce(Operation::Pause, &self.node).await;
+        let _announced = cluster
+            .announce(Operation::InjectDeclared, &self.node)
+            .await;
         if !self.set_open(cluster, true) {
             return Err(self.failed("inject", "it is not healed yet"));
         }
@@ -88,8 +87,8 @@ impl Fault for DeclaredFault {
         if !self.is_lasting(cluster) {
             return Ok(());
         }
-        let (name, view) = (self.to_string(), cluster.timeline().view());
-        if view.open().all(|it| it.to_string() != name) {
+        let view = cluster.timeline().view();
+        if view.open_declared(&self.name, &self.node).is_none() {
             return Err(self.failed("heal", "it was not injected there"));
         }
         self.send(cluster, AdminRequest::Heal(&self.name), "heal")

@@ -66,8 +66,6 @@ impl Cluster {
         let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
         if fills {
             self.announce(Operation::LimitDisk, name).await;
-        }
-        if fills {
             timeline.set(FaultKind::FullDisk, permit.name(), true);
         }
         let changed = control.change_disk(&permit, change).await;

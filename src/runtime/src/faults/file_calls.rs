@@ -1,5 +1,6 @@
 //! The file calls that the supervisor of a node has seen, and other requests to it.
 
+use readable::__private::abridged;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use trellis_bootstrap::{__private::refused_calls, CallCount, DynError, NodeAction, Supervisor};
@@ -121,11 +122,8 @@ impl Cluster {
 
 pub(super) fn shown_calls(calls: &[CallCount]) -> String {
     let shown = |it: &CallCount| format!("{} {:?} ({})", it.call, it.pattern, it.count);
-    let mut parts: Vec<String> = calls.iter().take(SHOWN_MAX).map(shown).collect();
-    match calls.len() {
-        0 => return "no call in its data folder".to_owned(),
-        all if all > SHOWN_MAX => parts.push(format!("and {} more", all - SHOWN_MAX)),
-        _ => {}
+    if calls.is_empty() {
+        return "no call in its data folder".to_owned();
     }
-    readable::line(&parts.join(", "))
+    readable::line(&abridged(calls.iter().map(shown), ", ", SHOWN_MAX))
 }

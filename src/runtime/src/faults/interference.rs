@@ -82,8 +82,7 @@ impl Fault for CallFault {
         if self.kind == FaultKind::WrongClock {
             cluster.require_time("set the clock of", &self.node).await?;
         } else {
-            // It may silence the node as a pause does, so observers take their last look.
-            cluster.announce(Operation::Pause, &self.node).await;
+            cluster.announce(Operation::DisturbSyncs, &self.node).await;
         }
         let node = cluster.node(&self.node)?;
         cluster.timeline().set(self.kind, &self.node, true);
@@ -282,10 +281,8 @@ impl Cluster {
     /// Waits while the node runs, since many systems sync only every second or so.
     async fn confirm_calls(&self, kind: FaultKind, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, operation(kind))?;
-        let (control, deadline) = (
-            self.fleet(&permit)?.control(),
-            Instant::now() + TOUCHED_WITHIN,
-        );
+        let control = self.fleet(&permit)?.control();
+        let deadline = Instant::now() + TOUCHED_WITHIN;
         loop {
             let is_last = Instant::now() >= deadline || !self.node(name)?.state.is_running();
             let count = control.changed_calls(&permit).await;

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use readable::__private::joined;
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, watch};
 use trellis_clock::{Instant, sleep};
@@ -180,15 +181,9 @@ impl Links {
 
     pub(super) fn describe(&self, links_max: usize) -> Option<String> {
         self.is_sampled.get()?;
-        let faults: Vec<String> = self
-            .faults
-            .borrow()
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        let mut text = match &faults[..] {
+        let mut text = match &self.faults.borrow()[..] {
             [] => "network: healed".to_owned(),
-            faults => format!("network: {}", faults.join("; ")),
+            faults => format!("network: {}", joined(faults, "; ")),
         };
         let counters = self.latest.borrow();
         let mut links: Vec<_> = counters.links().collect();

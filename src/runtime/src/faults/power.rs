@@ -11,9 +11,11 @@ use trellis_bootstrap::{
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit};
 
-use crate::{Cluster, Fault, OperationError};
+use crate::{Cluster, Fault, FaultKind, OperationError};
 
 const WRITTEN_BACK_AFTER_US: u64 = 30_000_000;
+/// The cause of the downtime in the timeline.
+const CAUSE: &str = "power loss";
 
 /// Cuts the power of a node; healing starts it with the data that is left.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,8 +73,8 @@ impl Cluster {
         let permits = names.iter().map(|it| self.permit(it, Operation::CutPower));
         let permits: Vec<Permit> = permits.collect::<Result<_, _>>()?;
         let up = || permits.iter().filter(|it| !it.node().state.is_down());
-        let _announced = join_all(up().map(|it| self.announce(Operation::Kill, it.name()))).await;
-        let begin = |permit: &Permit| self.timeline().begin(Operation::Kill, permit.name());
+        let _announced = join_all(up().map(|it| self.announce(it.operation(), it.name()))).await;
+        let begin = |permit: &Permit| self.timeline().begin(permit.operation(), permit.name());
         let _injections: Vec<_> = up().map(begin).collect();
         let freeze = async |permit: &Permit| {
             let frozen = self.fleet(permit)?.control().freeze_writes(permit).await;
@@ -101,11 +103,10 @@ impl Cluster {
             .members()
             .find(|it| it.name == *name)
             .map_or(0, |it| it.joined_us);
-        let loss = PowerLoss::of(name.clone()).to_string();
-        let mut early = view
-            .open()
-            .filter(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);
-        if self.inner.has_written_back.get().is_none() && early.any(|it| it.to_string() == loss) {
+        let downtime = view.open_on(FaultKind::Downtime, name);
+        let loss = downtime.filter(|it| it.cause.as_deref() == Some(CAUSE));
+        let is_early = loss.is_some_and(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);
+        if is_early && self.inner.has_written_back.get().is_none() {
             self.tell(format!(
                 "note: if {name} lacks a file of its first start, write `all earlier writes have reached the disks` before its power loss"
             ));
@@ -119,10 +120,8 @@ impl Cluster {
         loss: Loss,
     ) -> Result<bool, OperationError> {
         let (name, begun) = (permit.name(), Instant::now());
-        let (control, failed) = (
-            self.fleet(permit)?.control(),
-            OperationError::provider(permit),
-        );
+        let control = self.fleet(permit)?.control();
+        let failed = OperationError::provider(permit);
         if !permit.node().state.is_down()
             && let Err(error) = control.kill(permit).await
         {
@@ -142,7 +141,7 @@ impl Cluster {
             Err(_) => "nothing was undone",
         };
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
-        self.timeline().explain_downtime(name, "power loss");
+        self.timeline().explain_downtime(name, CAUSE);
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
             let problem = format!("the power loss of {name} could not undo all writes to {files}");

@@ -131,10 +131,8 @@ impl ClusterPlan {
         let mut spec = ScenarioSpec::new(app.name().clone(), sources);
         attached::borrow_like(&self.spec, &mut spec, &dependency.nodes());
         spec.ready_within = spec.ready_within.max(self.spec.ready_within);
-        let (id, folder) = (
-            format!("{}-n{number}", self.id),
-            self.folder.join("needs").join(name),
-        );
+        let id = format!("{}-n{number}", self.id);
+        let folder = self.folder.join("needs").join(name);
         let mut plan = Self {
             kinds,
             dependencies,

@@ -86,6 +86,8 @@ pub struct FaultPeriod {
     pub(crate) victims: Vec<NodeName>,
     /// The ends of its link, if it cuts only one, between members.
     pub(crate) link: Option<[NodeName; 2]>,
+    /// What has caused a fault of one node, such as `kill` or the name of a declared fault.
+    pub(crate) cause: Option<String>,
     number: usize,
     name: String,
     /// Its operation has begun, and the state of the node does not show it yet.
@@ -159,20 +161,28 @@ impl TimelineView {
         is_open: bool,
         at_us: u64,
     ) -> bool {
-        let (kind, name) = (FaultKind::Declared, format!("{name} of {node}"));
-        let is_it = |it: &FaultPeriod| it.kind == kind && it.name == name;
-        let found = self.open.iter().find(|index| is_it(&self.faults[**index]));
-        match (found.copied(), is_open) {
+        match (self.open_declared(name, node), is_open) {
             (Some(index), false) => self.end(index, at_us),
-            (None, true) => self.push(kind, name, vec![node.clone()], is_dependency, at_us),
+            (None, true) => {
+                let kind = FaultKind::Declared;
+                self.push(kind, name.into(), vec![node.clone()], is_dependency, at_us);
+                self.rename(self.faults.len() - 1, name);
+            }
             _ => return false,
         }
         true
     }
 
+    pub(crate) fn open_declared(&self, name: &str, node: &NodeName) -> Option<usize> {
+        let mut declared = self.open().filter(|it| it.kind == FaultKind::Declared);
+        let is_it = |it: &&FaultPeriod| it.cause.as_deref() == Some(name) && it.nodes[0] == *node;
+        declared.find(is_it).map(|it| it.number)
+    }
+
     /// Names a fault of one node after its `cause`.
     pub(super) fn rename(&mut self, index: usize, cause: &str) {
         self.faults[index].name = format!("{cause} of {}", self.faults[index].nodes[0]);
+        self.faults[index].cause = Some(cause.to_owned());
         self.unreported.push(index);
         self.version += 1;
     }
@@ -292,6 +302,7 @@ impl TimelineView {
             kind,
             victims: nodes.clone(),
             link: None,
+            cause: None,
             nodes,
             is_of_dependency,
             begin_us,

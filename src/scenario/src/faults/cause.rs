@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use trellis_runtime::{Cluster, Fault, OperationError};
+use trellis_runtime::{__private::require_all, Cluster, Fault, OperationError};
 
 use crate::{Context, StepResult, undeclared_faults::without_checkpoints};
 
@@ -28,28 +28,22 @@ pub(super) async fn cause<W: Future<Output = StepResult>>(
     stages: Vec<Stage>,
     wait: impl Fn(Duration) -> W,
 ) -> StepResult {
-    without_checkpoints(Box::pin(inject_and_heal(context, cluster, stages, wait))).await
-}
-
-async fn inject_and_heal<W: Future<Output = StepResult>>(
-    context: &Context,
-    cluster: &Cluster,
-    stages: Vec<Stage>,
-    wait: impl Fn(Duration) -> W,
-) -> StepResult {
-    let mut active = Vec::new();
-    for stage in stages {
-        all(join_all(stage.faults.iter().map(|it| it.inject(cluster))).await)?;
-        wait(stage.lasting).await?;
-        if stage.is_ended_by_next {
-            confirm(context, cluster, &stage.faults).await?;
-        } else {
-            active.extend(stage.faults);
+    let work = async {
+        let mut active = Vec::new();
+        for stage in stages {
+            require_all(join_all(stage.faults.iter().map(|it| it.inject(cluster))).await)?;
+            wait(stage.lasting).await?;
+            if stage.is_ended_by_next {
+                confirm(context, cluster, &stage.faults).await?;
+            } else {
+                active.extend(stage.faults);
+            }
         }
-    }
-    let confirmed = confirm(context, cluster, &active).await;
-    all(join_all(active.iter().map(|it| it.heal(cluster))).await)?;
-    Ok(confirmed?)
+        let confirmed = confirm(context, cluster, &active).await;
+        require_all(join_all(active.iter().map(|it| it.heal(cluster))).await)?;
+        Ok(confirmed?)
+    };
+    without_checkpoints(Box::pin(work)).await
 }
 
 /// An interrupted run has no result, so it needs no confirmation.
@@ -60,15 +54,5 @@ async fn confirm(
 ) -> Result<(), OperationError> {
     let confirmed = join_all(faults.iter().map(|it| it.confirm(cluster)));
     let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
-    all(confirmed.unwrap_or_default())
-}
-
-/// Fails with all failures among `results`.
-fn all(results: Vec<Result<(), OperationError>>) -> Result<(), OperationError> {
-    let mut failures: Vec<_> = results.into_iter().filter_map(Result::err).collect();
-    match failures.len() {
-        0 => Ok(()),
-        1 => Err(failures.remove(0)),
-        _ => Err(OperationError::Several(failures)),
-    }
+    require_all(confirmed.unwrap_or_default()).map(drop)
 }

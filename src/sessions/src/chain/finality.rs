@@ -8,7 +8,7 @@ use std::{
 
 use quick_async_trait::async_trait;
 use trellis_chain::ChainView;
-use trellis_domain::{NodeHandle, NodeName, Operation, VerdictKind};
+use trellis_domain::{__private::Impact, NodeHandle, NodeName, Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::{__private::Excuses, Journal, OperationHook};
 
@@ -37,12 +37,8 @@ struct LastLook(ChainSession);
 #[async_trait]
 impl OperationHook for LastLook {
     async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send> {
-        let takes_down = matches!(
-            operation,
-            Operation::Stop | Operation::Kill | Operation::Pause
-        );
         let handle = self.0.cluster().node(node);
-        if takes_down && handle.is_ok_and(|it| it.state.is_running()) {
+        if Impact::of(operation).silences() && handle.is_ok_and(|it| it.state.is_running()) {
             for unchecked in self.0.check_finality().await {
                 let journal = self.0.cluster().journal();
                 journal.note(unchecked_note(

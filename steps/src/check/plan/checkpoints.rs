@@ -1,10 +1,14 @@
 //! Plans the checkpoints: finds the faults that no later step heals, those during which a key must be missing, and the actions that raise a value.
 
 use cucumber::gherkin::Step;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{
+    __private::Impact,
+    NodeName,
+    Operation::{self, DisturbNetwork, InjectDeclared, Start},
+};
 use trellis_scenario::Upcoming;
 
-use super::{Definition, Planner};
+use super::{Definition, Planner, nodes::are_different};
 use crate::{
     phrase::{Effect, EffectClaim, OwnEffect, StepArguments},
     world::StepKey,
@@ -33,11 +37,11 @@ impl Planner<'_> {
         match own {
             // It heals all of its own.
             Some(OwnEffect::InjectsRandom(_)) => {}
-            Some(OwnEffect::Heals(_)) => self.heal(&[Operation::InjectDeclared], named),
-            Some(OwnEffect::Ends(Operation::DisturbNetwork)) => {
-                self.heal(&[Operation::DisturbNetwork], None);
+            Some(OwnEffect::Heals(_)) => self.heal(named, |it| it.operation == InjectDeclared),
+            Some(OwnEffect::Ends(operation)) => {
+                let node = named.filter(|_| *operation != DisturbNetwork);
+                self.heal(node, |it| it.operation == *operation);
             }
-            Some(OwnEffect::Ends(operation)) => self.heal(&[*operation], named),
             Some(OwnEffect::ReadsAbsence(absence)) => {
                 for fault in &self.open_faults {
                     let planned = self
@@ -90,10 +94,6 @@ impl Planner<'_> {
     }
 
     fn follow_fault(&mut self, effect: &Effect, step: &Step) {
-        use Operation::{
-            CutPower, DisturbNetwork, DisturbSyncs, InjectDeclared, Kill, LimitDisk, PatchConfig,
-            Pause, Restart, Resume, Start, Stop,
-        };
         let (operation, node, upcoming) = match effect {
             Effect::Founds(_) | Effect::Capacity(_) | Effect::Describes(_) => {
                 return self.plan_checkpoints();
@@ -104,37 +104,28 @@ impl Planner<'_> {
             Effect::DoesToAll(operation) => (*operation, None, Upcoming::Shutdown),
             _ => return,
         };
-        match operation {
-            Start | Restart | PatchConfig => self.heal(&[Stop, Kill, CutPower, Pause], node),
-            Resume => self.heal(&[Pause], node),
-            Stop | Kill | CutPower | Pause | DisturbNetwork | DisturbSyncs | LimitDisk
-            | InjectDeclared => {
-                // Later steps may start only some of all nodes.
-                let nodes = match upcoming {
-                    Upcoming::Shutdown => self.managed.iter().map(Some).collect(),
-                    _ => vec![node],
-                };
-                self.open_faults
-                    .extend(nodes.into_iter().map(|node| OpenFault {
-                        step: (self.step_number, step.value.clone()),
-                        operation,
-                        node: node.cloned(),
-                        upcoming,
-                    }));
-            }
-            _ => {}
+        let impact = Impact::of(operation);
+        self.heal(node, |it| impact.heals(it.operation));
+        if !impact.disturbs() {
+            return;
         }
+        // Later steps may start only some of all nodes.
+        let nodes = match upcoming {
+            Upcoming::Shutdown => self.managed.iter().map(Some).collect(),
+            _ => vec![node],
+        };
+        self.open_faults
+            .extend(nodes.into_iter().map(|node| OpenFault {
+                step: (self.step_number, step.value.clone()),
+                operation,
+                node: node.cloned(),
+                upcoming,
+            }));
     }
 
     /// In doubt a fault counts as healed, since a checkpoint would change its timing.
-    fn heal(&mut self, operations: &[Operation], node: Option<&NodeName>) {
-        self.open_faults.retain(|it| {
-            !operations.contains(&it.operation)
-                || it
-                    .node
-                    .as_ref()
-                    .zip(node)
-                    .is_some_and(|(one, other)| one != other)
-        });
+    fn heal(&mut self, node: Option<&NodeName>, is_healed: impl Fn(&OpenFault) -> bool) {
+        self.open_faults
+            .retain(|it| !is_healed(it) || are_different(it.node.as_ref(), node));
     }
 }

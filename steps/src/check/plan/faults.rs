@@ -1,11 +1,11 @@
 //! Faults in a plan.
 
 use cucumber::gherkin::Step;
-use trellis_domain::{NodeName, Operation};
+use trellis_domain::{__private::Impact, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::kv::KvFeature;
 
-use super::Planner;
+use super::{Planner, nodes::are_different};
 use crate::{phrase::NodeRef, phrases::faults::network::Groups, world::SuiteApp};
 
 impl Planner<'_> {
@@ -30,18 +30,11 @@ impl Planner<'_> {
         node: Option<&NodeName>,
         step: &Step,
     ) {
-        match operation {
-            Operation::DamageData => self.unread_damage.push((node.cloned(), step.clone())),
-            Operation::Start | Operation::Restart | Operation::PatchConfig => {
-                let is_other = |damaged: &Option<NodeName>| {
-                    damaged
-                        .as_ref()
-                        .zip(node)
-                        .is_some_and(|(one, other)| one != other)
-                };
-                self.unread_damage.retain(|(damaged, _)| is_other(damaged));
-            }
-            _ => {}
+        if operation == Operation::DamageData {
+            self.unread_damage.push((node.cloned(), step.clone()));
+        } else if Impact::of(operation).starts() {
+            self.unread_damage
+                .retain(|(damaged, _)| are_different(damaged.as_ref(), node));
         }
     }
 

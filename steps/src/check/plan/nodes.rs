@@ -2,7 +2,9 @@
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::PlannedOperation;
-use trellis_domain::{CapabilitySet, NodeName, Operation, Refusal, SourcesError, UnknownNode};
+use trellis_domain::{
+    __private::Impact, CapabilitySet, NodeName, Operation, Refusal, SourcesError, UnknownNode,
+};
 
 use super::{Planner, names::Names};
 use crate::{phrase::NodeRef, world::ALREADY_RUNNING};
@@ -148,12 +150,10 @@ impl Planner<'_> {
     }
 
     fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {
-        match operation {
-            Operation::Stop | Operation::Kill | Operation::CutPower => {
-                self.down.extend([node.clone()]);
-            }
-            Operation::Start | Operation::Restart => self.down.retain(|down| *down != node),
-            _ => {}
+        if Impact::of(operation).takes_down() {
+            self.down.insert(node.clone());
+        } else if Impact::of(operation).starts() {
+            self.down.remove(&node);
         }
         let path = self.target.key().feature;
         let step = format!("{}:{}: {}", path.display(), step.position.line, step.value);
@@ -163,4 +163,9 @@ impl Planner<'_> {
             step,
         });
     }
+}
+
+/// Whether two nodes are known to differ. A role has no name, so it may be any node.
+pub(super) fn are_different(one: Option<&NodeName>, other: Option<&NodeName>) -> bool {
+    one.is_some() && other.is_some() && one != other
 }

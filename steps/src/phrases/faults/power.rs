@@ -3,7 +3,7 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::{Parameter, given, when};
-use trellis_bootstrap::Loss;
+use trellis_bootstrap::{FaultSupport, Loss};
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::{__private::Dependencies as _, CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
@@ -157,11 +157,9 @@ async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 fn traced_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeName>> {
     let mut nodes = member_nodes(world.cluster()?, |_| true);
     for planned in &world.attempt.plan.operations {
-        let is_traced = matches!(
-            planned.operation,
-            Operation::CutPower | Operation::DisturbSyncs | Operation::TraceFiles
-        );
-        if is_traced && world.is_dependency(&planned.node) && !nodes.contains(&planned.node) {
+        let mut needs = FaultSupport::default();
+        needs.add(planned.operation);
+        if needs.syncs && world.is_dependency(&planned.node) && !nodes.contains(&planned.node) {
             nodes.push(planned.node.clone());
         }
     }
