@@ -147,7 +147,7 @@ impl History {
 
     /// The gap for the [stored claim](History::set_claim).
     ///
-    /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault names it. Each list and log also needs a final read.
+    /// Without one, each node that was asked after the last change of the faults must have answered, unless an open fault excuses it. Each list and log also needs a final read.
     pub fn stored_gap(&self) -> Option<Gap> {
         let unread = || self.unread().map(|key| Gap::NoFinalRead(key.to_owned()));
         let silent = || self.silent.first().cloned().map(Gap::SilentNode);
@@ -180,14 +180,10 @@ impl History {
             let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
             return self.gap(*since_us, &healthy);
         }
-        let is_faulty = |node: &str| {
-            let open = self.faults.iter().filter(|it| it.end_us.is_none());
-            let mut words = open.flat_map(|it| it.fault.split([' ', ',']));
-            words.any(|word| word == node)
-        };
+        let open = || self.faults.iter().filter(|it| it.end_us.is_none());
         let since_us = self.last_change_us();
         let mut asked: Vec<&str> = self.counts_since(since_us).into_keys().collect();
-        asked.retain(|node| !is_faulty(node));
+        asked.retain(|node| !open().any(|fault| fault.excuses(node)));
         self.gap(since_us, &asked)
     }
 
@@ -444,6 +440,16 @@ mod tests {
         assert_eq!(history.stored_gap(), silent);
         history.set_faults(&["pause of B".to_owned()], 50);
         assert_eq!(history.stored_gap(), None);
+        for (name, excused, gap) in [
+            ("wrong clock of B", vec![], silent),
+            ("kill of DB", vec!["B".to_owned()], None),
+        ] {
+            let mut fault = FaultSpan::new(name.to_owned(), 50, None);
+            fault.excused = Some(excused);
+            history.replace_faults(vec![fault]);
+            let stored = History::from_lines(history.lines()).unwrap();
+            assert_eq!(stored.stored_gap(), gap, "{name}");
+        }
     }
 
     #[test]

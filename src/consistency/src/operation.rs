@@ -149,6 +149,9 @@ pub struct FaultSpan {
     /// Whether nodes must serve their clients in spite of it, as during a delay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excuses_nothing: bool,
+    /// The nodes that need not serve their clients, if it has not ended. Files up to 0.1.2 lack them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excused: Option<Vec<String>>,
 }
 
 impl Operation {
@@ -341,6 +344,14 @@ impl FaultSpan {
             end_us,
             has_clients: false,
             excuses_nothing: false,
+            excused: None,
+        }
+    }
+
+    pub(crate) fn excuses(&self, node: &str) -> bool {
+        match &self.excused {
+            Some(nodes) => nodes.iter().any(|it| it == node),
+            None => self.fault.split([' ', ',']).any(|word| word == node),
         }
     }
 
