@@ -30,7 +30,7 @@ mod situation;
 mod subset;
 mod summary;
 mod tracker;
-mod transcript;
+pub(crate) mod transcript;
 
 use std::{env, ffi::OsString, io, path::PathBuf, process::ExitCode, sync::Arc};
 

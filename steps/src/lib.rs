@@ -44,5 +44,6 @@ pub mod __private {
     pub use crate::harness::{
         editor::{EDITOR_FILE, editor_file},
         play::play,
+        transcript::{FAILED_INNER_STEP, FAILED_START},
     };
 }

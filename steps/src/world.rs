@@ -48,7 +48,7 @@ pub use app::SuiteApp;
 pub(crate) use apps::SuiteApps;
 pub(crate) use boot::ALREADY_RUNNING;
 pub(crate) use definitions::{Definition, Definitions, Found};
-pub(crate) use dispatch::begin_step;
+pub(crate) use dispatch::{begin_step, only_starts};
 pub use draft::Draft;
 pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
 pub(crate) use expansion::{Expansion, InnerStep};

@@ -11,6 +11,7 @@ use std::{
 };
 
 use cucumber::gherkin::{Step, StepType};
+use readable::__private::joined;
 use regex::Regex;
 use trellis_apps::{AppFile, WrittenPhrase};
 
@@ -187,11 +188,8 @@ impl OwnPhrases {
             {
                 let name = &inner.written.expression;
                 if !open.insert(name) {
-                    let outer: Vec<_> = calls
-                        .iter()
-                        .map(|it| &*it.phrase.written.expression)
-                        .collect();
-                    return Err(format!("never ends: {} -> {name}", outer.join(" -> ")));
+                    let outer = calls.iter().map(|it| &it.phrase.written.expression);
+                    return Err(format!("never ends: {} -> {name}", joined(outer, " -> ")));
                 }
                 calls.push(Call::new(inner, inline, count, is_sample)?);
                 continue;

@@ -8,6 +8,7 @@ use std::{
 };
 
 use miette::{Diagnostic, LabeledSpan, NamedSource, SourceCode, SourceSpan};
+use readable::__private::abridged;
 use thiserror::Error;
 use trellis_gherkin::{ParseError, ParseErrorKind};
 use trellis_settings::render;
@@ -25,7 +26,7 @@ pub struct Problem {
     label: String,
     help: Option<String>,
     /// `None` for an unreadable path or a summary.
-    location: Option<Location>,
+    pub(crate) location: Option<Location>,
     text: Option<FeatureText>,
     /// The number of occurrences in the suite.
     count: usize,
@@ -146,13 +147,10 @@ impl Problem {
     pub(crate) fn with_locations(mut self, locations: &BTreeSet<Location>) -> Self {
         self.count = locations.len().max(1);
         let shown = self.location.as_ref();
-        let mut others = locations.iter().filter(|location| Some(*location) != shown);
-        let named = others.by_ref().take(LOCATIONS_MAX);
-        let named: Vec<String> = named.map(ToString::to_string).collect();
-        let also = match others.count() {
-            0 if named.is_empty() => return self,
-            0 => format!("the same at {}", named.join(", ")),
-            more => format!("the same at {} and {more} more", named.join(", ")),
+        let others = locations.iter().filter(|location| Some(*location) != shown);
+        let also = match abridged(others, ", ", LOCATIONS_MAX) {
+            named if named.is_empty() => return self,
+            named => format!("the same at {named}"),
         };
         self.help = Some(match self.help {
             Some(help) => format!("{help}\n{also}"),

@@ -6,7 +6,7 @@ use miette::Diagnostic as _;
 use trellis_report::FailureReport;
 
 use super::screen::Screen;
-use crate::check::Problem;
+use crate::{check::Problem, world::ScenarioKey};
 
 /// The most errors that GitHub keeps of a step.
 const ANNOTATIONS_MAX: usize = 10;
@@ -21,13 +21,12 @@ struct Annotation {
 }
 
 /// Annotates each failed step, or the scenario if no step failed.
-pub(super) fn failures(reports: &[FailureReport], screen: &Screen) {
-    let annotation = |report: &FailureReport| {
+pub(super) fn failures(reports: &[(ScenarioKey, FailureReport)], screen: &Screen) {
+    let annotation = |(scenario, report): &(ScenarioKey, FailureReport)| {
         let step = report.step.as_ref();
-        let scenario = leading_place(&report.title).map(str::to_owned);
         let at = step.map(|it| format!("{}\n", it.text)).unwrap_or_default();
         Annotation {
-            place: step.map(|it| it.place.clone()).or(scenario),
+            place: Some(step.map_or_else(|| scenario.to_string(), |it| it.place.clone())),
             title: report.title.clone(),
             message: format!("{at}{}\nrun again: {}", report.error, report.again),
         }
@@ -38,14 +37,11 @@ pub(super) fn failures(reports: &[FailureReport], screen: &Screen) {
 /// Annotates the problems that the check found.
 pub(super) fn problems(problems: &[Problem], screen: &Screen) {
     let annotation = |problem: &Problem| {
-        let (brief, message) = (problem.brief(), problem.to_string());
         let help = problem.help().map(|help| format!("\n{help}"));
         Annotation {
-            place: brief
-                .strip_suffix(&format!(": {message}"))
-                .map(str::to_owned),
+            place: problem.location.as_ref().map(ToString::to_string),
             title: "Problem in a feature".to_owned(),
-            message: message + &help.unwrap_or_default(),
+            message: format!("{problem}{}", help.unwrap_or_default()),
         }
     };
     print(problems.iter().map(annotation), screen);
@@ -87,13 +83,6 @@ impl Annotation {
             shown(&self.message, MESSAGE_CHARS_MAX)
         )
     }
-}
-
-/// The `FILE:LINE` of `FILE:LINE: NAME`.
-fn leading_place(title: &str) -> Option<&str> {
-    let mut places = title.match_indices(": ").map(|(end, _)| &title[..end]);
-    let is_line = |(_, line): (&str, &str)| line.parse::<usize>().is_ok();
-    places.find(|it| it.rsplit_once(':').is_some_and(is_line))
 }
 
 /// The path of `file` from the root of the checkout, if it is in there.

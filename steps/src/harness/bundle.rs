@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use readable::__private::joined;
 use trellis_report::{Fact, FailureReport};
 use trellis_sessions::__private::TRIAL;
 use trellis_settings::Dialect;
@@ -191,12 +192,9 @@ impl Bundle {
             &self.left_out.join("\n"),
         );
         section("## Versions", "text", &self.versions.join("\n"));
-        let lines: Vec<_> = self
-            .command_lines
-            .iter()
-            .map(|(node, line)| format!("{node}: {line}"))
-            .collect();
-        section("## Command lines", "text", &lines.join("\n"));
+        let commands = self.command_lines.iter();
+        let lines = commands.map(|(node, line)| format!("{node}: {line}"));
+        section("## Command lines", "text", &joined(lines, "\n"));
         for (index, file) in self.shown.iter().enumerate() {
             let content = fs::read_to_string(report.bundle.join(file)).unwrap_or_default();
             let title = format!("## {}", code(&file.to_string_lossy()));

@@ -6,6 +6,7 @@ use std::{
 };
 
 use cucumber::codegen::inventory;
+use readable::__private::joined;
 use trellis_apps::AppFile;
 
 use super::{Harness, glue::regular_expression, options::HarnessOptions, screen::Screen};
@@ -120,12 +121,7 @@ fn file_text<'a>(
     let header = format!(
         "{FIRST_LINE}\n// `trellis test` and `trellis init --editor` keep it up to date.\n"
     );
-    let items: Vec<String> = [header]
-        .into_iter()
-        .chain(parameters)
-        .chain(steps)
-        .collect();
-    items.join("\n")
+    joined([header].into_iter().chain(parameters).chain(steps), "\n")
 }
 
 fn parameter(parameter: &ParameterType) -> String {

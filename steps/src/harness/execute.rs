@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use readable::__private::counted;
 use trellis_scenario::Publishing;
 use trellis_sessions::StepError;
 use trellis_settings::Settings;
@@ -112,8 +113,8 @@ impl Harness {
         if options.dry_run {
             screen.line(format_args!(
                 "checked {} ({}) in {} ms; nothing was started",
-                summary::counted(checked.scenarios(), "scenario"),
-                summary::counted(checked.steps, "step"),
+                counted(checked.scenarios(), "scenario"),
+                counted(checked.steps, "step"),
                 begun.elapsed().as_millis()
             ));
             summary::missing(&checked.plans, screen);
@@ -268,7 +269,7 @@ fn narrow(
     };
     last.narrow(checked, screen);
     if checked.scenarios() == 0 && checked.problems.is_empty() && !selection.allow_empty {
-        let selected = summary::counted(before, "selected scenario");
+        let selected = counted(before, "selected scenario");
         return Err(HarnessError::Empty(format!(
             "--last-failed leaves none of {selected}"
         )));

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::{HarnessError, screen::Screen, summary::counted};
+use readable::__private::counted;
+
+use super::{HarnessError, screen::Screen};
 use crate::{
     check::OwnPhrases,
     phrase::{Index, meaning},

@@ -9,6 +9,7 @@ use cucumber::{
     step,
 };
 use futures::FutureExt as _;
+use readable::__private::panic_text;
 use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
@@ -20,7 +21,6 @@ use super::{
     hooks::{AttemptKey, Context},
     options::HarnessOptions,
     screen::Screen,
-    tracker::panic_text,
     transcript::run_and_show,
 };
 use crate::{
@@ -87,7 +87,8 @@ async fn run(
     };
     let after = Arc::clone(&context).after(scenario, &finished, Some(world));
     let of_hook = panic_of(Box::pin(after)).await;
-    let errors = of_step.iter().chain(&of_hook).map(panic_text);
+    let panics = of_step.iter().chain(&of_hook);
+    let errors = panics.map(|info| panic_text(&**info).to_owned());
     let error = errors.reduce(|first, second| format!("{first}\n{second}"))?;
     let key = AttemptKey {
         scenario: scenario.key(),

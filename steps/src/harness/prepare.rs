@@ -7,6 +7,7 @@ use std::{
     sync::{Arc, atomic::AtomicU64},
 };
 
+use readable::__private::counted;
 use tokio::sync::Semaphore;
 use trellis_bootstrap::{AttachProvider, Deployer};
 use trellis_report::Event;
@@ -254,10 +255,10 @@ impl Harness {
             .values()
             .filter_map(|it| it.app.as_ref().or(default.map(SuiteApp::name)));
         let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
-        let mut scenarios = summary::counted(plans.len(), "scenario");
+        let mut scenarios = counted(plans.len(), "scenario");
         if let Some(times) = options.repeat.map(usize::from) {
             run.record(None, Event::repeated(times));
-            scenarios = format!("{scenarios} {}", summary::counted(times, "time"));
+            scenarios = format!("{scenarios} {}", counted(times, "time"));
         }
         screen.line(format_args!(
             "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
@@ -275,10 +276,8 @@ impl Harness {
         {
             screen.line(format_args!("warning: {} is the default only because its name comes first; choose with --app, or with `Given the application is \"NAME\"`", variant.description()));
         }
-        let (keep, board) = (
-            options.run.keep.unwrap_or_default(),
-            Board::new(screen.clone()),
-        );
+        let keep = options.run.keep.unwrap_or_default();
+        let board = Board::new(screen.clone());
         let mut context = Context::new(suite.install(), keep, command, board);
         context.look = Look {
             is_colored: options.is_output_colored(),

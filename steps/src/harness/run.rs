@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Instant};
 
 use cucumber::{Runner, gherkin::Feature, runner, step::Collection};
 use futures::{FutureExt as _, StreamExt as _, stream};
+use readable::__private::panic_text;
 use regex::Regex;
 use tokio::time::timeout_at;
 use trellis_sessions::{StepError, StepResult};
@@ -15,7 +16,7 @@ use super::{
     pause::Pauser,
     recording::Recording,
     screen::Screen,
-    tracker::{Outcome, Tracker, panic_text},
+    tracker::{Outcome, Tracker},
     transcript::run_and_show,
 };
 use crate::{
@@ -54,7 +55,7 @@ pub(crate) async fn run(
     let interrupted = context.suite.cancel.is_cancelled();
     let recorded = tracker.recording().end(interrupted);
     let ended = listened.map_err(|panic| {
-        let text = panic_text(&panic.into());
+        let text = panic_text(&*panic);
         StepError::environment(format!("the harness itself failed: {text}"))
     });
     (outcome, ended.and(recorded))
@@ -129,7 +130,7 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
 }
 
 fn print_failures(outcome: &Outcome, screen: &Screen) {
-    for report in &outcome.failed {
+    for (_, report) in &outcome.failed {
         screen.line(format_args!("\n{report}"));
     }
     if !outcome.failed.is_empty() {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use readable::__private::abridged;
 use trellis_domain::NodeName;
 use trellis_report::{ClusterEvent, FaultFact, Finding};
 use trellis_runtime::{__private::all_nodes, FaultKind};
@@ -105,19 +106,20 @@ impl Situation {
         };
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(name, _)| !suspects.contains(name));
-        let nodes = listed(nodes.into_iter().map(|(name, state)| {
+        let states = nodes.into_iter().map(|(name, state)| {
             let mark = if suspects.contains(name) {
                 " (suspect)"
             } else {
                 ""
             };
             format!("{name} {state}{mark}")
-        }));
+        });
+        let nodes = abridged(states, ", ", NAMED_MAX);
         format!("{headline}\n{faults}\n{nodes}{details}")
     }
 
     fn faults_and_leader(&self) -> String {
-        let active = listed(self.faults.iter().map(|(name, _)| name.clone()));
+        let active = abridged(self.faults.iter().map(|(name, _)| name), ", ", NAMED_MAX);
         let faults = match &self.last_ended {
             _ if self.finding.operations.is_empty()
                 && self.finding.faults.len() > self.faults.len() =>
@@ -159,14 +161,4 @@ impl Situation {
         let tells = |sign: &Nodes<'_>| (1..self.nodes.len()).contains(&sign.len());
         signs.into_iter().find(tells).unwrap_or_default()
     }
-}
-
-fn listed(items: impl ExactSizeIterator<Item = String>) -> String {
-    let more = items.len().saturating_sub(NAMED_MAX);
-    let rest = (more > 0).then(|| format!("and {more} more"));
-    items
-        .take(NAMED_MAX)
-        .chain(rest)
-        .collect::<Vec<_>>()
-        .join(", ")
 }

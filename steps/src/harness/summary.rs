@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use readable::__private::counted;
 use serde_json::{Value, json};
 use trellis_bootstrap::{LedgerError, RunLedger, in_one_line, known_runs};
 
@@ -174,10 +175,4 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
         totals.failed,
         totals.without_result()
     ));
-}
-
-/// `1 problem`, `2 problems`.
-pub(crate) fn counted(count: usize, what: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{count} {what}{plural}")
 }

@@ -12,6 +12,7 @@ use cucumber::{
     event::{self, Cucumber, Hook, HookType, RetryableScenario, StepError},
     gherkin::Step,
 };
+use readable::__private::panic_text;
 use trellis_report::{Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals};
 
 use super::{
@@ -28,7 +29,7 @@ pub(crate) struct Outcome {
     /// The number of scenarios with each result.
     pub(crate) totals: Totals,
     /// The scenarios that failed, each with the report of its last attempt.
-    pub(crate) failed: Vec<FailureReport>,
+    pub(crate) failed: Vec<(ScenarioKey, FailureReport)>,
     /// The scenarios that passed at a later attempt, each with the report of the attempt before.
     pub(crate) flaky: Vec<FailureReport>,
     /// In a repeated run, the attempts of each scenario.
@@ -120,7 +121,7 @@ impl Tracker {
     pub(crate) fn finish(&mut self) -> Outcome {
         Outcome {
             totals: self.recording.totals(),
-            failed: std::mem::take(&mut self.failed).into_values().collect(),
+            failed: std::mem::take(&mut self.failed).into_iter().collect(),
             flaky: std::mem::take(&mut self.flaky),
             rates: std::mem::take(&mut self.rates).into_values().collect(),
         }
@@ -147,7 +148,7 @@ impl Tracker {
             ScenarioEvent::Background(step, event) => self.step(&key, true, step, event),
             ScenarioEvent::Step(step, event) => self.step(&key, false, step, event),
             ScenarioEvent::Hook(hook, Hook::Failed(_, info)) => {
-                let error = panic_text(info);
+                let error = panic_text(&**info).to_owned();
                 let (hook, shown) = match hook {
                     HookType::Before => (
                         trellis_report::Hook::Before,
@@ -300,7 +301,7 @@ pub(super) fn failed_step(scenario: &ScenarioKey, step: &Step) -> FailedStep {
 
 pub(super) fn error_text(error: &StepError) -> String {
     match error {
-        StepError::Panic(info) => panic_text(info),
+        StepError::Panic(info) => panic_text(&**info).to_owned(),
         other => other.to_string(),
     }
 }
@@ -323,13 +324,6 @@ fn not_run(background: bool, step: &Step) -> FinishedStep {
 
 fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
-}
-
-/// The message of a panic; cucumber reports the error of a step as one.
-pub(crate) fn panic_text(info: &event::Info) -> String {
-    let text = info.downcast_ref::<String>().map(String::as_str);
-    let text = text.or_else(|| info.downcast_ref::<&'static str>().copied());
-    text.unwrap_or("a panic without a message").to_owned()
 }
 
 #[cfg(test)]

@@ -11,14 +11,19 @@ use console::{Style, measure_text_width, pad_str};
 use cucumber::{gherkin::Step, step};
 use futures::{FutureExt as _, future::LocalBoxFuture};
 use trellis_bootstrap::Progress;
-use trellis_report::ClusterEvent;
+use trellis_report::{ClusterEvent, Fact};
 use trellis_sessions::StepResult;
 
 use super::{board::Board, hooks::AttemptKey, log_lines};
 use crate::{
     phrases::values::record_argument,
-    world::{Extension, ScenarioRef, TrellisWorld, begin_step},
+    world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts},
 };
+
+/// The kind of the fact that the failed step was to start nodes. A search tells failures apart by it.
+pub const FAILED_START: &str = "failed_start";
+/// The kind of the fact that names the failed step within a phrase of an application file.
+pub const FAILED_INNER_STEP: &str = "failed_inner_step";
 
 /// The options that affect the lines.
 #[derive(Debug, Clone, Copy, Default)]
@@ -119,10 +124,8 @@ impl Transcript {
         if self.look.verbose == 0 {
             return;
         }
-        let (entries, step) = (
-            world.attempt.journal.entries(),
-            world.attempt.journal.step(),
-        );
+        let entries = world.attempt.journal.entries();
+        let step = world.attempt.journal.step();
         let Shown(until) = world.extension_mut();
         let since = std::mem::replace(until, entries.iter().map(|entry| entry.at).max());
         for entry in entries.into_iter().filter(|entry| Some(entry.at) > since) {
@@ -194,6 +197,10 @@ pub(super) fn run_and_show(
 /// Runs a step of a feature, or the steps that it stands for.
 async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let ran = run_expanded(world, step).await;
+    if ran.is_err() && only_starts(step) {
+        let fact = Fact::new(FAILED_START, None, true);
+        world.attempt.journal.observe(|| vec![fact]);
+    }
     ran.inspect_err(|error| world.attempt.failed_as = error.kind())
 }
 
@@ -209,8 +216,11 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
             record_argument(world, name, value)?;
         }
         log_lines::mark(world);
-        let ran = world.run_defined(&inner.step).await;
-        ran.map_err(|error| inner.failure(step, &error))?;
+        if let Err(error) = world.run_defined(&inner.step).await {
+            let fact = Fact::new(FAILED_INNER_STEP, None, readable::text(&inner.origin()));
+            world.attempt.journal.observe(|| vec![fact]);
+            return Err(inner.failure(step, &error));
+        }
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use cucumber::gherkin::Step;
 use futures::FutureExt;
 use trellis_apps::__private::Awaited;
 use trellis_clock::Instant;
-use trellis_domain::VerdictKind;
+use trellis_domain::{Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
 use trellis_scenario::{
@@ -54,6 +54,19 @@ fn definition_of(step: &Step) -> StepResult<(&'static Definition, Arc<Vec<String
         "{problem} step: {:?}",
         step.value
     )))
+}
+
+/// Whether `step` starts nodes, and does nothing else to them.
+pub(crate) fn only_starts(step: &Step) -> bool {
+    let Ok((definition, values)) = &definition_of(step) else {
+        return false;
+    };
+    let effects = definition.effects_of(&StepArguments { step, values });
+    let operations = effects.into_iter().flatten().filter_map(|it| match it {
+        Effect::Does(operation, _) | Effect::DoesToAll(operation) => Some(operation),
+        _ => None,
+    });
+    operations.eq([Operation::Start])
 }
 
 /// The nodes that `step` names.

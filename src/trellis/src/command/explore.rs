@@ -119,9 +119,5 @@ pub(crate) fn end_with_search() {
 }
 
 fn is_troubled(trial: &Ended) -> bool {
-    matches!(trial.verdict, Verdict::Invalid { kind, .. } if kind == VerdictKind::Environment)
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+    matches!(trial.record.verdict, Verdict::Invalid { kind, .. } if kind == VerdictKind::Environment)
 }

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, str::FromStr};
 
 use cucumber::{gherkin::tagexpr::TagOperation, tag::Ext as _};
+use readable::__private::joined;
 use regex::Regex;
 use thiserror::Error;
 use trellis_gherkin::Pickle;
@@ -42,11 +43,7 @@ pub enum SelectionError {
 }
 
 fn list(folders: &[PathBuf]) -> String {
-    let folders: Vec<String> = folders
-        .iter()
-        .map(|folder| folder.display().to_string())
-        .collect();
-    folders.join(", ")
+    joined(folders.iter().map(|folder| folder.display()), ", ")
 }
 
 /// Selects scenarios. An empty field selects all.

@@ -147,7 +147,7 @@ fn a_failure_is_reported_with_its_step_and_a_command_that_runs_it_again() {
     let mut run = Run::new();
     run.attempt(Some("no leader"), None);
     let outcome = run.tracker.finish();
-    let [report] = &outcome.failed[..] else {
+    let [(_, report)] = &outcome.failed[..] else {
         panic!("{outcome:?}")
     };
     assert_eq!(report.title, "a b.feature:2: S");
@@ -179,7 +179,10 @@ fn a_scenario_that_fails_every_attempt_is_one_failure() {
     let outcome = run.tracker.finish();
     assert_eq!((outcome.failed.len(), outcome.flaky.len()), (1, 0));
     assert_eq!(
-        (outcome.failed[0].attempt, outcome.failed[0].error.as_str()),
+        (
+            outcome.failed[0].1.attempt,
+            outcome.failed[0].1.error.as_str()
+        ),
         (2, "second")
     );
 }
@@ -200,7 +203,7 @@ fn a_leaked_resource_fails_a_scenario_that_passed() {
     run.send(ScenarioEvent::hook_failed(HookType::After, None, why), None);
     run.send(ScenarioEvent::Finished, None);
     let outcome = run.tracker.finish();
-    assert_eq!(outcome.failed[0].error, "a node is still there");
+    assert_eq!(outcome.failed[0].1.error, "a node is still there");
 }
 
 #[test]

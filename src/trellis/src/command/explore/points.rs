@@ -8,6 +8,7 @@ mod queue;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use readable::__private::{counted, joined};
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_runtime::Listing;
@@ -20,7 +21,7 @@ use self::{
     queue::{Queue, Trial},
 };
 use super::{
-    Arguments, TROUBLED_MAX, counted,
+    Arguments, TROUBLED_MAX,
     scenario::Faults as _,
     shrink::{SHORTENING, Shrinker},
     trial::{Ended, Trials},
@@ -97,7 +98,7 @@ impl Search<'_> {
         let mut overhead = Duration::ZERO;
         for run in join_all(runs).await {
             let mut run = run?;
-            match run.verdict.clone() {
+            match run.record.verdict.clone() {
                 Verdict::Passed => overhead = run.took.saturating_sub(self.window),
                 Verdict::Interrupted => return Ok(false),
                 Verdict::Failed { report, .. } | Verdict::Invalid { report, .. } => {
@@ -107,7 +108,7 @@ impl Search<'_> {
                 }
             }
             // The first list of each node has what came before the random step.
-            for (node, listed) in &run.calls[run.calls.len() / 2..] {
+            for (node, listed) in &run.record.calls[run.record.calls.len() / 2..] {
                 self.learn(node, Phase::Workload, &listed.calls, None);
             }
         }
@@ -168,8 +169,8 @@ impl Search<'_> {
         mut ended: Ended,
     ) -> Result<Option<(Plan, Ended)>, Failure> {
         self.ended += 1;
-        let is_missed = ended.has_failed_fault;
-        let (outcome, words) = match &ended.verdict {
+        let is_missed = ended.record.has_failed_fault;
+        let (outcome, words) = match &ended.record.verdict {
             Verdict::Passed => (Outcome::Passed, "passed"),
             Verdict::Interrupted => return Ok(None),
             Verdict::Invalid { kind, report } => {
@@ -191,7 +192,7 @@ impl Search<'_> {
             } if !trial.is_repeat => (Outcome::NotTried, "too little evidence"),
             Verdict::Failed { .. } => (Outcome::Failed, "failed"),
         };
-        if !matches!(ended.verdict, Verdict::Invalid { .. }) {
+        if !matches!(ended.record.verdict, Verdict::Invalid { .. }) {
             self.troubled = 0;
         }
         self.learn_from(&trial, &ended);
@@ -207,13 +208,11 @@ impl Search<'_> {
             self.queue.total().max(self.ended),
             readable::line(&plan.summary())
         ));
-        if let (Outcome::Failed, Verdict::Failed { report, .. }) = (outcome, &ended.verdict) {
+        if let (Outcome::Failed, Verdict::Failed { report, .. }) = (outcome, &ended.record.verdict)
+        {
             // The feature of a trial is gone by now.
-            let lines: Vec<_> = report
-                .lines()
-                .filter(|it| !it.contains("run again:"))
-                .collect();
-            print_progress(format_args!("\n{}\n", readable::text(&lines.join("\n"))));
+            let lines = report.lines().filter(|it| !it.contains("run again:"));
+            print_progress(format_args!("\n{}\n", readable::text(&joined(lines, "\n"))));
             ended.keep();
             return Ok(Some((plan, ended)));
         }
@@ -221,7 +220,7 @@ impl Search<'_> {
     }
 
     fn learn_from(&mut self, trial: &Trial, ended: &Ended) {
-        for (index, (node, listed)) in ended.calls.iter().enumerate() {
+        for (index, (node, listed)) in ended.record.calls.iter().enumerate() {
             match listed.cause {
                 _ if index == 0 => self.learn(node, Phase::Workload, &listed.calls, None),
                 // A third crash is not tried.

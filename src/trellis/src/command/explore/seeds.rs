@@ -3,12 +3,13 @@
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_scenario::Schedule;
 
 use super::{
-    Arguments, TROUBLED_MAX, counted, is_troubled,
+    Arguments, TROUBLED_MAX, is_troubled,
     scenario::Faults,
     shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
     trial::{Ended, Trials},
@@ -30,7 +31,7 @@ pub(super) async fn explore(
     let Some(found) = search(trials, arguments).await? else {
         return Ok(None);
     };
-    let schedule = found.schedule.clone();
+    let schedule = found.record.schedule.clone();
     let shrinker = Shrinker::new(trials, found, schedule, Shrinker::progress)?;
     let reduce = async |it: &mut Shrinker<'_, Schedule>, stop: &CancellationToken| {
         it.reduce(arguments.shrink_for, stop).await
@@ -58,13 +59,13 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
         }
         let seconds = began.elapsed().as_secs();
         match trial {
-            Ok(trial) if trial.verdict == Verdict::Passed => {
-                (passed, faults) = (passed + 1, faults + trial.injected);
+            Ok(trial) if trial.record.verdict == Verdict::Passed => {
+                (passed, faults) = (passed + 1, faults + trial.record.injected);
                 troubled = 0;
                 print_progress(format_args!(
                     "{seconds:>5} s  seed {}: passed with {}",
                     trial.seed,
-                    counted(trial.injected, "fault")
+                    counted(trial.record.injected, "fault")
                 ));
                 if began.elapsed() < arguments.search_for {
                     running.push(start());
@@ -101,17 +102,18 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
 }
 
 fn found(mut trial: Ended, seconds: u64) -> Result<Ended, Failure> {
-    let (Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }) = trial.verdict.clone()
+    let (Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }) =
+        trial.record.verdict.clone()
     else {
         return Err(Failure::new(INTERRUPTED, "a run was interrupted"));
     };
     trial.keep();
-    if trial.injected == 0 {
+    if trial.record.injected == 0 {
         return Err(Failure::usage(format!(
             "the scenario fails before its first random fault:\n{report}"
         )));
     }
-    if let Verdict::Invalid { kind, .. } = trial.verdict {
+    if let Verdict::Invalid { kind, .. } = trial.record.verdict {
         return Err(Failure::usage(format!(
             "cannot go on after seed {}, since {}:\n{report}",
             trial.seed,
@@ -121,7 +123,7 @@ fn found(mut trial: Ended, seconds: u64) -> Result<Ended, Failure> {
     print_progress(format_args!(
         "{seconds:>5} s  seed {}: failed with {}\n\n{}\n",
         trial.seed,
-        counted(trial.injected, "fault"),
+        counted(trial.record.injected, "fault"),
         readable::text(&report)
     ));
     Ok(trial)
@@ -145,7 +147,7 @@ impl Faults for Schedule {
 impl Shrinker<'_, Schedule> {
     /// Begins with the faults around the violation. Then it takes the first simpler schedule that still fails, until there is none.
     async fn reduce(&mut self, budget: Duration, stop: &CancellationToken) -> Result<(), Failure> {
-        self.take_first(self.found.suspects.clone(), REMOVAL, stop)
+        self.take_first(self.found.record.suspects.clone(), REMOVAL, stop)
             .await?;
         while self
             .take_first(self.with_fewer_faults(), REMOVAL, stop)
@@ -175,7 +177,7 @@ impl Shrinker<'_, Schedule> {
         let shortest = self
             .found
             .took
-            .saturating_sub(self.found.schedule.duration());
+            .saturating_sub(self.found.record.schedule.duration());
         let took = self
             .example
             .as_ref()
@@ -192,7 +194,7 @@ impl Shrinker<'_, Schedule> {
 
     /// What shrinking has achieved.
     fn progress(&self) -> String {
-        let (before, now) = (self.found.injected, self.best.faults());
+        let (before, now) = (self.found.record.injected, self.best.faults());
         let faults = counted(before, "fault");
         if now < before || before == 1 {
             return format!("Shrunk from {faults} to {now}");

@@ -10,13 +10,13 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
+use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_sessions::__private::SHRINKING;
 
 use super::{
     Arguments,
     call::Call,
-    counted,
     scenario::Faults,
     trial::{Ended, Trials, cannot_write},
     verdict::Verdict,
@@ -60,7 +60,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         faults: F,
         progress: fn(&Self) -> String,
     ) -> Result<Self, Failure> {
-        let Verdict::Failed { kind, .. } = found.verdict.clone() else {
+        let Verdict::Failed { kind, .. } = found.record.verdict.clone() else {
             unreachable!("the search returns failures");
         };
         Ok(Self {
@@ -83,7 +83,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         arguments: &Arguments,
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), Failure>,
     ) -> Result<Option<String>, Failure> {
-        let was_hasty = self.found.has_likely_loss && !self.trials.has_late_writes.get();
+        let was_hasty = self.found.record.has_likely_loss && !self.trials.has_late_writes.get();
         self.save("not measured")?;
         print_progress(format_args!(
             "shrinking for up to {}: {}; it came after {}",
@@ -185,10 +185,10 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         // All that have begun are awaited, so that they release their nodes.
         while let Some(trial) = trials.next().await {
             match trial {
-                Ok(trial) if trial.verdict == Verdict::Interrupted => {}
+                Ok(trial) if trial.record.verdict == Verdict::Interrupted => {}
                 Ok(trial) => {
                     ended += 1;
-                    if trial.verdict.fails_as(&self.kind) {
+                    if trial.record.verdict.fails_as(&self.kind) {
                         hits.push(trial);
                         self.is_confirmed.set(candidate.is_none());
                     }

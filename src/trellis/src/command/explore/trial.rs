@@ -13,7 +13,6 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
-use trellis_runtime::FileCalls;
 use trellis_scenario::Schedule;
 use trellis_sessions::__private::{SEARCHING, TRIAL};
 
@@ -41,19 +40,7 @@ pub(super) struct Trials {
 /// A run that has ended. Dropping it removes its folder, unless that is kept.
 pub(super) struct Ended {
     pub(super) seed: u64,
-    pub(super) verdict: Verdict,
-    /// The number of random faults that it has injected.
-    pub(super) injected: usize,
-    /// Those of them that began before its failure.
-    pub(super) schedule: Schedule,
-    /// The parts of these that were nearest to its cause.
-    pub(super) suspects: Vec<Schedule>,
-    /// The lists of file calls, each with its node.
-    pub(super) calls: Vec<(String, FileCalls)>,
-    /// Whether one of the faults in place of the random ones could not be injected.
-    pub(super) has_failed_fault: bool,
-    /// Whether writes have looked lost before the time of their claim was over.
-    pub(super) has_likely_loss: bool,
+    pub(super) record: Record,
     pub(super) took: Duration,
     folder: PathBuf,
     removal: Temporary,
@@ -199,13 +186,7 @@ impl Trials {
         }
         Ok(Ended {
             seed: call.seed,
-            verdict: record.verdict,
-            injected: record.injected,
-            schedule: record.schedule,
-            suspects: record.suspects,
-            calls: record.calls,
-            has_failed_fault: record.has_failed_fault,
-            has_likely_loss: record.has_likely_loss,
+            record,
             took: began.elapsed(),
             folder: path,
             removal,

@@ -7,6 +7,7 @@ use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, St
 use trellis_runtime::FileCalls;
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::LIKELY_LOSS;
+use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START};
 
 use super::scenario::Template;
 use crate::command::exit::Failure;
@@ -35,12 +36,17 @@ pub(super) enum Verdict {
 #[derive(Default)]
 pub(super) struct Record {
     pub(super) verdict: Verdict,
+    /// The number of random faults that it has injected.
     pub(super) injected: usize,
+    /// Those of them that began before its failure.
     pub(super) schedule: Schedule,
-    /// The parts of that schedule that were nearest to the cause of the failure.
+    /// The parts of these that were nearest to its cause.
     pub(super) suspects: Vec<Schedule>,
+    /// The lists of file calls, each with its node.
     pub(super) calls: Vec<(String, FileCalls)>,
+    /// Whether one of the faults in place of the random ones could not be injected.
     pub(super) has_failed_fault: bool,
+    /// Whether writes have looked lost before the time of their claim was over.
     pub(super) has_likely_loss: bool,
 }
 
@@ -116,6 +122,8 @@ impl Record {
         // Those before a step has failed, and the kinds of those that no fault or step allows.
         let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
         let mut has_likely_loss = false;
+        let mut has_failed_start = false;
+        let mut inner_step = None;
         let mut calls = Vec::new();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
@@ -127,6 +135,10 @@ impl Record {
                     calls.extend(fact.node.zip(serde_json::from_value(fact.value).ok()));
                 }
                 Event::Observed(fact) if fact.kind == LIKELY_LOSS => has_likely_loss = true,
+                Event::Observed(fact) if fact.kind == FAILED_START => has_failed_start = true,
+                Event::Observed(fact) if fact.kind == FAILED_INNER_STEP => {
+                    inner_step = serde_json::from_value(fact.value)?;
+                }
                 Event::Observed(fact) if fact.kind == Fact::INCIDENTS => {
                     let events: Vec<ClusterEvent> = serde_json::from_value(fact.value)?;
                     unexpected.extend(events.iter().filter_map(incident));
@@ -147,15 +159,10 @@ impl Record {
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
                     let kind = if template.has_step(&step.text) {
-                        let error = step.error.unwrap_or_default();
-                        // An own phrase begins all of its errors with its words, and names its failed step below.
-                        let inner = error.lines().rfind(|it| it.starts_with("in its step `"));
-                        format!(
-                            "`{}` fails: {}",
-                            step.text,
-                            beginning(inner.unwrap_or(&error))
-                        )
-                    } else if step.text.starts_with("I start ") {
+                        // An own phrase begins all of its errors with its words, so its failed step tells them apart.
+                        let reason = inner_step.take().or(step.error).unwrap_or_default();
+                        format!("`{}` fails: {}", step.text, beginning(&reason))
+                    } else if has_failed_start {
                         "a node does not start again".to_owned()
                     } else {
                         has_failed_fault = true;

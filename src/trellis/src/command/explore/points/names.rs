@@ -147,10 +147,8 @@ impl Names {
         let folder = name.pattern.rfind('/').map_or(0, |at| at + 1);
         name.pattern.replace_range(folder.., &varied);
         name.kind = Kind::Random;
-        let (key, pattern) = (
-            (name.node.clone(), name.phase, name.call),
-            name.pattern.clone(),
-        );
+        let key = (name.node.clone(), name.phase, name.call);
+        let pattern = name.pattern.clone();
         for other in &mut self.0 {
             let is_alike = (&other.node, other.phase, other.call) == (&key.0, key.1, key.2);
             if is_alike && other.kind == Kind::SeenOnce && other.is_in(&pattern) {
