@@ -1,14 +1,45 @@
 //! The order of the folders within a crate: each imports only itself and those before it.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
-use super::{read, rust_files};
+use syn::Item;
+
+use super::{library::imports, read, rust_files};
 
 /// The sources of a crate, and its folders from the lowest to the highest. A folder includes the file of its name.
 const ORDERS: &[(&str, &[&str])] = &[
     (
         "src/apps/src",
         &["data", "request", "file", "node", "watch"],
+    ),
+    (
+        "src/scenario/src",
+        &[
+            // What a running scenario holds.
+            "share",
+            "arbiter",
+            "checkpoint",
+            "clients",
+            "values",
+            "latency",
+            "monitoring",
+            // Its traits and context, and their implementations.
+            "workload",
+            "observations",
+            "undeclared_faults",
+            "workloads",
+            "faults",
+            "expectations",
+            "load",
+            // Whole scenarios.
+            "topology",
+            "scenario",
+            "publishing",
+            "deployment",
+            "runner",
+            "file",
+            "command_file",
+        ],
     ),
     (
         "steps/src",
@@ -20,6 +51,7 @@ const ORDERS: &[(&str, &[&str])] = &[
 fn a_folder_imports_only_those_before_it() {
     let mut wrong = Vec::new();
     for (sources, folders) in ORDERS {
+        let origins = origins(&read(&Path::new(sources).join("lib.rs")));
         for file in rust_files(&[sources]) {
             let module = file.strip_prefix(sources).unwrap().with_extension("");
             if module == Path::new("lib") || module.starts_with("legacy") {
@@ -29,11 +61,13 @@ fn a_folder_imports_only_those_before_it() {
                 wrong.push(format!("{} is in none of {folders:?}", file.display()));
                 continue;
             };
-            // A name that the root re-exports is no folder, so it cannot hide a higher one.
             let allowed = &folders[..=rank];
             for name in names_in_root(&read(&file), module.iter().count()) {
+                // A name that the root re-exports counts as its folder, so it cannot hide a higher one.
+                let name = origins.get(&name).unwrap_or(&name);
+                let is_of_other_crate = name.starts_with("trellis_");
                 let tests_legacy = name == "legacy" && module.ends_with("tests");
-                if !allowed.contains(&name.as_str()) && !tests_legacy {
+                if !allowed.contains(&name.as_str()) && !is_of_other_crate && !tests_legacy {
                     let file = file.display();
                     wrong.push(format!("{file} uses crate::{name}; allowed: {allowed:?}"));
                 }
@@ -65,6 +99,18 @@ mod tests {
 use super::super::e;
 ";
     assert_eq!(names_in_root(text, 2), ["a", "B", "c", "d", "*", "e"]);
+}
+
+/// The names that the root of a crate re-exports, each with the module or crate that it comes from.
+fn origins(root: &str) -> BTreeMap<String, String> {
+    let items = syn::parse_file(root).unwrap().items;
+    let exports = items.iter().flat_map(|item| match item {
+        Item::Use(export) => imports(&export.tree, &[]),
+        _ => Vec::new(),
+    });
+    exports
+        .filter_map(|it| it.name.zip(it.path.into_iter().next()))
+        .collect()
 }
 
 /// The items of the crate root that `text` names. Its module is `depth` levels below the root.

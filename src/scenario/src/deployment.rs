@@ -4,50 +4,14 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{Deployer, FaultSupport, Progress, Silent};
+use trellis_bootstrap::{Deployer, FaultSupport, Progress};
 use trellis_domain::VerdictKind;
 use trellis_runtime::{ClusterPlan, OwnedCluster, Run, RunRequest, SingleScenario};
 use trellis_settings::RunSettings;
 
 use crate::{
-    Context, Failure, Observable, Observations, Publishing, Query, Runner, Scenario, StepError,
-    StepResult,
+    Context, Failure, Observable, Observations, Publishing, Query, Scenario, StepError, StepResult,
 };
-
-/// Deploys scenarios. Every [`Deployer`] does.
-pub trait DeployScenario {
-    /// Brings up the cluster of `scenario` and waits until it is ready.
-    ///
-    /// # Errors
-    /// An unsupported operation, or a cluster that did not start. Nothing is left then.
-    fn deploy(self, scenario: &Scenario) -> impl Future<Output = StepResult<Runner>> + Send;
-}
-
-impl<D: Deployer> DeployScenario for D {
-    async fn deploy(self, scenario: &Scenario) -> StepResult<Runner> {
-        let stop = CancellationToken::new();
-        let settings = RunSettings::from_environment()?;
-        let deployed = scenario.deploy_on(Arc::new(self), &settings, Arc::new(Silent), stop);
-        deployed.await
-    }
-}
-
-impl Scenario {
-    /// Like [`DeployScenario::deploy`], with `settings` instead of the environment, and with reports to `progress`. Cancelling `stop` ends the start or the run early, as a failure.
-    ///
-    /// # Errors
-    /// See [`DeployScenario::deploy`].
-    pub async fn deploy_on(
-        &self,
-        deployer: Arc<dyn Deployer>,
-        settings: &RunSettings,
-        progress: Arc<dyn Progress>,
-        stop: CancellationToken,
-    ) -> StepResult<Runner> {
-        let deployment = Deployment::new(self.clone(), deployer, settings, progress, stop);
-        Ok(Runner(deployment.await?))
-    }
-}
 
 /// A deployed scenario.
 pub(crate) struct Deployment {
@@ -62,7 +26,7 @@ pub(crate) struct Deployment {
 }
 
 impl Deployment {
-    async fn new(
+    pub(crate) async fn new(
         scenario: Scenario,
         deployer: Arc<dyn Deployer>,
         settings: &RunSettings,

@@ -4,8 +4,13 @@
 
 mod chain;
 mod kv;
+mod latency;
+mod no_failure;
+mod query;
 mod values;
 
 pub use chain::{AllSubmitted, Convergence, FinalTransactions, Liveness};
 pub use kv::NothingLost;
+pub use latency::Latency;
+pub use no_failure::NoFailedRequest;
 pub use values::{Always, Finally};

@@ -1,6 +1,5 @@
-//! Faults of a scenario: two schedulers, the arbiter that gives each fault its nodes, and the function that causes it.
+//! Faults of a scenario: their kinds, two schedulers, and the function that causes one.
 
-pub(crate) mod arbiter;
 mod cause;
 mod kinds;
 mod periodic;

@@ -1,8 +1,6 @@
 //! The bookkeeping of requests: each is entered when it is due, with its node, and completed when it ends.
 
 mod entry;
-mod expectation;
-mod failures;
 mod lag;
 mod summary;
 mod tally;
@@ -19,20 +17,21 @@ use tokio::{
     sync::mpsc::{self, UnboundedReceiver, UnboundedSender},
     time::{Instant, timeout_at},
 };
-use trellis_domain::NodeName;
+use trellis_domain::{Evidence, NodeName};
 
 pub(crate) use entry::{Entry, Pace};
-pub use expectation::Latency;
-pub use failures::NoFailedRequest;
 pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
 pub(crate) use summary::micros;
+pub(crate) use tally::Tally;
 
-use crate::{share::Share, workloads::ANSWER_WITHIN};
+use crate::{StepError, StepResult, share::Share};
 use lag::{Lag, Mark, Timing};
 use summary::{LATENCY_MAX, Lateness, Measured, Recent};
-use tally::{NodeTally, Outcome, Tally};
+use tally::{NodeTally, Outcome};
 
+/// How long a node may take to answer.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// How often measurements are recorded.
 const RECORD_EVERY: Duration = Duration::from_secs(1);
 
@@ -70,7 +69,7 @@ struct State {
     lag: Lag,
     first_due: Option<Instant>,
     last_error: Option<String>,
-    first_failure: Option<failures::FirstFailure>,
+    first_failure: Option<FirstFailure>,
     required: Share,
     may_keep_failing: bool,
     /// How long a request without a limit of its own waits for its answer, and whether there are such requests.
@@ -86,6 +85,13 @@ struct Node {
     name: NodeName,
     at_most: Measured,
     at_least: Measured,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct FirstFailure {
+    pub(crate) due: Instant,
+    pub(crate) ended: Instant,
+    pub(crate) error: String,
 }
 
 /// How a request has ended.
@@ -193,7 +199,7 @@ impl Latencies {
     }
 
     /// Whether any workload is meant to ask `node`.
-    fn is_target(&self, node: &NodeName) -> bool {
+    pub(crate) fn is_target(&self, node: &NodeName) -> bool {
         let state = self.state();
         state.indices.contains_key(node) || !state.left_out.contains(node)
     }
@@ -283,19 +289,19 @@ impl Latencies {
         self.state().required
     }
 
-    fn accept(&self, share: Share) {
+    pub(crate) fn accept(&self, share: Share) {
         let mut state = self.state();
         state.required = state.required.min(share);
     }
 
     /// Lets later requests wait at least this long.
-    fn wait_at_least(&self, limit: Duration) {
+    pub(crate) fn wait_at_least(&self, limit: Duration) {
         let mut state = self.state();
         state.answer_within = state.answer_within.max(limit.min(LATENCY_MAX));
     }
 
     /// The time after which Trellis has given up requests, unless all have limits of their own.
-    fn default_limit(&self) -> Option<Duration> {
+    pub(crate) fn default_limit(&self) -> Option<Duration> {
         let state = self.state();
         state.has_default_limit.then_some(state.answer_within)
     }
@@ -328,12 +334,56 @@ impl Latencies {
         (self.state().tally(within, Some(&sender)), outcomes)
     }
 
+    /// Judges whether `share` of the requests that are due by now are answered `within` this time.
+    pub(crate) async fn judge(&self, share: Share, within: Duration) -> StepResult<Evidence> {
+        self.accept(share);
+        let tally = self.tally(share, within).await;
+        tally.judge(share).map_err(|error| {
+            let mut lines = vec![error.to_string(), self.summary().to_string()];
+            lines.extend(self.last_error().map(|it| format!("the last error: {it}")));
+            let at_best = tally.in_time() + self.unknown();
+            if share.is_met(at_best, tally.due()) {
+                return StepError::inconclusive(lines.join("\n  "));
+            }
+            error.with_text(lines.join("\n  "))
+        })
+    }
+
+    /// Waits for the requests that are due by now, or for the first one that fails.
+    pub(crate) async fn tally_until_failure(&self) -> Tally {
+        let (mut tally, mut outcomes) = self.begin_tally(LATENCY_MAX);
+        // Each request has a time limit, so this ends.
+        while tally.failed() == 0
+            && let Some(outcome) = outcomes.recv().await
+        {
+            tally.complete(outcome);
+        }
+        tally
+    }
+
+    pub(crate) fn unknown(&self) -> u64 {
+        self.state().unknown
+    }
+
+    pub(crate) fn first_failure(&self) -> Option<FirstFailure> {
+        self.state().first_failure.clone()
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl State {
+    fn note_failure(&mut self, due: Instant, error: String) {
+        self.first_failure.get_or_insert_with(|| FirstFailure {
+            due,
+            ended: Instant::now(),
+            error: error.clone(),
+        });
+        self.last_error = Some(error);
+    }
+
     /// The requests that are not proven to be late send their outcomes to `outcomes`.
     fn tally(&mut self, within: Duration, outcomes: Option<&UnboundedSender<Outcome>>) -> Tally {
         let now = Instant::now();

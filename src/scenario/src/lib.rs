@@ -29,6 +29,7 @@
 //!
 //! Not here: ports and sessions (`trellis-sessions`), phrases (`trellis-steps`), and anything that names an application or a backend.
 
+mod arbiter;
 mod checkpoint;
 mod clients;
 mod command_file;
@@ -37,6 +38,7 @@ mod expectations;
 mod faults;
 mod file;
 mod latency;
+mod load;
 mod monitoring;
 mod observations;
 mod publishing;
@@ -51,20 +53,21 @@ mod workloads;
 
 pub use clients::{NodeClient, NodeClients};
 pub use command_file::CommandFile;
-pub use deployment::DeployScenario;
 pub use expectations::{
-    AllSubmitted, Always, Convergence, FinalTransactions, Finally, Liveness, NothingLost,
+    AllSubmitted, Always, Convergence, FinalTransactions, Finally, Latency, Liveness,
+    NoFailedRequest, NothingLost,
 };
 pub use faults::{
     FaultKind, Faults, Kills, NetworkFaults, Pauses, RandomFaults, RecordedRound, Restarts,
     Schedule,
 };
 pub use file::ScenarioFile;
-pub use latency::{Latencies, Latency, NoFailedRequest, RequestSummary};
+pub use latency::{Latencies, RequestSummary};
+pub use load::{Failure, Load};
 pub use monitoring::{Monitoring, PrometheusServer, Query};
 pub use observations::{Observable, Observations, Upcoming};
 pub use publishing::Publishing;
-pub use runner::{Failure, Load, Report, Runner, ScenarioFailed};
+pub use runner::{DeployScenario, Report, Runner, ScenarioFailed};
 pub use scenario::{InvalidScenario, Scenario, ScenarioBuilder};
 pub use topology::{Shape, Topology};
 pub use trellis_bootstrap::{CrashPoint, FileCall};

@@ -23,7 +23,7 @@ use crate::{
     Expectation, Load, Plan, ScenarioApp, Topology, Workload,
     chain::{ChainOptions, WalletResource},
     kv::KvFeature,
-    workloads::history::HistoryUse,
+    workload::HistoryUse,
 };
 
 /// The balance of a wallet that no workload funds.

@@ -1,5 +1,7 @@
 //! The traits of workloads and expectations, their plan and their context.
 
+mod history_use;
+
 use std::{
     fmt,
     ops::Range,
@@ -16,14 +18,14 @@ use trellis_domain::{Evidence, NodeKinds, NodeName, Operation};
 use trellis_runtime::Cluster;
 use trellis_settings::{Limit, RunSettings};
 
+pub(crate) use self::history_use::HistoryUse;
 use crate::{
     Latencies, Monitoring, NodeClients, NodeValues, StepError, StepResult,
+    arbiter::Arbiter,
     chain::{ChainFeature, ChainOptions, ChainSession},
     checkpoint::Checkpoints,
-    faults::arbiter::Arbiter,
     kv::KvSession,
     values::parse_claim,
-    workloads::history::HistoryUse,
 };
 
 /// Activity during a scenario. Its [`Display`](fmt::Display) is its name in reports.

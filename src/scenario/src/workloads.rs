@@ -2,7 +2,7 @@
 
 pub(crate) mod aim;
 mod delivery;
-pub(crate) mod history;
+mod history;
 mod inscriptions;
 mod mining;
 mod reads;
@@ -20,6 +20,3 @@ pub use reads::Reads;
 pub use requests::Requests;
 pub use transfers::Transfers;
 pub use writes::Writes;
-
-/// How long a node may take to answer.
-pub(crate) const ANSWER_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);

@@ -15,12 +15,11 @@ use self::network::LinkFault;
 pub use self::network::NetworkFaults;
 use super::{
     FaultKind,
-    arbiter::Lease,
     cause::{Stage, cause},
     kinds::Target,
     variant::Variant,
 };
-use crate::{Context, Plan, StepResult, Workload, workload::random_duration};
+use crate::{Context, Plan, StepResult, Workload, arbiter::Lease, workload::random_duration};
 
 /// Restarts nodes.
 #[derive(Debug)]

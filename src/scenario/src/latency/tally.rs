@@ -14,18 +14,18 @@ use crate::{
 const SHOWN_NODES_MAX: usize = 5;
 
 #[derive(Debug)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     pub(super) within: Duration,
     /// By [`NodeIndex`].
-    pub(super) nodes: Vec<NodeTally>,
-    pub(super) unsent: u64,
+    pub(crate) nodes: Vec<NodeTally>,
+    pub(crate) unsent: u64,
     /// The requests that the harness was too late for.
-    pub(super) skipped: u64,
+    pub(crate) skipped: u64,
     /// The waiting requests that are not proven to be late, and the first of them.
     pub(super) undecided: u64,
     pub(super) oldest_undecided: Mark,
     /// The time since the first request was due.
-    pub(super) duration: Duration,
+    pub(crate) duration: Duration,
     /// The rate that was asked for.
     pub(super) per_second: u64,
     /// Whether a workload has reported that this rate was not kept.
@@ -34,13 +34,13 @@ pub(super) struct Tally {
 }
 
 #[derive(Debug)]
-pub(super) struct NodeTally {
-    pub(super) name: NodeName,
+pub(crate) struct NodeTally {
+    pub(crate) name: NodeName,
     in_time: u64,
     /// Answers that may be late only because of the harness.
     unknown: u64,
     late: u64,
-    pub(super) failed: u64,
+    pub(crate) failed: u64,
     pub(super) waiting: u64,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Outcome {
 }
 
 impl Tally {
-    pub(super) fn due(&self) -> u64 {
+    pub(crate) fn due(&self) -> u64 {
         self.unsent + self.skipped + self.nodes.iter().map(NodeTally::due).sum::<u64>()
     }
 
@@ -60,7 +60,7 @@ impl Tally {
         self.nodes.iter().map(|node| node.in_time).sum()
     }
 
-    pub(super) fn failed(&self) -> u64 {
+    pub(crate) fn failed(&self) -> u64 {
         self.unsent + self.nodes.iter().map(|node| node.failed).sum::<u64>()
     }
 
@@ -170,7 +170,7 @@ impl NodeTally {
         }
     }
 
-    pub(super) fn answered(&self) -> u64 {
+    pub(crate) fn answered(&self) -> u64 {
         self.in_time + self.unknown + self.late
     }
 

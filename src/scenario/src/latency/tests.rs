@@ -1,7 +1,6 @@
 //! The bookkeeping of requests and its verdicts, with paused time.
 
 use tokio::time::{advance, sleep};
-use trellis_domain::Evidence;
 
 use super::*;
 
@@ -35,7 +34,7 @@ async fn judge(
     within: Duration,
 ) -> (Result<Evidence, String>, Duration) {
     let begun = Instant::now();
-    let verdict = Latency::of(percent, within).judge(latencies).await;
+    let verdict = latencies.judge(Share::from_percent(percent), within).await;
     (verdict.map_err(|error| error.to_string()), begun.elapsed())
 }
 
@@ -287,16 +286,4 @@ async fn an_expectation_can_only_lower_the_required_share() {
         assert!(judge(&latencies, stated, ms(1)).await.0.is_err());
         assert_eq!(latencies.required(), Share::from_percent(required));
     }
-}
-
-#[test]
-fn an_expectation_is_named_and_needs_a_share_that_can_fail() {
-    use crate::{Expectation as _, Plan, chain::ChainOptions};
-    let mut plan = Plan::new(Vec::new(), ChainOptions::default(), false, false);
-    Latency::of(99.9, ms(5)).plan(&mut plan);
-    Latency::of(0.0, ms(5)).plan(&mut plan);
-    assert_eq!(
-        plan.mistakes,
-        ["0 % of requests answered within 5ms: expected more than 0 and at most 100 %"]
-    );
 }

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_clock::sleep;
 use trellis_domain::{Evidence, VerdictKind};
 
@@ -12,7 +11,7 @@ use super::{
     now,
     prometheus::{POLL_EVERY, Prometheus, Series, Window},
 };
-use crate::{Context, Expectation, Plan, StepError, StepResult};
+use crate::{StepError, StepResult};
 
 /// All series of a PromQL query stay below a threshold, from the start of the cluster on.
 ///
@@ -21,7 +20,7 @@ use crate::{Context, Expectation, Plan, StepError, StepResult};
 pub struct Query {
     text: String,
     threshold: f64,
-    percent: f64,
+    pub(crate) percent: f64,
 }
 
 impl Query {
@@ -178,20 +177,6 @@ impl fmt::Display for Query {
             percent,
         } = self;
         write!(f, "{text} below {threshold} for {percent} % of the time")
-    }
-}
-
-#[async_trait]
-impl Expectation for Query {
-    fn plan(&self, plan: &mut Plan) {
-        plan.require_percent(self, self.percent);
-        plan.queries_metrics = true;
-    }
-
-    async fn evaluate(&self, context: &Context) -> StepResult {
-        let evidence = self.confirm(&context.monitoring).await?;
-        context.cluster.journal().passed(self.to_string(), evidence);
-        Ok(())
     }
 }
 

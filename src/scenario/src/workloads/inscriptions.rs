@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use futures::FutureExt as _;
 use quick_async_trait::async_trait;
+use readable::__private::joined;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};
@@ -130,11 +131,7 @@ impl Workload for Inscriptions {
         let (inscriptions, blobs) = (sent.ids.len() - sent.blobs, sent.blobs);
         let counts = format!(
             "{inscriptions} inscriptions and {blobs} blobs accepted by {}, {} failed, {} not sent",
-            sent.executors
-                .iter()
-                .map(NodeName::as_str)
-                .collect::<Vec<_>>()
-                .join(" and "),
+            joined(&sent.executors, " and "),
             sent.failed,
             sent.unsent
         );

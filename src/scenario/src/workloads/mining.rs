@@ -5,8 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use trellis_domain::{NodeName, NodeState, VerdictKind};
 
-use super::ANSWER_WITHIN;
-use crate::{StepResult, chain::ChainSession};
+use crate::{StepResult, chain::ChainSession, latency::ANSWER_WITHIN};
 
 const BLOCK_EVERY: Duration = Duration::from_millis(500);
 
@@ -17,10 +16,8 @@ const BLOCK_EVERY: Duration = Duration::from_millis(500);
 pub async fn keep_mining(chain: &ChainSession, node: &NodeName) -> StepResult {
     let (cluster, deployment) = (chain.cluster(), Arc::clone(chain.deployment()));
     let owner = chain.miner(node).await?;
-    let (name, journal) = (
-        cluster.node(node)?.name().clone(),
-        cluster.journal().clone(),
-    );
+    let name = cluster.node(node)?.name().clone();
+    let journal = cluster.journal().clone();
     let inventory = cluster.inventory().clone();
     cluster.tasks().spawn("miner", async move {
         let mut failing_since = None;

@@ -12,10 +12,11 @@ use tokio::time::Instant;
 use trellis_clock::timeout;
 use trellis_sessions::__private::too_few_successes;
 
-use super::{ANSWER_WITHIN, delivery::Delivery};
+use super::delivery::Delivery;
 use crate::{
     Context, Plan, StepError, StepResult, Workload,
     kv::{KvSession, Read},
+    latency::ANSWER_WITHIN,
     share::Share,
 };
 

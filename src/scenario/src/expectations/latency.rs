@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use quick_async_trait::async_trait;
 use trellis_domain::{Evidence, NodeName};
 
-use crate::{Context, Expectation, Latencies, Plan, StepError, StepResult, share::Share};
+use crate::{Context, Expectation, Plan, StepError, StepResult, share::Share};
 
 /// The fewest requests on which any share passes.
 const SAMPLES_MIN: u64 = 10;
@@ -40,15 +40,14 @@ impl Latency {
                 self.within
             )));
         }
-        let evidence = self.judge(context.latencies()).await?;
+        let share = Share::from_percent(self.percent);
+        let evidence = context.latencies().judge(share, self.within).await?;
         if let Some(node) = unasked_target(context, &evidence) {
             return Err(StepError::inconclusive(format!(
                 "{node} has had no request yet, so its latency is unknown; let the load run longer"
             )));
         }
-        let needed = Share::from_percent(self.percent)
-            .resolution()
-            .max(SAMPLES_MIN);
+        let needed = share.resolution().max(SAMPLES_MIN);
         if evidence.samples() < needed {
             return Err(StepError::inconclusive(format!(
                 "too few requests: a claim about {} % needs {needed}, and there were {}; let the load run longer, or raise its rate",
@@ -57,25 +56,6 @@ impl Latency {
             )));
         }
         Ok(context.cluster.with_left_out(evidence))
-    }
-
-    pub(super) async fn judge(&self, latencies: &Latencies) -> StepResult<Evidence> {
-        let share = Share::from_percent(self.percent);
-        latencies.accept(share);
-        let tally = latencies.tally(share, self.within).await;
-        tally.judge(share).map_err(|error| {
-            let mut lines = vec![error.to_string(), latencies.summary().to_string()];
-            lines.extend(
-                latencies
-                    .last_error()
-                    .map(|it| format!("the last error: {it}")),
-            );
-            let at_best = tally.in_time() + latencies.state().unknown;
-            if share.is_met(at_best, tally.due()) {
-                return StepError::inconclusive(lines.join("\n  "));
-            }
-            error.with_text(lines.join("\n  "))
-        })
     }
 }
 
@@ -116,5 +96,22 @@ impl Expectation for Latency {
         let evidence = self.check(context).await?;
         context.record_evidence(self, evidence);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chain::ChainOptions;
+
+    #[test]
+    fn an_expectation_is_named_and_needs_a_share_that_can_fail() {
+        let mut plan = Plan::new(Vec::new(), ChainOptions::default(), false, false);
+        Latency::of(99.9, Duration::from_millis(5)).plan(&mut plan);
+        Latency::of(0.0, Duration::from_millis(5)).plan(&mut plan);
+        assert_eq!(
+            plan.mistakes,
+            ["0 % of requests answered within 5ms: expected more than 0 and at most 100 %"]
+        );
     }
 }

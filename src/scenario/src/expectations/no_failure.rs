@@ -3,23 +3,18 @@
 use std::fmt;
 
 use quick_async_trait::async_trait;
-use tokio::time::Instant;
 use trellis_domain::{Evidence, VerdictKind};
 
-use super::{LATENCY_MAX, State, Tally, expectation::unasked_target, micros};
-use crate::{Context, Expectation, StepError, StepResult};
+use super::latency::unasked_target;
+use crate::{
+    Context, Expectation, StepError, StepResult,
+    latency::{FirstFailure, Tally, micros},
+};
 
 /// Each of the [`Requests`](crate::Requests) has succeeded. No fault excuses a failure.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct NoFailedRequest;
-
-#[derive(Debug, Clone)]
-pub(super) struct FirstFailure {
-    due: Instant,
-    ended: Instant,
-    error: String,
-}
 
 impl NoFailedRequest {
     /// Judges all requests that are due by now, and waits for those that have no answer yet.
@@ -28,15 +23,9 @@ impl NoFailedRequest {
     /// A request that failed or could not be sent, or a target without a request.
     pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
         let latencies = context.latencies();
-        let (mut tally, mut outcomes) = latencies.begin_tally(LATENCY_MAX);
-        // Each request has a time limit, so this ends.
-        while tally.failed() == 0
-            && let Some(outcome) = outcomes.recv().await
-        {
-            tally.complete(outcome);
-        }
+        let tally = latencies.tally_until_failure().await;
         if tally.failed() > 0 {
-            let is_certain = tally.failed() > latencies.state().unknown;
+            let is_certain = tally.failed() > latencies.unknown();
             return Err(StepError::of(
                 VerdictKind::of_unmet(is_certain),
                 describe(context, &tally),
@@ -86,7 +75,7 @@ fn describe(context: &Context, tally: &Tally) -> String {
     if tally.unsent > 0 {
         lines.push(format!("{} could not be sent", tally.unsent));
     }
-    let first = context.latencies().state().first_failure.clone();
+    let first = context.latencies().first_failure();
     if let Some(FirstFailure { due, ended, error }) = first {
         lines.push(format!("the first error: {error}"));
         let timeline = context.cluster.timeline();
@@ -95,17 +84,6 @@ fn describe(context: &Context, tally: &Tally) -> String {
         lines.extend(faults.map(|fault| format!("it came during the {fault}")));
     }
     lines.join("\n  ")
-}
-
-impl State {
-    pub(super) fn note_failure(&mut self, due: Instant, error: String) {
-        self.first_failure.get_or_insert_with(|| FirstFailure {
-            due,
-            ended: Instant::now(),
-            error: error.clone(),
-        });
-        self.last_error = Some(error);
-    }
 }
 
 impl fmt::Display for NoFailedRequest {
