@@ -86,6 +86,7 @@ pub struct AppFile {
     pub(crate) ports: Vec<PortSpec>,
     pub(crate) files: BTreeMap<String, Content>,
     init: Vec<InitCommand>,
+    pub(crate) migrate: Vec<InitCommand>,
     /// The names of the secret outputs of `init`, in all kinds.
     pub(crate) secret_outputs: Vec<String>,
     pub(crate) setup: Vec<Request>,
@@ -172,7 +173,7 @@ pub(crate) enum Argument {
     Words(String),
 }
 
-/// An entry of `init`.
+/// An entry of `init` or `migrate`.
 #[derive(Debug, Clone)]
 pub(crate) struct InitCommand {
     /// The command line, a template.
@@ -180,7 +181,7 @@ pub(crate) struct InitCommand {
     /// Its program, if that is on this machine.
     program: Option<PathBuf>,
     pub(crate) filter: Option<Arc<Filter>>,
-    /// The name of its output.
+    /// The name of its output; in `migrate`, the file that the output becomes.
     pub(crate) name: Option<String>,
     pub(crate) is_secret: bool,
 }
@@ -382,7 +383,8 @@ impl AppFile {
     pub fn programs(&self) -> impl Iterator<Item = &PathBuf> {
         let own = self.program.iter();
         let own = own.filter(|_| self.is_installed || self.program_template.is_none());
-        own.chain(self.init.iter().filter_map(|it| it.program.as_ref()))
+        let commands = self.init.iter().chain(&self.migrate);
+        own.chain(commands.filter_map(|it| it.program.as_ref()))
     }
 
     /// The ports of a node.

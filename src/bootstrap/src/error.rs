@@ -235,6 +235,17 @@ pub enum BootstrapError {
         /// The cause.
         source: DynError,
     },
+    /// A command that migrates a node in an upgrade failed.
+    #[error("cannot migrate {node} to {:?}", kind.as_str())]
+    #[non_exhaustive]
+    Migration {
+        /// The node.
+        node: NodeName,
+        /// Its new kind.
+        kind: KindName,
+        /// The command and its output.
+        source: DynError,
+    },
 }
 
 impl BootstrapError {
@@ -255,6 +266,7 @@ impl BootstrapError {
             | Self::NeverReady { .. }
             | Self::Identify { .. }
             | Self::Init { .. }
+            | Self::Migration { .. }
             | Self::Setup { .. } => VerdictKind::Inconclusive,
             Self::Sources(_)
             | Self::NoAttachProvider { .. }

@@ -183,6 +183,7 @@ impl Fleet {
             spec,
             is_removed: false,
             is_wiped: false,
+            migrated: Vec::new(),
         });
         Ok(sighting)
     }

@@ -105,6 +105,10 @@ pub mod __private {
     };
     pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
     pub use crate::disruption::{disruption, is_disruption};
+    pub use crate::patch::{
+        copy::{in_order, with_needed_copies},
+        document::Document,
+    };
     use crate::{DynError, Loss, Supervisor};
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.

@@ -24,6 +24,8 @@ pub(crate) struct NodeRecord {
     pub(crate) is_removed: bool,
     /// Whether its data was deleted since its last start.
     pub(crate) is_wiped: bool,
+    /// The files that its last upgrade has made. They replace those of the application.
+    pub(crate) migrated: Vec<ArtifactFile>,
 }
 
 /// Makes the files of nodes: those of the application, with the scenario's overrides.
@@ -66,18 +68,25 @@ impl NodeFiles {
         seeds(peers.map(|peer| peer.plan.as_peer()), borrowed)
     }
 
+    /// The path of the file that takes the overrides of `node`.
+    pub(crate) fn config_of(&self, node: &NodeName) -> Option<String> {
+        let profile = self.provisioning.as_ref().map(|it| it.profile(node));
+        let of_kind = profile.filter(|profile| profile.kind.is_some());
+        let of_kind = of_kind.and_then(|profile| profile.config_artifact);
+        // A binding may choose among several files, which its kinds have too.
+        of_kind.or_else(|| self.app.config_artifact().map(str::to_owned))
+    }
+
     fn patch(
         &self,
         node: &NodeName,
         files: &mut [ArtifactFile],
         overrides: &BTreeMap<String, String>,
     ) -> Result<(), PatchError> {
-        let profile = self.provisioning.as_ref().map(|it| it.profile(node));
-        let of_kind = profile.as_ref().filter(|profile| profile.kind.is_some());
-        let of_kind = of_kind.and_then(|profile| profile.config_artifact.as_deref());
-        // A binding may choose among several files, which its kinds have too.
-        let config = of_kind.or_else(|| self.app.config_artifact());
-        let config = files.iter_mut().find(|file| Some(&*file.path) == config);
+        let config = self.config_of(node);
+        let config = files
+            .iter_mut()
+            .find(|file| Some(&file.path) == config.as_ref());
         let Some(file) = config else {
             return Err(PatchError::NoConfig {
                 app: self.app.name().to_string(),
@@ -108,6 +117,11 @@ impl Deployment for NodeFiles {
                     node: name.clone(),
                     source,
                 })?;
+        for migrated in &node.migrated {
+            if let Some(file) = files.iter_mut().find(|it| it.path == migrated.path) {
+                file.content.clone_from(&migrated.content);
+            }
+        }
         if !node.spec.overrides.is_empty() {
             self.patch(name, &mut files, &node.spec.overrides)
                 .map_err(|source| BootstrapError::Patch {

@@ -1,8 +1,10 @@
 //! Configuration overrides: a dotted path in a generated YAML or JSON file, and its new value.
 //!
 //! An override replaces the bytes of one value, so that tags, quotes, long numbers and comments stay as they are.
-//! Only existing paths can be overridden; for an unknown path, the error suggests the nearest one.
+//! Only a copy can add a path; for any other unknown path, the error suggests the nearest one.
 
+pub(crate) mod copy;
+pub(crate) mod document;
 mod edit;
 mod inline;
 mod merge;
@@ -15,6 +17,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use thiserror::Error;
 
+use copy::CopyOf;
 pub use merge::merge_yaml;
 use tree::{Kind, Node};
 
@@ -61,6 +64,7 @@ pub enum PatchError {
 /// Applies overrides to the YAML or JSON text of `file`: dotted paths (numbers index lists) and their values.
 ///
 /// The rest of the text is kept, except that an alias of a changed value is replaced by the old value. A value keeps its tag unless the new one has its own.
+/// The value `copy(PATH)` is the value at that path, with its overrides, and can add an entry to a map or a list.
 ///
 /// # Errors
 /// An unknown path or an invalid value.
@@ -76,19 +80,33 @@ pub fn apply_overrides(
     let is_json = Path::new(file).extension() == Some("json".as_ref());
     let mut text = text.to_owned();
     let mut root = Node::parse(&text).map_err(not_yaml)?;
-    for (path, value) in overrides {
+    for (path, value) in copy::in_order(overrides) {
         let bad_value = |reason| PatchError::BadValue {
             path: path.clone(),
             value: value.clone(),
             reason,
         };
+        let (parent, key) = path.rsplit_once('.').unwrap_or(("", path));
         text = loop {
-            let Some(trail) = edit::find(&root, path).map_err(not_yaml)? else {
-                return Err(PatchError::UnknownPath {
-                    file: file.to_owned(),
-                    path: path.clone(),
-                    hint: hint(&root, path),
-                });
+            let find = |path: &str| edit::find(&root, path).map_err(not_yaml);
+            let unknown = |path: &str| PatchError::UnknownPath {
+                file: file.to_owned(),
+                path: path.to_owned(),
+                hint: hint(&root, path),
+            };
+            let mut copied = None;
+            if let Some(copy) = CopyOf::parse(value) {
+                let original = find(copy.path)?.and_then(|mut trail| trail.pop());
+                let original = original.ok_or_else(|| unknown(copy.path))?;
+                copied = Some(copy.written(&text, original, is_json));
+            }
+            let found = find(path)?;
+            let is_new = found.is_none();
+            let trail = match found {
+                Some(trail) => trail,
+                None if copied.is_none() => return Err(unknown(path)),
+                None if parent.is_empty() => vec![&*root],
+                None => find(parent)?.ok_or_else(|| unknown(parent))?,
             };
             if let Some(unshared) = edit::unshared(&text, &root, &trail) {
                 text = unshared;
@@ -96,8 +114,14 @@ pub fn apply_overrides(
                 continue;
             }
             let old = trail.last().expect("a trail begins with the root");
-            let key = path.rsplit('.').next().unwrap_or(path);
-            let value = value::as_yaml(value, key, old).map_err(bad_value)?;
+            let value = match copied {
+                Some(copied) => copied,
+                None => value::as_yaml(value, key, old).map_err(bad_value)?,
+            };
+            if is_new {
+                let added = copy::with_entry(&text, old, key, &value, is_json);
+                break added.ok_or_else(|| unknown(path))?;
+            }
             break edit::replaced(&text, old, &value, is_json).map_err(bad_value)?;
         };
         let misfit = |reason| bad_value(format!("it does not fit into {file}: {reason}"));

@@ -54,6 +54,21 @@ pub trait Provisioning: Send + Sync + 'static {
         runner: &InitRunner<'_>,
     ) -> Result<(), DynError>;
 
+    /// Runs the commands that migrate a stopped node to the kind that it has just got, with `files` in place. Returns the files that they made.
+    ///
+    /// # Errors
+    /// A command that failed.
+    #[doc(hidden)]
+    async fn migrate(
+        &self,
+        node: &NodePlan,
+        files: &[ArtifactFile],
+        runner: &InitRunner<'_>,
+    ) -> Result<Vec<ArtifactFile>, DynError> {
+        let _ = (node, files, runner);
+        Ok(Vec::new())
+    }
+
     /// Called instead of [`Provisioning::initialize`] for a node that begins with the saved data of `source`.
     fn inherit(&self, node: &NodeName, source: &NodeName);
 
@@ -150,6 +165,8 @@ pub struct NodeProfile {
     pub config_artifact: Option<String>,
     /// The patterns for its log.
     pub alarms: LogAlarms,
+    /// The paths of the files that an upgrade to its kind makes out of the old ones.
+    pub migrated_files: Vec<String>,
 }
 
 /// Sets the kind of a node of `app` that is not placed yet.

@@ -167,6 +167,7 @@ impl<'a> Checker<'a> {
             env: env.collect::<Checked<_>>()?,
             files: self.files(raw)?,
             init: self.init(raw, &own, neighbours)?,
+            migrate: self.migrate(raw)?,
             secret_outputs: self.secret_outputs.clone(),
             setup: self.setup(raw)?,
             setup_origin: raw.setup.first().map(|first| first.span().start),

@@ -48,16 +48,13 @@ impl AppFile {
             let has_run = |text: &String| old.init.iter().any(|it| it.text == *text);
             if let Some(command) = new.init.iter().find(|it| !has_run(&it.text)) {
                 return Err(format!(
-                    "an upgrade to \"{to}\" cannot run `{}` of its `init`, which is for empty data; move a migration to `setup`, or give both kinds the same `init`, and their differences as `values`",
+                    "an upgrade to \"{to}\" cannot run `{}` of its `init`, which is for empty data; move a migration to `migrate`, or give both kinds the same `init`, and their differences as `values`",
                     command.text
                 ));
             }
         }
-        let is_unchanged = |kind: &Option<KindName>| {
-            let old = file(kind);
-            let has_same_program = (&old.program, &old.image) == (&new.program, &new.image);
-            kind.as_ref() == Some(to) || has_same_program && old.written.is_same(&new.written)
-        };
+        let is_unchanged =
+            |kind: &Option<KindName>| kind.as_ref() == Some(to) || runs_alike(file(kind), new);
         if from.is_empty() || !from.iter().all(is_unchanged) {
             return Ok(());
         }
@@ -122,6 +119,11 @@ impl AppFile {
         let variants = files.filter_map(|(kind, file)| Some((kind.cloned(), find(file)?)));
         Request::of_variants(name, variants.collect())
     }
+}
+
+/// Whether a node would be the same with either of two kinds.
+pub fn runs_alike(one: &AppFile, other: &AppFile) -> bool {
+    one.program == other.program && one.image == other.image && one.written.is_same(&other.written)
 }
 
 /// The condition of a template that can use `node.name`.

@@ -1,6 +1,10 @@
 //! Finds the watches, requests and variables that steps refer to.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use trellis_bootstrap::Transport;
 use trellis_settings::suggest;
@@ -17,6 +21,12 @@ use crate::{
 /// A file that cannot be read, or is too large.
 pub fn read_beside(app: &AppFile, path: &str) -> Result<Vec<u8>, String> {
     read_body(&app.folder.join(path))
+}
+
+/// The file that the entry `path` of `[files]` copies, if it is written with `from`. It is relative to the application file.
+pub fn copied_from(app: &AppFile, path: &str) -> Option<PathBuf> {
+    let entry = app.written.fields.get("files")?.get(path)?;
+    Some(entry.get("from")?.as_str()?.into())
 }
 
 pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {

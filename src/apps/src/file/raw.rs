@@ -54,6 +54,8 @@ pub(super) struct RawFile {
     pub(super) secrets: BTreeMap<String, Text>,
     /// Commands that run once on the empty data of a node, where the node runs.
     pub(super) init: Vec<Spanned<RawInit>>,
+    /// In a kind: commands that convert the files and the data of a stopped node that is upgraded to this kind.
+    pub(super) migrate: Vec<Spanned<RawMigration>>,
     /// Requests and commands that run once when all nodes are ready.
     pub(super) setup: Vec<Spanned<RawRequest>>,
     /// How a node is stopped, by steps and at the end of a scenario.
@@ -198,6 +200,22 @@ pub(super) enum RawInit {
         /// Whether the output is kept out of messages and of the files of a run.
         #[serde(default)]
         secret: bool,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a command such as \"run migrate\", or { file = \"node.yaml\", command = \"run convert\" }"
+)]
+pub(super) enum RawMigration {
+    Command(String),
+    File {
+        /// The entry of `files` that the output of the command replaces.
+        file: String,
+        /// The command, such as "run convert {{ node.files }}/node.yaml".
+        command: String,
     },
 }
 

@@ -23,7 +23,7 @@ use trellis_bootstrap::{
     PortSpec, Probe, Provisioning, SelfDescription,
 };
 use trellis_domain::{
-    AppName, Capability, CapabilitySet, NetworkIdentity, NodeHandle, NodeName, PeerId,
+    AppName, Capability, CapabilitySet, KindName, NetworkIdentity, NodeHandle, NodeName, PeerId,
 };
 use trellis_settings::TomlError;
 
@@ -138,13 +138,7 @@ impl FileApp {
     /// # Errors
     /// There is no such file, or it depends on the node.
     pub fn shared_file(&self, path: &str, cluster: &str) -> Result<String, DynError> {
-        let mut variables = self.file.variables(None, &self.values);
-        variables.insert("cluster".to_owned(), Value::from(cluster));
-        match self.file.files.get(path) {
-            Some(Content::Template(text)) => rendered(text, &variables),
-            Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
-            None => Err(format!("the application {} has no such file", self.file.name).into()),
-        }
+        shared_file_of_kind(self, None, path, cluster)
     }
 
     /// The client of `node`.
@@ -233,6 +227,26 @@ impl FileApp {
             Ok(serde_json::Value::String(text)) => Ok(Some(text)),
             other => Ok(Some(json_text(&other?))),
         }
+    }
+}
+
+/// Renders a file that is the same for all nodes of `kind` in `cluster`.
+///
+/// # Errors
+/// There is no such file, or it depends on the node.
+pub fn shared_file_of_kind(
+    app: &FileApp,
+    kind: Option<&KindName>,
+    path: &str,
+    cluster: &str,
+) -> Result<String, DynError> {
+    let file = app.file.of_kind(kind);
+    let mut variables = file.variables(None, &app.values);
+    variables.insert("cluster".to_owned(), Value::from(cluster));
+    match file.files.get(path) {
+        Some(Content::Template(text)) => rendered(text, &variables),
+        Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
+        None => Err(format!("the application {} has no such file", app.file.name).into()),
     }
 }
 

@@ -7,7 +7,7 @@ use trellis_domain::{KindName, ManagedNode, NodeHandle, NodeInventory, NodeName}
 use super::Fleet;
 use crate::{
     ArtifactFile, BootstrapError, InitRunner, InitStage, Instance, NodeProfile, PortSpec,
-    Provisioning,
+    Provisioning, node_files::NodeRecord,
 };
 
 impl Fleet {
@@ -29,7 +29,7 @@ impl Fleet {
         let (record, before) = (self.record(node)?, self.profile(node));
         self.assign_kind(node, kind)?;
         let ports = self.profile(node).ports;
-        let files = self.registry.files(&record);
+        let files = self.registry.files(&self.after_upgrade(&record));
         if let Some(provisioning) = self.provisioning() {
             let restored = provisioning.set_kind(node, before.kind.as_ref());
             restored.expect("the node had this kind");
@@ -47,7 +47,7 @@ impl Fleet {
         files.map(drop)
     }
 
-    /// Starts a stopped node with the files and the command of `kind`, and with its data and addresses.
+    /// Starts a stopped node with the files and the command of `kind`, and with its data and addresses. If that changes its kind, the migration of `kind` runs first.
     ///
     /// A data file that both kinds give the same content is not written again, since the node may have changed it.
     ///
@@ -59,10 +59,69 @@ impl Fleet {
         kind: &KindName,
     ) -> Result<Instance, BootstrapError> {
         let written = self.data_files(node)?;
-        self.assign_kind(node, kind)?;
+        if self.profile(node).kind.as_ref() != Some(kind) {
+            self.migrate(node, kind).await?;
+        }
         self.configure(node).await?;
         self.write_data(node, &written).await?;
         self.launch_configured(node).await
+    }
+
+    /// Gives a stopped node another kind, and runs the migration of that kind on the files of the old one.
+    async fn migrate(&self, node: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
+        let record = self.record(node)?;
+        let old_kind = self.profile(node).kind;
+        let old_files = self.registry.files(&record)?;
+        self.assign_kind(node, kind)?;
+        let Some(provisioning) = self.provisioning() else {
+            return Ok(());
+        };
+        // The new kind may bring the script that migrates.
+        let upgraded = self.after_upgrade(&record);
+        let mut files = self.registry.files(&upgraded)?;
+        files.retain(|new| old_files.iter().all(|old| old.path != new.path));
+        files.extend(old_files);
+        let runner = self.runner(node, "migrate.log");
+        let migrated = provisioning.migrate(&record.plan, &files, &runner).await;
+        let migrated = migrated.map_err(|source| {
+            // Otherwise a second attempt would skip the migration.
+            let restored = provisioning.set_kind(node, old_kind.as_ref());
+            restored.expect("the node had this kind");
+            BootstrapError::Migration {
+                node: node.clone(),
+                kind: kind.clone(),
+                source,
+            }
+        })?;
+        self.update(node, |record| {
+            record.spec.overrides = upgraded.spec.overrides;
+            record.migrated = migrated;
+        });
+        Ok(())
+    }
+
+    /// `record` without the parts that do not pass on to the kind that its node has just got.
+    fn after_upgrade(&self, record: &NodeRecord) -> NodeRecord {
+        let node = &record.plan.name;
+        let config = self.registry.deployment().config_of(node);
+        let mut record = record.clone();
+        record.migrated.clear();
+        // The migration reads a file with the overrides. Applying them again would hide that it has lost one.
+        if config.is_some_and(|it| self.profile(node).migrated_files.contains(&it)) {
+            record.spec.overrides.clear();
+        }
+        record
+    }
+
+    /// Runs commands in the place of `node`. The output of a failed one is kept in the file `log`.
+    fn runner<'a>(&'a self, node: &'a NodeName, log: &str) -> InitRunner<'a> {
+        InitRunner {
+            control: &*self.control,
+            node,
+            within: self.init_within,
+            uses_images: self.uses_images,
+            log: crate::log_file(&self.logs, node).with_file_name(log),
+        }
     }
 
     pub(crate) fn provisioning(&self) -> Option<&Arc<dyn Provisioning>> {
@@ -114,13 +173,7 @@ impl Fleet {
         let record = self.record(node)?;
         let files = self.registry.deployment();
         let peers = files.peers(&record, &self.registry.nodes());
-        let runner = InitRunner {
-            control: &*self.control,
-            node,
-            within: self.init_within,
-            uses_images: self.uses_images,
-            log: crate::log_file(&self.logs, node).with_file_name("init.log"),
-        };
+        let runner = self.runner(node, "init.log");
         let done = provisioning.initialize(stage, &record.plan, &peers, &runner);
         done.await.map_err(|source| BootstrapError::Init {
             node: node.clone(),

@@ -86,7 +86,7 @@ impl Fleet {
     }
 
     /// Does nothing for a borrowed node.
-    fn update(&self, node: &NodeName, change: impl FnOnce(&mut NodeRecord)) {
+    pub(super) fn update(&self, node: &NodeName, change: impl FnOnce(&mut NodeRecord)) {
         let _change = self.change();
         if let Ok(mut record) = self.record(node) {
             change(&mut record);

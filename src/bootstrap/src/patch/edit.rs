@@ -82,16 +82,22 @@ pub(super) fn unshared(text: &str, root: &Node, trail: &[&Node]) -> Option<Strin
         all.filter(|alias| anchors.contains(&alias.resolved().anchor))
             .collect()
     };
-    let inline = Inline {
-        source: text,
-        is_json: false,
-        normalizes_booleans: false,
-    };
+    let inline = Inline::verbatim(text);
     let mut unshared = text.to_owned();
     for alias in aliases.iter().rev() {
         unshared.replace_range(alias.range.clone(), &inline.tagged(alias, alias.in_flow));
     }
     (!aliases.is_empty()).then_some(unshared)
+}
+
+/// What stands between two entries of `parent`, a map or a list.
+pub(super) fn separator(text: &str, parent: &Node) -> String {
+    let start = parent.range.start;
+    if text[start..].starts_with(['{', '[']) {
+        return ", ".to_owned();
+    }
+    let column = start - text[..start].rfind('\n').map_or(0, |it| it + 1);
+    format!("\n{}", " ".repeat(column))
 }
 
 /// `text` with the YAML `value` in place of `old`.

@@ -17,6 +17,15 @@ pub(super) struct Inline<'a> {
 }
 
 impl<'a> Inline<'a> {
+    /// Writes the nodes of `source` as YAML, with their own spelling.
+    pub(super) fn verbatim(source: &'a str) -> Self {
+        Self {
+            source,
+            is_json: false,
+            normalizes_booleans: false,
+        }
+    }
+
     /// The tag of `node`, as it is written.
     pub(super) fn tag(self, node: &Node) -> Option<&'a str> {
         Some(&self.source[node.resolved().tag.clone()?])

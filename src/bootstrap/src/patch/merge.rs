@@ -110,12 +110,7 @@ impl Settings<'_> {
     }
 
     fn inline(self, node: &Node) -> String {
-        let inline = Inline {
-            source: self.0,
-            is_json: false,
-            normalizes_booleans: false,
-        };
-        inline.tagged(node, true)
+        Inline::verbatim(self.0).tagged(node, true)
     }
 }
 
@@ -130,12 +125,8 @@ fn child<'a>(map: &'a Node, key: &Node) -> Option<&'a Node> {
 /// `text` with `entries` before the first entry of `map`.
 fn with_entries(mut text: String, map: &Node, entries: &[String]) -> String {
     let start = map.range.start;
-    let (at, separator) = if text[start..].starts_with('{') {
-        (start + 1, ", ".to_owned())
-    } else {
-        let column = start - text[..start].rfind('\n').map_or(0, |it| it + 1);
-        (start, format!("\n{}", " ".repeat(column)))
-    };
+    let at = start + usize::from(text[start..].starts_with('{'));
+    let separator = edit::separator(&text, map);
     let entries: Vec<_> = entries.iter().map(|it| it.clone() + &separator).collect();
     text.insert_str(at, &entries.concat());
     text

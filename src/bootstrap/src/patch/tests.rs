@@ -221,3 +221,86 @@ fn bad_files_and_values_are_refused() {
         assert!(error.contains(problem), "{error}");
     }
 }
+
+#[test]
+fn a_copy_adds_an_entry_to_a_map_or_a_list() {
+    check(&[
+        (
+            "a: !T\n  b: no # c\n",
+            "d",
+            "copy(a)",
+            "a: !T\n  b: no # c\nd: !T {b: no}\n",
+        ),
+        ("a: !T 1", "b", "!U copy(a)", "a: !T 1\nb: !U 1"),
+        (
+            "a:\n  0: x\n  10: z\n",
+            "a.2",
+            "copy(a.0)",
+            "a:\n  0: x\n  2: x\n  10: z\n",
+        ),
+        (
+            "a:\n- b: 1\nc: 2",
+            "a.1",
+            "copy(a.0)",
+            "a:\n- b: 1\n- {b: 1}\nc: 2",
+        ),
+        ("a: [1, ]", "a.1", "copy(a.0)", "a: [1, 1, ]"),
+        ("a: {}\nb: 1", "a.c", "copy(b)", "a: {c: 1}\nb: 1"),
+        ("a: 1\nb: 2", "a", "copy(b)", "a: 2\nb: 2"),
+        (
+            "a: &s {b: 1}\nc: *s",
+            "a.d",
+            "copy(a.b)",
+            "a: &s {b: 1, d: 1}\nc: {b: 1}",
+        ),
+    ]);
+    let json = patched_file("a.json", r#"{"a": ["x"]}"#, "2", "copy(a)");
+    assert_eq!(json.unwrap(), r#"{"a": ["x"], "2": ["x"]}"#);
+}
+
+#[test]
+fn a_copy_needs_its_original_and_a_place() {
+    for (path, value, missing) in [
+        ("c", "copy(z)", "z"),
+        ("z.c", "copy(a)", "z"),
+        ("a.2", "copy(a.0)", "a.2"),
+        ("b.c", "copy(a)", "b.c"),
+    ] {
+        let error = patched("a: [1]\nb: 1", path, value)
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains(&format!("has no {missing:?}")), "{error}");
+    }
+}
+
+#[test]
+fn a_copy_has_the_overrides_of_its_original_and_then_its_own() {
+    let all = [
+        ("10", "copy(9)"),
+        ("10.b", "3"),
+        ("9", "copy(8)"),
+        ("8.a", "2"),
+    ];
+    let all = all
+        .map(|(path, value)| (path.to_owned(), value.to_owned()))
+        .into();
+    assert_eq!(
+        apply_overrides("a.yaml", "8: {a: 1, b: 1}", &all).unwrap(),
+        "8: {a: 2, b: 1}\n9: {a: 2, b: 1}\n10: {a: 2, b: 3}"
+    );
+    let needed = copy::with_needed_copies("10.b", "3", &all);
+    assert_eq!(needed.keys().collect::<Vec<_>>(), ["10", "10.b", "9"]);
+}
+
+#[test]
+fn an_include_is_replaced_wherever_a_value_can_stand() {
+    let text = "a: !include 'f' # !include g\nb: [!include f]\nc: 'd: !include g'\n";
+    let read = |file: &str| Ok(format!("# note\n---\n!T\nfrom: {file}\n"));
+    let whole = document::Document::parse(text)
+        .unwrap()
+        .with_includes(&read);
+    assert_eq!(
+        whole.unwrap(),
+        "a: !T {from: f} # !include g\nb: [!T {from: f}]\nc: 'd: !include g'\n"
+    );
+}

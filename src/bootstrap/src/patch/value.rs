@@ -75,7 +75,7 @@ fn has_unit(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit()) && text.ends_with(['s', 'm', 'h'])
 }
 
-fn argument<'a>(text: &'a str, word: &str) -> Option<&'a str> {
+pub(super) fn argument<'a>(text: &'a str, word: &str) -> Option<&'a str> {
     let inner = text.trim().strip_prefix(word)?.trim_start();
     inner.strip_prefix('(')?.strip_suffix(')').map(str::trim)
 }

@@ -69,3 +69,76 @@ fn an_upgrade_that_would_change_nothing_or_skip_init_is_refused() {
         assert_steps(&trellis, &format!("{OLD}\nWhen {steps}"), code, &[message]);
     }
 }
+
+/// The new release renames a key of its configuration, and brings the script that converts it.
+const RELEASES: &str = r#"
+program = "sh"
+args = ["-c", "echo up with $(cat $0/node.yaml $1/journal) end; exec sleep 1000", "{{ node.files }}", "{{ node.data }}"]
+ready = ["log up"]
+files = { "node.yaml" = "size: 1", "{{ node.data }}/journal" = "" }
+
+[kinds.new]
+files = { "node.yaml" = "limit: 9", "convert" = "sed s/size/limit/ $1", "{{ node.data }}/journal" = "" }
+migrate = [
+  "run sh -c 'echo migrated >>$0/journal' {{ node.data }}",
+  { file = "node.yaml", command = "run sh {{ node.files }}/convert {{ node.files }}/node.yaml" },
+]
+
+[kinds.broken]
+migrate = ["run sh -c 'echo unknown $0; exit 3' format"]
+"#;
+
+#[test]
+fn an_upgrade_migrates_the_files_and_the_data_of_each_node_once() {
+    let steps = r#"Given I have user config override "size" as "5"
+        And a cluster of 2 nodes
+        When I restart NODE_1 as "new"
+        And I restart all nodes one after the other as "new"
+        Then every node has logged "up with limit: 5 migrated end"
+        When I run "sh -c 'echo $(cat $0/node.yaml $1/journal)' {{ node.files }} {{ node.data }}" on NODE_1
+        Then the answer is "limit: 5 migrated"
+        Scenario: A new node has nothing to migrate
+        Given a cluster of 1 new node
+        Then NODE_1 has logged "up with limit: 9 end""#;
+    assert_steps(&with_file(RELEASES), steps, 0, &["2 passed"]);
+}
+
+#[test]
+fn a_migration_that_fails_or_cannot_run_is_reported() {
+    let steps = "Given a cluster of 1 node\nWhen I restart NODE_1 as broken";
+    let parts = ["cannot migrate NODE_1", "exit code 3", "unknown format"];
+    assert_steps(&with_file(RELEASES), steps, 1, &parts);
+    for (old, new, message) in [
+        (
+            "ready =",
+            "migrate = ['run true']\nready =",
+            "`migrate` belongs in",
+        ),
+        (
+            "file = \"node.yaml",
+            "file = \"node.yml",
+            "did you mean node.yaml?",
+        ),
+        ("format\"]", "| .a\"]", "takes no filter"),
+        ("[\"run sh", "[\"sh", "expected a command"),
+    ] {
+        assert_steps(
+            &with_file(&RELEASES.replace(old, new)),
+            steps,
+            2,
+            &[message],
+        );
+    }
+}
+
+#[test]
+fn an_override_can_change_an_entry_that_another_has_copied() {
+    let steps = r#"Given I have user config override "backup" as "copy(main)"
+        And I have user config override "backup.size" as "2"
+        And a cluster of 1 node
+        Then NODE_1 has logged "main: {size: 1} backup: {size: 2}""#;
+    let trellis = with_file(&RELEASES.replace("size: 1", "main: {size: 1}"));
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+    let misspelt = steps.replace("backup.size", "backup.sise");
+    assert_steps(&trellis, &misspelt, 2, &["\"backup.size\""]);
+}

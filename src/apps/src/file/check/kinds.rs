@@ -43,6 +43,10 @@ impl Checker<'_> {
         if let Some(after) = &raw.after {
             return Err(self.at(after.span(), "`after` belongs in a table [kinds.NAME]"));
         }
+        if let Some(first) = raw.migrate.first() {
+            let message = "`migrate` belongs in the table [kinds.NAME] of the new release";
+            return Err(self.at(first.span(), message));
+        }
         let kinds = self.merged(raw, written)?;
         let outlines = kinds.iter();
         let outlines = outlines.map(|(kind, raw)| self.outline(raw, Some(kind)));

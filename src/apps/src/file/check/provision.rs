@@ -1,8 +1,9 @@
-//! Validates `init`, `setup`, `stop` and `[tls]`.
+//! Validates `init`, `migrate`, `setup`, `stop` and `[tls]`.
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::{fs, ops::Range, path::PathBuf, time::Duration};
 
 use trellis_bootstrap::Shutdown;
+use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
@@ -10,7 +11,7 @@ use crate::{
         InitCommand,
         placement::render_words,
         program_path,
-        raw::{RawFile, RawInit, RawRequest, Spanned, Text},
+        raw::{RawFile, RawInit, RawMigration, RawRequest, Spanned, Text},
         sample::{Neighbours, Outline},
         tls::{self, Identity, TlsSource},
         vocabulary::Scope,
@@ -45,30 +46,13 @@ impl Checker<'_> {
                     secret,
                 } => (command, Some(name), *secret),
             };
-            if !text.starts_with("run ") {
-                return Err(invalid(
-                    "expected a command such as \"run keygen\"; a request belongs in `setup`",
-                ));
-            }
-            let request = self.parse_request(text, &entry.span())?;
-            let RequestKind::Command(text) = request.kind else {
-                unreachable!("it begins with `run`");
-            };
-            if name.is_none() && request.filter.is_some() {
+            let is_early = earlier.outputs.len() < own.outputs.len();
+            let checker = self.with_samples(raw, &earlier, neighbours, !is_early);
+            let command = checker.node_command(text, &entry.span())?;
+            if name.is_none() && command.filter.is_some() {
                 let help =
                     "write { name = \"id\", command = \"..\" }; for a pipe, write run sh -c '..'";
                 return Err(invalid("the output of this filter has no name").with_help(help));
-            }
-            let is_early = earlier.outputs.len() < own.outputs.len();
-            let checker = self.with_samples(raw, &earlier, neighbours, !is_early);
-            checker.template(&text, &entry.span(), Scope::CommandLine)?;
-            let words = render_words(&text, &checker.variables);
-            let words = words.map_err(|error| invalid(&error.to_string()))?;
-            if let Some(word) = words.iter().find(|it| SHELL_WORDS.contains(&it.as_str())) {
-                let error = invalid(&format!(
-                    "there is no shell, so {word} would be an argument"
-                ));
-                return Err(error.with_help("write run sh -c '..'"));
             }
             if let Some(name) = name {
                 let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -81,14 +65,68 @@ impl Checker<'_> {
                 earlier.outputs.push(name.clone());
             }
             commands.push(InitCommand {
-                program: words.first().and_then(|word| self.installed(word)),
-                text,
-                filter: request.filter,
                 name: name.cloned(),
                 is_secret,
+                ..command
             });
         }
         Ok(commands)
+    }
+
+    pub(super) fn migrate(&self, raw: &RawFile) -> Checked<Vec<InitCommand>> {
+        // The other paths are in the data folder, which a command changes by itself.
+        let files = || raw.files.keys().filter(|path| !path.contains('{'));
+        let command = |entry: &Spanned<RawMigration>| {
+            let (text, file) = match entry.get_ref() {
+                RawMigration::Command(text) => (text, None),
+                RawMigration::File { file, command } => (command, Some(file)),
+            };
+            let command = self.node_command(text, &entry.span())?;
+            if command.filter.is_some() {
+                let error = self.at(entry.span(), "a command of `migrate` takes no filter");
+                return Err(error.with_help("for a pipe, write run sh -c '..'"));
+            }
+            if let Some(file) = file.filter(|file| files().all(|known| known != *file)) {
+                let message = format!("this kind has no file {file:?} in node.files");
+                let help = suggest(file, files().map(String::as_str));
+                return Err(self.at(entry.span(), message).with_help(help));
+            }
+            Ok(InitCommand {
+                name: file.cloned(),
+                ..command
+            })
+        };
+        raw.migrate.iter().map(command).collect()
+    }
+
+    /// A command that runs in the place of a stopped node.
+    fn node_command(&self, text: &str, span: &Range<usize>) -> Checked<InitCommand> {
+        let invalid = |message: &str| self.at(span.clone(), message);
+        if !text.starts_with("run ") {
+            return Err(invalid(
+                "expected a command such as \"run keygen\"; a request belongs in `setup`",
+            ));
+        }
+        let request = self.parse_request(text, span)?;
+        let RequestKind::Command(text) = request.kind else {
+            unreachable!("it begins with `run`");
+        };
+        self.template(&text, span, Scope::CommandLine)?;
+        let words = render_words(&text, &self.variables);
+        let words = words.map_err(|error| invalid(&error.to_string()))?;
+        if let Some(word) = words.iter().find(|it| SHELL_WORDS.contains(&it.as_str())) {
+            let error = invalid(&format!(
+                "there is no shell, so {word} would be an argument"
+            ));
+            return Err(error.with_help("write run sh -c '..'"));
+        }
+        Ok(InitCommand {
+            program: words.first().and_then(|word| self.installed(word)),
+            text,
+            filter: request.filter,
+            name: None,
+            is_secret: false,
+        })
     }
 
     /// The path of a rendered `program`, unless it is among the files of the node.

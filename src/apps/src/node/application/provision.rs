@@ -1,4 +1,4 @@
-//! The kinds, `init`, `setup` and `stop` of an application file.
+//! The kinds, `init`, `migrate`, `setup` and `stop` of an application file.
 
 use std::time::Duration;
 
@@ -47,6 +47,11 @@ impl Provisioning for FileApp {
         profile.shutdown = file.shutdown;
         profile.config_artifact = file.config_artifact().map(str::to_owned);
         profile.alarms = file.alarms.clone();
+        profile.migrated_files = file
+            .migrate
+            .iter()
+            .filter_map(|it| it.name.clone())
+            .collect();
         profile
     }
 
@@ -114,6 +119,26 @@ impl Provisioning for FileApp {
             }
         }
         Ok(())
+    }
+
+    async fn migrate(
+        &self,
+        node: &NodePlan,
+        files: &[ArtifactFile],
+        runner: &InitRunner<'_>,
+    ) -> Result<Vec<ArtifactFile>, DynError> {
+        let file = self.file_of(&node.name);
+        let variables = self.configured_variables(node);
+        if !file.migrate.is_empty() {
+            runner.configure(files).await?;
+        }
+        let mut migrated = Vec::new();
+        for command in &file.migrate {
+            if let Some((path, text)) = run(file, command, &variables, runner).await? {
+                migrated.push(ArtifactFile::new(path, format!("{text}\n")));
+            }
+        }
+        Ok(migrated)
     }
 
     fn inherit(&self, node: &NodeName, source: &NodeName) {
@@ -215,7 +240,7 @@ async fn run(
 ) -> Result<Option<(String, Value)>, DynError> {
     let words = render_words(&command.text, variables)?;
     let shown = format!("`{}`", escape::joined(&words));
-    let (program, args) = words.split_first().ok_or("a command of `init` is empty")?;
+    let (program, args) = words.split_first().ok_or("a command is empty")?;
     // Variables that need a later output are left out.
     let env = file.env.iter();
     let env = env.filter_map(|(name, text)| Some((name.clone(), rendered(text, variables).ok()?)));
