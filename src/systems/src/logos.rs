@@ -3,6 +3,8 @@
 mod application;
 mod blend;
 mod check;
+mod costs;
+mod eras;
 mod generated;
 pub(crate) mod genesis;
 mod keys;

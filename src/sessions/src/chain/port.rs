@@ -12,7 +12,7 @@ use trellis_chain::{
     http::{HttpAuth, HttpConfig},
     sync::SyncCheck,
 };
-use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle};
+use trellis_domain::{Credential, Endpoint, ExternalNode, KindName, NodeHandle};
 
 use super::{ChainFeature, ChainOptions, ChainSession, ChainWallets, Pace};
 use crate::{StepError, StepResult};
@@ -78,6 +78,13 @@ pub trait ChainApp: Send + Sync + 'static {
     #[doc(hidden)]
     fn check_override(&self, path: &str, value: &str) -> StepResult {
         let _ = (path, value);
+        Ok(())
+    }
+
+    /// Checks that nodes of `kinds`, which are all that a scenario names, accept a chain with `options`.
+    #[doc(hidden)]
+    fn check_kinds(&self, options: &ChainOptions, kinds: &[KindName]) -> StepResult {
+        let _ = (options, kinds);
         Ok(())
     }
 

@@ -4,8 +4,10 @@
 //! This module adds the client, and the values that depend on the scenario.
 
 mod cluster;
+mod deployment;
 mod files;
 mod peers;
+mod releases;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,12 +29,13 @@ use trellis_chain::{
     logos::LogosSource,
 };
 use trellis_domain::{
-    Capability, CapabilitySet, Credential, Endpoint, ExternalNode, NetworkIdentity, NoEndpoint,
-    NodeHandle, NodeName, PeerId,
+    Capability, CapabilitySet, Credential, Endpoint, ExternalNode, KindName, NetworkIdentity,
+    NoEndpoint, NodeHandle, NodeName, PeerId,
 };
 
 use self::peers::Ibd;
 use super::{
+    costs::CostSchedule,
     generated::Generated,
     release::{self, CONFIG, DEPLOYMENT, Release},
 };
@@ -67,10 +70,19 @@ pub struct LogosApp {
     initial_peers: Vec<String>,
     ibd: Ibd,
     existing_deployment: Option<String>,
+    /// The deployment files of that chain for the kinds that have their own.
+    existing_of_kinds: BTreeMap<String, String>,
     deployment_overrides: BTreeMap<String, String>,
     /// What values replace in the deployment file of a release, by path.
     release_values: BTreeMap<String, String>,
-    release: Arc<Release>,
+    /// That at the top of the file, and that of each kind which runs differently.
+    releases: Arc<BTreeMap<Option<KindName>, Release>>,
+    /// The release whose files this value makes.
+    kind: Option<KindName>,
+    /// The costs in each release, if the templates ask for keys.
+    costs: BTreeMap<Option<KindName>, Arc<CostSchedule>>,
+    /// A name for the locked note of a declaration, while the program is asked whether it accepts that.
+    tried_note_field: Option<&'static str>,
     serves_time: bool,
     layout: Arc<Mutex<cluster::Layout>>,
     /// Set if the templates ask for keys.
@@ -92,13 +104,17 @@ impl LogosApp {
                 .value(cluster::TIME_SERVER)
                 .is_some_and(|it| it == ""),
             layout: Arc::default(),
+            releases: Arc::new(releases::of(file.file())),
             file,
             initial_peers: Vec::new(),
             ibd: Ibd::OfLateNodes,
             existing_deployment: None,
             deployment_overrides: BTreeMap::new(),
             release_values: BTreeMap::new(),
-            release: Arc::default(),
+            existing_of_kinds: BTreeMap::new(),
+            kind: None,
+            costs: BTreeMap::new(),
+            tried_note_field: None,
             generated: None,
             untranslated: None,
         };
@@ -229,7 +245,7 @@ impl Application for LogosApp {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
-        self.files_of(node, peers)
+        self.for_node(&node.name).files_of(node, peers)
     }
 
     fn config_artifact(&self) -> Option<&str> {

@@ -3,16 +3,17 @@
 use std::sync::{Mutex, PoisonError};
 
 use trellis_apps::AppFile;
-use trellis_bootstrap::{Address, DynError, NodePort, Placement};
+use trellis_bootstrap::{__private::Document, Address, DynError, NodePort, Placement};
 use trellis_domain::NodeName;
 
 use super::{
+    eras,
     mantle::{Bytes32, Op},
     release,
 };
 
-/// The value of the note that a declaration locks.
-pub(super) const LOCKED: u64 = 1;
+/// The names of the locked note in a declaration, before and since release 0.3.0.
+pub(super) const NOTE_FIELDS: [&str; 2] = ["locked_note_id", "service_note_id"];
 
 pub(super) struct Provider {
     pub(super) node: NodeName,
@@ -25,6 +26,15 @@ pub(super) struct Provider {
 /// Otherwise the templates of `file` must declare the providers.
 pub(super) fn is_declared_by_trellis(file: &AppFile) -> bool {
     release::has_deployment(file) && !file.uses_value("blend_providers")
+}
+
+/// The name of the locked note in a declaration of the genesis block of `deployment`, if that has one.
+pub(super) fn note_field_in(deployment: &str) -> Option<String> {
+    let file = Document::parse(deployment).ok()?;
+    let ops = eras::locate(&file, "genesis_block.transactions.0.mantle_tx.ops");
+    let indexes = file.keys(&ops).into_iter();
+    let mut fields = indexes.flat_map(|index| file.keys(&format!("{ops}.{index}.payload")));
+    fields.find(|field| field.contains("note"))
 }
 
 impl Provider {
@@ -45,7 +55,7 @@ impl Provider {
     }
 
     /// `zk_id` owns the note.
-    pub(super) fn declaration(&self, zk_id: Bytes32, locked_note: Bytes32) -> Op {
+    pub(super) fn declaration(&self, zk_id: Bytes32, locked_note: Bytes32, note_field: &str) -> Op {
         let locator = self
             .address
             .lock()
@@ -56,6 +66,7 @@ impl Provider {
             provider: self.id,
             zk_id,
             locked_note,
+            note_field: note_field.to_owned(),
         }
     }
 }

@@ -18,15 +18,19 @@ use super::{
 };
 
 /// The value with the arguments by which the program checks the files in its folder.
-pub(super) const ARGS: &str = "check_config_args";
+const ARGS: &str = "check_config_args";
 
-/// Runs the check of the program on the files that `node` would get with `overrides`.
+/// Runs the check of the program on the files that `node` would get with `overrides`, in the release of `app`.
 pub(super) fn files(
     app: &LogosApp,
     node: NodeName,
     overrides: &BTreeMap<String, String>,
 ) -> StepResult {
-    let args: Vec<String> = setting(app.file(), ARGS)?;
+    if app.release_file().value(ARGS).is_none() {
+        return Ok(());
+    }
+    let args: Vec<String> = setting(app.release_file(), ARGS)?;
+    let app = &app.for_sample(&node)?;
     let folder = tempfile::tempdir()?;
     // A template may use what only a cluster has, such as certificates. The start reports its errors.
     let Ok(files) = app.artifacts(&sample(app, node, folder.path()), &[]) else {
@@ -42,7 +46,7 @@ pub(super) fn files(
         fs::create_dir_all(path.parent().unwrap_or(&path))?;
         fs::write(path, file.content)?;
     }
-    let checked = program::run(app.file(), &args, folder.path());
+    let checked = program::run(app.release_file(), &args, folder.path());
     let context = format!("the node refuses its files (`{}`)", args.join(" "));
     checked.map(drop).map_err(|error| error.within(context))
 }

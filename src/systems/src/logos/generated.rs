@@ -14,6 +14,7 @@ use trellis_sessions::{
 
 use super::{
     blend::{self, Provider},
+    costs::Costs,
     genesis::{self, Genesis},
     keys::{self, ChainKeys, Holder, KeyPair, KeySupply, NodeKey},
     mantle::{Bytes32, Note, Prices},
@@ -48,6 +49,7 @@ impl Generated {
         supply: &KeySupply,
         options: &ChainOptions,
         genesis_time: SystemTime,
+        costs: Costs,
     ) -> StepResult<Self> {
         let existing = options.existing_deployment.as_deref();
         let makes_genesis = genesis::is_generated(file) && existing.is_none();
@@ -65,7 +67,15 @@ impl Generated {
             .map(|it| Provider::new(it.clone(), NodeKey::derive(&seed, it).public))
             .collect();
         let funds = makes_genesis
-            .then(|| genesis::funds(options, &providers, setting(file, Prices::OF_GENESIS)?))
+            .then(|| {
+                let prices: Prices = setting(file, Prices::OF_GENESIS)?;
+                genesis::funds(
+                    options,
+                    &providers,
+                    prices.with_costs(costs),
+                    costs.min_stake,
+                )
+            })
             .transpose()?;
         let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
             serde_json::from_str(keys)?

@@ -56,6 +56,7 @@ pub(super) fn funds(
     options: &ChainOptions,
     providers: &[Provider],
     prices: Prices,
+    min_stake: u64,
 ) -> StepResult<Funds> {
     let users = options.resources.iter();
     let users = users.map(|it| {
@@ -87,18 +88,24 @@ pub(super) fn funds(
     let total = rows.iter().try_fold(0_u64, |sum, (_, count, value)| {
         sum.checked_add(count.checked_mul(*value)?)
     });
-    let total = total.filter(|it| it.checked_mul(STAKE_FACTOR + 1).is_some());
-    let total = total.ok_or_else(|| {
+    let locked = if providers.is_empty() { 0 } else { min_stake };
+    let stake = total.and_then(|total| free_stake(total, stakers, locked));
+    let stake = stake.ok_or_else(|| {
         StepError::mistake("the funds and stakes of the genesis block do not fit in 64 bits")
     })?;
     let notes = rows.iter().filter(|(.., value)| *value > 0);
     let notes = notes
         .flat_map(|(account, count, value)| (0..*count).map(|_| (Holder::of(account), *value)));
     let stakes = options.nodes.iter();
-    let stakes = stakes.map(|node| (Holder::stake(node), total * STAKE_FACTOR / stakers));
-    let locked = providers
-        .iter()
-        .map(|it| (Holder::stake(&it.node), blend::LOCKED));
+    let stakes = stakes.map(|node| {
+        // With the locked notes, all nodes own the same.
+        let is_provider = providers.iter().any(|it| it.node == *node);
+        (
+            Holder::stake(node),
+            if is_provider { stake } else { stake + locked },
+        )
+    });
+    let locked = providers.iter().map(|it| (Holder::stake(&it.node), locked));
     // The wallets of the nodes are the last, and stay in the block.
     let notes: Vec<_> = notes.collect();
     let (later, notes) = notes.split_at(notes.len().saturating_sub(room));
@@ -120,6 +127,15 @@ pub(super) fn funds(
     })
 }
 
+/// The stake of each node beside a `locked` note, in a chain with these other `funds`; `None` if the sum of all is too large.
+fn free_stake(funds: u64, nodes: u64, locked: u64) -> Option<u64> {
+    // Far more than the locked note, so that a provider leads about as often whether or not that counts as stake.
+    let least = locked.checked_mul(STAKE_FACTOR)?;
+    let stake = (funds.checked_mul(STAKE_FACTOR)? / nodes.max(1)).max(least);
+    let all = stake.checked_add(locked)?.checked_mul(nodes)?;
+    all.checked_add(funds).map(|_| stake)
+}
+
 impl Genesis {
     /// `file` with the values of the genesis block of the chain `chain_id`.
     pub(super) fn apply(&self, file: FileApp, chain_id: &str) -> StepResult<FileApp> {
@@ -135,8 +151,16 @@ impl Genesis {
     /// The overrides that make it the genesis block of a deployment file.
     ///
     /// They replace the whole transaction, since its declarations of Blend providers refer to its outputs.
-    pub(super) fn overrides(&self, chain_id: &str) -> StepResult<BTreeMap<String, String>> {
-        let ops: Value = self.ops(chain_id)?.iter().map(Op::to_json).collect();
+    pub(super) fn overrides(
+        &self,
+        chain_id: &str,
+        note_field: &str,
+    ) -> StepResult<BTreeMap<String, String>> {
+        let ops: Value = self
+            .ops(chain_id, note_field)?
+            .iter()
+            .map(Op::to_json)
+            .collect();
         let [short, long] = [64, 128].map(|digits| format!("'{}'", "0".repeat(digits)));
         let zk = format!("{{pi_a: {short}, pi_b: {long}, pi_c: {short}}}");
         let declared = format!(", !ZkAndEd25519Sigs {{zk_sig: {zk}, ed25519_sig: {long}}}")
@@ -156,7 +180,7 @@ impl Genesis {
     }
 
     /// The operations of its only transaction.
-    fn ops(&self, chain_id: &str) -> StepResult<Vec<Op>> {
+    fn ops(&self, chain_id: &str, note_field: &str) -> StepResult<Vec<Op>> {
         let mut ops = vec![
             Op::Transfer {
                 inputs: Vec::new(),
@@ -174,13 +198,17 @@ impl Genesis {
             .enumerate()
             .skip(self.outputs.len() - self.providers.len());
         for (provider, (index, note)) in self.providers.iter().zip(locked) {
-            ops.push(provider.declaration(decode(&note.pk)?, note_id(&ops[0], index, note)?));
+            ops.push(provider.declaration(
+                decode(&note.pk)?,
+                note_id(&ops[0], index, note)?,
+                note_field,
+            ));
         }
         Ok(ops)
     }
 
     fn body_root(&self, chain_id: &str) -> StepResult<String> {
-        let transaction = transaction_hash(&self.ops(chain_id)?)?;
+        let transaction = transaction_hash(&self.ops(chain_id, blend::NOTE_FIELDS[0])?)?;
         Ok(hex::encode(hash(&[b"BODY_ROOT_V1", &[0], &transaction])))
     }
 }

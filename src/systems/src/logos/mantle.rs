@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use trellis_bootstrap::{Address, Transport};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{multiaddress, poseidon};
+use super::{costs::Costs, multiaddress, poseidon};
 
 /// The most inputs of a transfer: one signature covers this many keys.
 pub(super) const INPUTS_MAX: usize = 32;
@@ -42,6 +42,8 @@ pub(super) enum Op {
         provider: Bytes32,
         zk_id: Bytes32,
         locked_note: Bytes32,
+        /// The name of that field in this release. The hash does not cover it.
+        note_field: String,
     },
 }
 
@@ -50,6 +52,9 @@ pub(super) enum Op {
 pub(super) struct Prices {
     execution_base_gas_price: u64,
     storage_gas_price: u64,
+    /// From the deployment file, since a node does not report them.
+    #[serde(skip)]
+    costs: Costs,
 }
 
 impl Op {
@@ -73,12 +78,13 @@ impl Op {
                 provider,
                 zk_id,
                 locked_note,
+                note_field,
             } => json!({"opcode": 0x20, "payload": {
                 "service_type": "BN",
                 "locators": [multiaddress::text(locator, Transport::Udp)],
                 "provider_id": hex::encode(provider),
                 "zk_id": hex::encode(zk_id),
-                "locked_note_id": hex::encode(locked_note),
+                note_field: hex::encode(locked_note),
             }}),
         }
     }
@@ -112,6 +118,7 @@ impl Op {
                 provider,
                 zk_id,
                 locked_note,
+                ..
             } => {
                 let locator = multiaddress::bytes(locator).ok_or_else(|| {
                     StepError::mistake(format!("the address {locator} is too long"))
@@ -182,6 +189,7 @@ impl Default for Prices {
         Self {
             execution_base_gas_price: 1,
             storage_gas_price: 1,
+            costs: Costs::default(),
         }
     }
 }
@@ -200,11 +208,15 @@ impl Prices {
     /// The value with those of a genesis block, for a release that has others.
     pub(super) const OF_GENESIS: &str = "genesis_gas_prices";
 
-    /// The prices after this many epochs, in each of which storage gets dearer by an eighth at most.
+    pub(super) fn with_costs(self, costs: Costs) -> Self {
+        Self { costs, ..self }
+    }
+
+    /// The highest prices after this many epochs, in each of which storage can get dearer.
     pub(super) fn after(mut self, epochs: u32) -> Self {
         for _ in 0..epochs {
             let price = self.storage_gas_price;
-            self.storage_gas_price = price.saturating_add(price.div_ceil(8));
+            self.storage_gas_price = price.saturating_add(self.costs.rise(price));
         }
         self
     }
@@ -218,8 +230,9 @@ impl Prices {
             + 32 * inputs
             + 40 * outputs
             + inscribed.map_or(0, |bytes| 101 + bytes + 64);
-        let gas = 590 * transfers + inscribed.map_or(0, |_| 59);
-        let execution = self.execution_base_gas_price.saturating_mul(gas as u64);
+        let gas = self.costs.transfer_gas.saturating_mul(transfers as u64);
+        let gas = gas.saturating_add(inscribed.map_or(0, |_| self.costs.inscription_gas));
+        let execution = self.execution_base_gas_price.saturating_mul(gas);
         execution.saturating_add(self.storage_gas_price.saturating_mul(size as u64))
     }
 }
@@ -232,7 +245,7 @@ mod tests {
     fn a_fee_pays_for_gas_and_for_the_signed_size() {
         let prices = Prices {
             execution_base_gas_price: 2,
-            storage_gas_price: 1,
+            ..Prices::default()
         };
         assert_eq!(prices.fee(1, 2, None), 2 * 590 + 244);
         assert_eq!(prices.fee(33, 0, None), 4 * 590 + 263 + 33 * 32);
@@ -287,6 +300,7 @@ mod tests {
             provider: id(&it["provider_id"]),
             zk_id: id(&it["zk_id"]),
             locked_note: id(&it["locked_note_id"]),
+            note_field: "locked_note_id".to_owned(),
         };
         let mut bytes = Vec::new();
         op.encode(&mut bytes).unwrap();

@@ -1,91 +1,163 @@
 //! Reads the pace of a chain from its deployment file.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use serde::Deserialize;
-use trellis_sessions::chain::Pace;
+use trellis_apps::AppFile;
+use trellis_bootstrap::__private::Document;
+use trellis_sessions::{StepError, StepResult};
 
-/// A deployment file, or one of its eras.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Parameters {
-    time: Option<Time>,
-    cryptarchia: Cryptarchia,
-    eras: BTreeMap<u32, Self>,
-    /// These two are those of devchain.
-    block_time_ms: Option<u64>,
-    security_parameter: Option<u32>,
+use super::{eras, program::setting, release::DEPLOYMENT};
+
+/// The value that states the mean time between blocks.
+const BLOCK_TIME: &str = "block_time";
+/// The value that states the number of blocks on top of a final one.
+const FINAL_DEPTH: &str = "final_depth";
+
+/// The mean time between blocks, and the depth of a final block: as `app` states them, or else as `deployment` does.
+pub(super) fn of(app: &AppFile, deployment: &str) -> StepResult<(Duration, u32)> {
+    let file = Document::parse(deployment);
+    let file = file
+        .as_ref()
+        .map_err(|reason| format!("it is not valid YAML: {reason}"));
+    let time = file.clone().and_then(|file| longest(file, block_time));
+    let depth = file.and_then(|file| longest(file, final_depth));
+    // A value that a template uses is in the deployment file, where an override may have changed it.
+    let is_stated =
+        |name, is_read: bool| app.value(name).is_some() && !(is_read && app.uses_value(name));
+    let unreadable = |why: String, example: &str| {
+        StepError::mistake(format!(
+            "cannot read the pace of the chain from {DEPLOYMENT}: {why}; waits for blocks depend on it, so set values.{example} in the application file"
+        ))
+    };
+    let block_time = if is_stated(BLOCK_TIME, time.is_ok()) {
+        stated_block_time(app)?
+    } else {
+        time.map_err(|why| {
+            unreadable(
+                why,
+                "block_time to the mean time between blocks, such as \"20s\",",
+            )
+        })?
+    };
+    let depth = if is_stated(FINAL_DEPTH, depth.is_ok()) {
+        setting(app, FINAL_DEPTH)?
+    } else {
+        depth.map_err(|why| {
+            unreadable(
+                why,
+                "final_depth to the number of blocks on top of a final one",
+            )
+        })?
+    };
+    Ok((block_time, depth))
 }
 
-#[derive(Deserialize)]
-struct Time {
-    slot_duration: String,
+fn stated_block_time(app: &AppFile) -> StepResult<Duration> {
+    let value = app.value(BLOCK_TIME).unwrap_or_default();
+    let time = value.as_str().and_then(eras::duration);
+    time.filter(|it| !it.is_zero()).ok_or_else(|| {
+        StepError::mistake(format!(
+            "values.{BLOCK_TIME} is {value}; expected a duration such as \"20s\""
+        ))
+    })
 }
 
-#[derive(Default, Deserialize)]
-struct Cryptarchia {
-    security_param: Option<u32>,
-    slot_activation_coeff: Option<Ratio>,
+/// The largest value that `read` finds in any era.
+fn longest<T: Ord + Default>(
+    file: &Document<'_>,
+    read: fn(&Document<'_>, &str) -> Result<T, String>,
+) -> Result<T, String> {
+    let mut eras = eras::prefixes(file).into_values();
+    eras.try_fold(T::default(), |longest, era| {
+        Ok(longest.max(read(file, &era)?))
+    })
 }
 
-#[derive(Clone, Copy, Deserialize)]
-struct Ratio {
-    numerator: u32,
-    denominator: u32,
-}
-
-/// That of its slowest era; `None` for a file of another layout.
-pub(super) fn of(deployment: &str) -> Option<Pace> {
-    let file: Parameters = serde_saphyr::from_str(deployment).ok()?;
-    let eras = || file.eras.values().chain([&file]);
-    let depths = eras().filter_map(|it| it.cryptarchia.security_param.or(it.security_parameter));
-    Some(Pace::new(
-        eras().filter_map(Parameters::block_time).max()?,
-        depths.max().unwrap_or_default(),
-    ))
-}
-
-impl Parameters {
-    fn block_time(&self) -> Option<Duration> {
-        if let Some(stated) = self.block_time_ms {
-            return Some(Duration::from_millis(stated));
-        }
-        let (slot, active) = (
-            &self.time.as_ref()?.slot_duration,
-            self.cryptarchia.slot_activation_coeff?,
-        );
-        let slot = match slot.parse() {
-            Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
-            Err(_) => humantime::parse_duration(slot).ok()?,
-        };
-        slot.checked_mul(active.denominator)?
-            .checked_div(active.numerator)
+fn block_time(file: &Document<'_>, era: &str) -> Result<Duration, String> {
+    // That of devchain.
+    if let Ok(stated) = number(file, "block_time_ms") {
+        return Ok(Duration::from_millis(stated.into()));
     }
+    let paths = eras::SLOT_PATHS.map(|slot| format!("{era}{slot}"));
+    let slot = paths
+        .iter()
+        .find_map(|path| eras::duration(file.scalar(path)?));
+    let slot = slot.ok_or_else(|| format!("it has no duration at {}", paths.join(" or ")))?;
+    let share = format!("{era}cryptarchia.slot_activation_coeff");
+    let slots = number(file, &format!("{share}.denominator"))?;
+    let blocks = number(file, &format!("{share}.numerator"))?;
+    // A scenario may halt the chain on purpose, and no wait should last for ever then.
+    Ok(slot
+        .saturating_mul(slots)
+        .checked_div(blocks)
+        .unwrap_or_default())
+}
+
+fn final_depth(file: &Document<'_>, era: &str) -> Result<u32, String> {
+    let of_devchain = number(file, "security_parameter");
+    of_devchain.or_else(|_| number(file, &format!("{era}cryptarchia.security_param")))
+}
+
+fn number(file: &Document<'_>, path: &str) -> Result<u32, String> {
+    eras::number(file, path).ok_or_else(|| format!("it has no number at {path}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const PACE: (Duration, u32) = (Duration::from_secs(20), 30);
+
+    fn era(slot: &str) -> String {
+        format!(
+            "{{time: {{{slot}}}, cryptarchia: {{security_param: 30, slot_activation_coeff: {{numerator: 2, denominator: 40}}}}}}"
+        )
+    }
+
+    fn pace(values: &str, deployment: &str) -> Result<(Duration, u32), String> {
+        let app = AppFile::parse(
+            "a.toml".as_ref(),
+            &format!("image = 'i'\n[values]\n{values}"),
+        );
+        of(&app.unwrap(), deployment).map_err(|error| error.to_string())
+    }
+
     #[test]
     fn each_layout_gives_the_slot_duration_divided_by_the_share_of_slots_with_a_block() {
-        let era = |slot| {
-            format!(
-                "{{time: {{slot_duration: {slot}}}, cryptarchia: {{security_param: 30, slot_activation_coeff: {{numerator: 2, denominator: 40}}}}}}"
-            )
-        };
         for file in [
-            era("'1.000000000'"),
-            era("1"),
-            format!("eras: {{0: !V1 {}, 9: !V2 {}}}", era("500ms"), era("1s")),
+            era("slot_duration: '1.000000000'"),
+            era("slot_duration: 1"),
+            format!(
+                "eras: {{0: !V1 {}, 9: !V2 {}}}",
+                era("slot_duration: 500ms"),
+                era("slot_duration_in_seconds: 1")
+            ),
             "{block_time_ms: 20000, security_parameter: 30}".to_owned(),
         ] {
-            assert_eq!(
-                of(&file),
-                Some(Pace::new(Duration::from_secs(20), 30)),
-                "{file}"
-            );
+            assert_eq!(pace("", &file), Ok(PACE), "{file}");
         }
-        assert_eq!(of("k: 5"), None);
+    }
+
+    #[test]
+    fn a_pace_that_cannot_be_read_must_be_stated() {
+        let later = format!(
+            "eras: {{0: {}, 9: {}}}",
+            era("slot_duration: 1"),
+            era("tick: 9")
+        );
+        for (values, file, message) in [
+            ("", &*later, "eras.9.time.slot_duration"),
+            ("", "k: [", "set values.block_time"),
+            ("block_time = 'soon'", &later, "expected a duration"),
+            ("block_time = '20s'", "k: 5", "set values.final_depth"),
+        ] {
+            let error = pace(values, file).unwrap_err();
+            assert!(error.contains(message), "{error}");
+        }
+        assert_eq!(pace("block_time = '20s'", &later), Ok(PACE));
+        assert_eq!(
+            pace("block_time = '20s'\nfinal_depth = 30", "k: 5"),
+            Ok(PACE)
+        );
     }
 }

@@ -15,7 +15,7 @@ use trellis_chain::{
     ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig,
     logos::LogosSource,
 };
-use trellis_domain::{ExternalNode, NoEndpoint, NodeHandle};
+use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
 use trellis_sessions::{
     StepError, StepResult,
     chain::{
@@ -25,11 +25,11 @@ use trellis_sessions::{
 };
 
 use super::{
-    LogosApp, blend, check,
+    LogosApp, blend,
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
-    pace, prices, release,
+    prices, release,
     wallets::{LogosWallets, has_no_notes},
 };
 use crate::devchain::{
@@ -99,33 +99,36 @@ impl LogosPort {
             peers => app.with_earlier_ibd_peers(peers),
         };
         if let Some(existing) = &options.existing_deployment {
-            app = app.with_deployment(generated::split(existing).0.to_owned());
+            app = app.continuing(generated::split(existing).0)?;
         }
+        app = app.with_deployment_overrides(options.deployment_overrides.clone());
         if let Some(supply) = &self.keys {
-            let generated = Generated::new(app.file(), supply, options, genesis_time)?;
+            let costs = app.read_costs();
+            let generated = Generated::new(app.file(), supply, options, genesis_time, costs)?;
             app.generated = Some(Arc::new(generated));
         }
-        Ok(app
-            .with_initial_peers(options.initial_peers.clone())
-            .with_deployment_overrides(options.deployment_overrides.clone()))
+        Ok(app.with_initial_peers(options.initial_peers.clone()))
     }
 
-    /// Checks the files of a node of such a chain, with these overrides of its own.
-    fn check(&self, options: &ChainOptions, overrides: &BTreeMap<String, String>) -> StepResult {
-        let key = format!("{options:?} {overrides:?}");
+    /// Checks the files of a node of `kind` in such a chain, with these overrides of its own.
+    fn check(
+        &self,
+        options: &ChainOptions,
+        kind: Option<&KindName>,
+        overrides: &BTreeMap<String, String>,
+    ) -> StepResult {
+        let key = format!("{options:?} {kind:?} {overrides:?}");
         let accepted = || self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
         if accepted().contains(&key) {
             return Ok(());
         }
         // Its sample node may take a spare key, so this application starts no nodes.
-        let app = self.configure(options)?;
-        if app.has_deployment() || !options.deployment_overrides.is_empty() {
-            app.deployment("")?;
-        }
-        app.release_config()?;
-        if app.file().value(check::ARGS).is_some() {
-            let node = options.nodes.first().cloned();
-            check::files(&app, node.map_or_else(|| "NODE_1".parse(), Ok)?, overrides)?;
+        let app = self.configure(options)?.for_kind(kind);
+        let node = options.nodes.first().cloned();
+        app.check_release(node.map_or_else(|| "NODE_1".parse(), Ok)?, overrides)?;
+        // The genesis of devchain is parsed as a whole, with a more exact error.
+        if !self.is_devchain {
+            app.check_pace()?;
         }
         accepted().insert(key);
         Ok(())
@@ -175,7 +178,7 @@ impl ChainApp for LogosPort {
         let app = self.configure(options)?;
         // Nodes that already run need no files.
         if !options.nodes.is_empty() || !options.deployment_overrides.is_empty() {
-            self.check(options, &BTreeMap::new())?;
+            self.check(options, None, &BTreeMap::new())?;
         }
         let is_devchain = self.is_devchain;
         if is_devchain {
@@ -194,10 +197,23 @@ impl ChainApp for LogosPort {
     fn check_override(&self, path: &str, value: &str) -> StepResult {
         let plain = ChainOptions::default();
         // Files that are refused without the override are reported with the options of the chain.
-        if self.check(&plain, &BTreeMap::new()).is_err() {
+        if self.check(&plain, None, &BTreeMap::new()).is_err() {
             return Ok(());
         }
-        self.check(&plain, &[(path.to_owned(), value.to_owned())].into())
+        self.check(&plain, None, &[(path.to_owned(), value.to_owned())].into())
+    }
+
+    fn check_kinds(&self, options: &ChainOptions, kinds: &[KindName]) -> StepResult {
+        let used = || self.app.release_kinds().filter(|kind| kinds.contains(kind));
+        for kind in used() {
+            let checked = self.check(options, Some(kind), &BTreeMap::new());
+            checked.map_err(|error| error.within(format!("as the kind {kind}")))?;
+        }
+        let has_unused = used().count() < self.app.release_kinds().count();
+        if has_unused && !options.deployment_overrides.is_empty() {
+            self.configure(options)?.deployment_among("", used())?;
+        }
+        Ok(())
     }
 
     fn lacks(&self, feature: ChainFeature) -> Option<String> {
@@ -319,7 +335,7 @@ impl ChainDeployment for Logos {
     }
 
     fn pace(&self) -> Option<Pace> {
-        pace::of(&self.app.deployment("").ok()?)
+        self.app.pace()
     }
 
     fn peer_address(&self, node: &NodeHandle) -> StepResult<String> {
@@ -350,7 +366,7 @@ impl ChainDeployment for Logos {
     }
 
     fn shared_settings(&self, cluster: &str) -> Option<String> {
-        let deployment = self.app.deployment(cluster).ok()?;
+        let deployment = self.app.all_deployments(cluster)?;
         match &self.app.generated {
             Some(generated) => generated.shared_settings(&deployment),
             None => Some(deployment),

@@ -1,4 +1,4 @@
-//! Compares the gas prices that a node reports for the genesis block with those of its release.
+//! The gas prices that a node reports, now and for the genesis block.
 
 use serde::Deserialize;
 use trellis_chain::{BlockId, ChainSource as _, SourceErrorKind};
@@ -14,6 +14,29 @@ struct Answer {
     prices: Prices,
 }
 
+#[derive(Deserialize)]
+struct Time {
+    current_epoch: Option<u64>,
+}
+
+/// The highest prices and costs that `node` can demand from now until so many `epochs` have begun.
+pub(super) async fn highest(app: &LogosApp, node: &NodeHandle, epochs: u32) -> StepResult<Prices> {
+    let source = app.source(node)?;
+    let prices: Prices = source.get("/mantle/gas-prices").await?;
+    let schedule = app.costs_of(node.kind.as_ref());
+    let mut now = None;
+    if schedule.varies() {
+        let time: Time = source.get("/time/info").await?;
+        now = time.current_epoch;
+    }
+    let costs = match now {
+        Some(now) => schedule.during(now, now.saturating_add(epochs.into())),
+        None => schedule.during(0, u64::MAX),
+    };
+    Ok(prices.with_costs(costs).after(epochs))
+}
+
+/// Compares the prices at the genesis block with those of the release.
 pub(super) async fn confirm_at_genesis(app: &LogosApp, node: &NodeHandle) -> StepResult {
     let expected: Prices = setting(app.file(), Prices::OF_GENESIS)?;
     let (source, name) = (app.source(node)?, node.name());

@@ -1,9 +1,9 @@
 //! The files of the user's release of Logos, which Trellis only patches: the output of `init-config`, and the deployment file.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::OnceLock};
+use std::{fs, path::Path, sync::OnceLock};
 
 use trellis_apps::AppFile;
-use trellis_bootstrap::{PatchError, apply_overrides};
+use trellis_bootstrap::__private::Document;
 use trellis_sessions::{StepError, StepResult};
 
 use super::program::{self, setting};
@@ -15,7 +15,7 @@ pub(super) const DEPLOYMENT: &str = "deployment.yaml";
 /// The value with the arguments by which the program writes [`CONFIG`].
 const CONFIG_ARGS: &str = "node_config_args";
 /// The value with the path of the deployment file, or with its text.
-const DEPLOYMENT_SOURCE: &str = "release_deployment";
+pub(super) const DEPLOYMENT_SOURCE: &str = "release_deployment";
 /// The deepest nesting of included files.
 const INCLUDES_MAX: usize = 8;
 
@@ -24,6 +24,8 @@ const INCLUDES_MAX: usize = 8;
 pub(super) struct Release {
     config: OnceLock<StepResult<Option<String>>>,
     deployment: OnceLock<StepResult<String>>,
+    /// The name of the locked note in a declaration, once it is known.
+    pub(super) note_field: OnceLock<String>,
 }
 
 /// Whether nodes get the deployment file of a release. One among the files of `file` takes precedence.
@@ -52,10 +54,13 @@ impl Release {
     pub(super) fn deployment(&self, file: &AppFile) -> StepResult<String> {
         let read = || {
             let source: String = setting(file, DEPLOYMENT_SOURCE)?;
-            if source.contains('\n') {
-                return Ok(source);
-            }
-            with_includes(&file.folder().join(source), INCLUDES_MAX).map_err(|error| {
+            let read = |path: &Path| read_beside(file, path);
+            let whole = if source.contains('\n') {
+                with_includes(source, DEPLOYMENT.as_ref(), &read)
+            } else {
+                read(source.as_ref()).and_then(|text| with_includes(text, source.as_ref(), &read))
+            };
+            whole.map_err(|error| {
                 StepError::mistake(format!(
                     "{error}; set values.{DEPLOYMENT_SOURCE} to the deployment file of your release, such as its standalone-deployment-config.yaml"
                 ))
@@ -77,46 +82,33 @@ fn write_config(file: &AppFile) -> StepResult<Option<String>> {
     written.map(Some).map_err(|error| error.within(context))
 }
 
-/// The text of `path`, with the text of each file in place of its `KEY: !include FILE`. Nodes get no other files.
-fn with_includes(path: &Path, depth: usize) -> Result<String, String> {
-    let name = path.display();
-    let text = fs::read_to_string(path).map_err(|error| format!("cannot read {name}: {error}"))?;
-    let mut lines = Vec::new();
-    for line in text.lines() {
-        let include = line.split_once(": !include ");
-        let Some((key, other)) = include.filter(|(key, _)| !key.contains('#')) else {
-            lines.push(line.to_owned());
-            continue;
-        };
-        let too_deep = || format!("{name} is included in more than {INCLUDES_MAX} levels");
-        let depth = depth.checked_sub(1).ok_or_else(too_deep)?;
-        let other = other.split(" #").next().unwrap_or_default();
-        let other = other.trim().trim_matches(['\'', '"']);
-        let other = with_includes(&path.parent().unwrap_or(path).join(other), depth)?;
-        let indent = " ".repeat(key.len() + 1);
-        lines.push(format!("{key}:"));
-        lines.extend(other.lines().map(|line| format!("{indent}{line}")));
-    }
-    Ok(lines.join("\n") + "\n")
+/// Gives the text of a file, or says why it cannot.
+type Reader<'a> = &'a dyn Fn(&Path) -> Result<String, String>;
+
+/// The text at `path`, which is relative to the application `file`.
+pub(super) fn read_beside(file: &AppFile, path: &Path) -> Result<String, String> {
+    let path = file.folder().join(path);
+    fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
-/// Applies overrides to a deployment file. A path of the layout without eras also finds its value in one with eras, for the first era.
-pub(super) fn patch_deployment(
-    file: &str,
-    text: String,
-    overrides: &BTreeMap<String, String>,
-) -> Result<String, PatchError> {
-    overrides.iter().try_fold(text, |text, (path, value)| {
-        let at = |path: String| apply_overrides(file, &text, &[(path, value.clone())].into());
-        let is_known = |it: &Result<_, _>| !matches!(it, Err(PatchError::UnknownPath { .. }));
-        let as_written = at(path.clone());
-        if is_known(&as_written) {
-            return as_written;
-        }
-        let at_top = path.strip_prefix("cryptarchia.");
-        let at_top = at_top.filter(|it| it.starts_with("genesis_block"));
-        let moved = at_top.map(str::to_owned).into_iter();
-        let moved = moved.chain([format!("eras.0.{path}")]);
-        moved.map(at).find(is_known).unwrap_or(as_written)
+/// The `text` of the file at `path`, with each included file in place of its `!include`, so that a node needs no other file.
+pub(super) fn with_includes(text: String, path: &Path, read: Reader<'_>) -> Result<String, String> {
+    include(text, path, read, INCLUDES_MAX)
+}
+
+fn include(text: String, path: &Path, read: Reader<'_>, levels: usize) -> Result<String, String> {
+    if !text.contains("!include") {
+        return Ok(text);
+    }
+    let name = path.display();
+    let file =
+        Document::parse(&text).map_err(|reason| format!("{name} is not valid YAML: {reason}"))?;
+    file.with_includes(&|other| {
+        let too_deep = || format!("{name} is included in more than {INCLUDES_MAX} levels");
+        let levels = levels.checked_sub(1).ok_or_else(too_deep)?;
+        let other = path.with_file_name("").join(other);
+        let text =
+            read(&other).map_err(|error| format!("{name} includes another file: {error}"))?;
+        include(text, &other, read, levels)
     })
 }

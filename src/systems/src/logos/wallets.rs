@@ -20,7 +20,8 @@ use super::{
     LogosApp,
     generated::Generated,
     keys::{self, Holder},
-    mantle::{INPUTS_MAX, Note, Op, Prices, transaction_hash},
+    mantle::{INPUTS_MAX, Note, Op, transaction_hash},
+    prices,
 };
 
 type Coins<'a> = &'a [(OutputId, u64)];
@@ -230,12 +231,11 @@ impl ChainWallets for LogosWallets {
         changes: usize,
         epochs: u32,
     ) -> StepResult<FeeByInputs> {
-        let prices: Prices = self.app.source(node)?.get("/mantle/gas-prices").await?;
+        let prices = prices::highest(&self.app, node, epochs).await?;
         let (outputs, inscribed) = match payload {
             Payload::Payment(outputs) => (outputs.len() + changes, None),
             Payload::Inscription(bytes) => (changes, Some(bytes.len())),
         };
-        let prices = prices.after(epochs);
         Ok(Box::new(move |inputs| {
             prices.fee(inputs, outputs, inscribed)
         }))

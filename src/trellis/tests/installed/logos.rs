@@ -1,5 +1,7 @@
 //! The binding for real Logos nodes, rehearsed on devchain.
 
+mod releases;
+
 use std::{fs, path::Path};
 
 use test_support::{

@@ -1,8 +1,9 @@
 //! Chains in a plan: refuses steps and options that the application does not support.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use cucumber::gherkin::Step;
+use trellis_domain::KindName;
 use trellis_sessions::chain::{ChainApp, ChainOptions};
 
 use super::Planner;
@@ -20,6 +21,21 @@ pub(super) struct PlannedChain {
     changes: Vec<(ChainOptions, Step)>,
     /// The size of the local public chain, if there is one.
     public_nodes: Option<usize>,
+    /// Empty if the application refuses them.
+    pub(super) deployment_overrides: BTreeMap<String, String>,
+    /// The kinds that the scenario names.
+    kinds: Vec<KindName>,
+    /// The step that first names the last of them.
+    step_of_kind: Option<Step>,
+}
+
+impl PlannedChain {
+    pub(super) fn add_kind(&mut self, kind: &KindName, step: &Step) {
+        if !self.kinds.contains(kind) {
+            self.kinds.push(kind.clone());
+            self.step_of_kind = Some(step.clone());
+        }
+    }
 }
 
 impl Planner<'_> {
@@ -62,20 +78,38 @@ impl Planner<'_> {
         };
         let Some(chain) = app.chain() else { return };
         let nodes = &self.plan.nodes | &self.managed;
+        let completed = |options: &ChainOptions| ChainOptions {
+            nodes: nodes.clone(),
+            joins_existing: options.joins_existing && planned.public_nodes.is_none(),
+            ..options.clone()
+        };
         let mut refusal = |options: &ChainOptions| {
-            let options = ChainOptions {
-                nodes: nodes.clone(),
-                joins_existing: options.joins_existing && planned.public_nodes.is_none(),
-                ..options.clone()
-            };
+            let options = completed(options);
             let known = known.entry(format!("{} {options:?}", app.name()));
             known.or_insert_with(|| refusal(chain, &options)).clone()
         };
-        if (planned.changes.is_empty() && nodes.is_empty()) || refusal(&planned.options).is_none() {
+        if planned.changes.is_empty() && nodes.is_empty() {
+            return;
+        }
+        let first = self.target.steps().next();
+        if refusal(&planned.options).is_none() {
+            let mut options = completed(&planned.options);
+            options
+                .deployment_overrides
+                .clone_from(&planned.deployment_overrides);
+            // A kind whose program is missing only skips the scenario.
+            if self.lacks.is_empty()
+                && let Err(error) = chain.check_kinds(&options, &planned.kinds)
+                && let Some(step) = planned
+                    .step_of_kind
+                    .as_ref()
+                    .or(first.map(|(_, step)| step))
+            {
+                self.problem(step, error.to_string(), None);
+            }
             return;
         }
         let plain = ChainOptions::default();
-        let first = self.target.steps().next();
         let changes = planned
             .changes
             .iter()

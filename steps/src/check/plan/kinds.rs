@@ -90,6 +90,7 @@ impl Planner<'_> {
         if let Some(Err(error)) = self.app_file().map(|file| file.kind(kind).map(drop)) {
             return self.problem(step, error, None);
         }
+        self.chain.add_kind(kind, step);
         let app = self.step_app();
         let missing = app.and_then(|app| app.missing_of_kinds.get(kind).cloned());
         for program in missing.into_iter().flatten() {

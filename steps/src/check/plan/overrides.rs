@@ -9,7 +9,8 @@ use std::{
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::{
-    Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec, apply_overrides,
+    __private::with_needed_copies, Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec,
+    apply_overrides,
 };
 use trellis_domain::{AppName, NodeName, Operation};
 use trellis_sessions::chain::{ChainApp, ChainOptions};
@@ -41,6 +42,11 @@ impl Overrides {
         self.of_nodes.push((node, set, step.clone()));
     }
 
+    fn of_deployment(&self) -> BTreeMap<String, String> {
+        let sets = self.of_deployment.iter();
+        sets.map(|(set, _)| set.clone().into()).collect()
+    }
+
     pub(super) fn add_to_deployment(&mut self, set: [String; 2], step: &Step) {
         self.of_deployment.push((set, step.clone()));
     }
@@ -55,6 +61,10 @@ impl Planner<'_> {
         let Some(app) = app.and_then(|app| app.registered.clone()) else {
             return;
         };
+        let of_deployment = overrides.of_deployment();
+        let of_nodes = overrides.of_nodes.iter();
+        let of_nodes: BTreeMap<String, String> =
+            of_nodes.map(|(_, set, _)| set.clone().into()).collect();
         for (node, set, step) in overrides.of_nodes {
             if node.is_some_and(|node| self.is_borrowed(&node)) {
                 continue;
@@ -73,14 +83,21 @@ impl Planner<'_> {
             let samples = samples.entry(name);
             let samples = samples.or_insert_with(|| samples_of(&**app.inner.application()));
             let refusal = || app.chain()?.check_override(&set[0], &set[1]).err();
-            let wrong = patch_error(samples, &set).map(|error| error.to_string());
+            let wrong = patch_error(samples, &set, &of_nodes).map(|error| error.to_string());
             if let Some(wrong) = wrong.or_else(|| Some(refusal()?.to_string())) {
                 self.problem(&step, wrong, None);
             }
         }
-        if let Some(chain) = app.chain() {
-            for (set, step) in overrides.of_deployment {
-                if let Some(wrong) = deployment_error(chain, set) {
+        let Some(chain) = app.chain().filter(|_| !of_deployment.is_empty()) else {
+            return;
+        };
+        if deployment_error(chain, of_deployment.clone()).is_none() {
+            self.chain.deployment_overrides = of_deployment;
+        } else {
+            // Some overrides are valid only together, so each is tried by itself only to find the wrong step.
+            for ([path, value], step) in overrides.of_deployment {
+                let needed = with_needed_copies(&path, &value, &of_deployment);
+                if let Some(wrong) = deployment_error(chain, needed) {
                     self.problem(&step, wrong, None);
                 }
             }
@@ -89,8 +106,12 @@ impl Planner<'_> {
 }
 
 /// The error of an override that fails on every sample.
-fn patch_error(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchError> {
-    let overrides = BTreeMap::from([(path.clone(), value.clone())]);
+fn patch_error(
+    samples: &[Sample],
+    [path, value]: &[String; 2],
+    all: &BTreeMap<String, String>,
+) -> Option<PatchError> {
+    let overrides = with_needed_copies(path, value, all);
     let mut wrong = None;
     for Sample { file, text } in samples {
         match apply_overrides(file, text, &overrides) {
@@ -103,12 +124,12 @@ fn patch_error(samples: &[Sample], [path, value]: &[String; 2]) -> Option<PatchE
     wrong.filter(|wrong| !(in_list && matches!(wrong, PatchError::UnknownPath { .. })))
 }
 
-/// The error of a deployment override.
-fn deployment_error(chain: &dyn ChainApp, [path, value]: [String; 2]) -> Option<String> {
+/// The error of deployment overrides.
+fn deployment_error(chain: &dyn ChainApp, overrides: BTreeMap<String, String>) -> Option<String> {
     let plain = ChainOptions::default();
     chain.deploy(&plain).ok()?;
     let options = ChainOptions {
-        deployment_overrides: [(path, value)].into(),
+        deployment_overrides: overrides,
         ..plain
     };
     chain.deploy(&options).err().map(|error| error.to_string())

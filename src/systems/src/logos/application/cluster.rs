@@ -46,7 +46,7 @@ impl LogosApp {
             .then(|| own.unwrap_or_else(|| NO_TIME_SERVER.to_owned()))
     }
 
-    fn providers(&self) -> &[blend::Provider] {
+    pub(super) fn providers(&self) -> &[blend::Provider] {
         let genesis = self.generated.as_ref().and_then(|it| it.genesis.as_ref());
         genesis.map_or(&[], |it| &it.providers)
     }
