@@ -21,8 +21,8 @@ use tokio::{net::TcpListener, runtime::Runtime};
 
 /// The number of slots from one block to the next.
 const GAP: u64 = 30;
-/// Blocks this far below the tip are final.
-const FINAL_DEPTH: u64 = 120;
+/// The number of ids that a Logos node lists in one response.
+const LISTED_MAX: usize = 512;
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime starts"));
 
@@ -35,6 +35,8 @@ pub struct LongChain {
     pub fork: u64,
     /// The number of blocks that it has missed after the fork, which makes its slots later.
     pub missed: u64,
+    /// Blocks this far below the tip are final.
+    pub final_depth: u64,
     /// Its chain id.
     pub chain_id: u8,
     /// The time from one block to the next.
@@ -68,6 +70,7 @@ impl LongChain {
             height,
             fork: u64::MAX,
             missed: 0,
+            final_depth: 120,
             chain_id: 1,
             block_time: Duration::from_hours(1),
             began: Instant::now(),
@@ -103,7 +106,7 @@ impl LongChain {
     }
 
     fn lib(&self) -> u64 {
-        self.tip().saturating_sub(FINAL_DEPTH)
+        self.tip().saturating_sub(self.final_depth)
     }
 
     fn id(&self, height: u64) -> String {
@@ -143,7 +146,8 @@ async fn time(chain: Chain) -> Json<Value> {
 /// Only blocks down to the last final one are listed.
 async fn headers(chain: Chain, query: Parameters<String>) -> Json<Vec<String>> {
     let from = chain.height_of(&query["from"]).unwrap_or(0);
-    Json((chain.lib()..=from).rev().map(|it| chain.id(it)).collect())
+    let heights = (chain.lib()..=from).rev().take(LISTED_MAX);
+    Json(heights.map(|it| chain.id(it)).collect())
 }
 
 async fn final_blocks(chain: Chain, slots: Parameters<u64>) -> Json<Vec<Value>> {

@@ -64,6 +64,16 @@ pub trait ChainSource: Send + Sync + 'static {
     /// accepted it, not that it is valid.
     async fn submit(&self, transaction: &str) -> Result<(), SourceError>;
 
+    /// The slot in which the node is now. It may have no block yet.
+    async fn slot(&self) -> Result<u64, SourceError> {
+        Err(unsupported(self.name(), "its slot"))
+    }
+
+    /// The epoch in which the node is now.
+    async fn epoch(&self) -> Result<u64, SourceError> {
+        Err(unsupported(self.name(), "its epoch"))
+    }
+
     /// The peers that the node is connected to.
     async fn peers(&self) -> Result<Peers, SourceError>;
 
@@ -138,6 +148,12 @@ pub trait ChainSource: Send + Sync + 'static {
             genesis: identity.genesis,
             peer_id: identity.peer_id,
         })
+    }
+
+    /// Whether the next call of `network_identity` continues a search for the genesis block.
+    #[doc(hidden)]
+    fn is_searching_genesis(&self) -> bool {
+        false
     }
 
     /// The id at `height` on the chain of the node, whose tip was `tip`; `None` if it does not tell.

@@ -94,6 +94,8 @@ pub(super) struct Vote {
 pub(super) struct Confirmation {
     /// The number of blocks that the peer has more.
     pub(super) lead: i128,
+    /// Whether the peer has got a block that neither had when they came to agree.
+    pub(super) has_new_block: bool,
     pub(super) at: Instant,
 }
 

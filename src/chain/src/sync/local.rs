@@ -110,7 +110,7 @@ impl IdentityRequest {
         } else {
             1
         };
-        if self.answers >= attempts {
+        if self.answers >= attempts && !(needs_genesis && source.is_searching_genesis()) {
             return Ok(None);
         }
         let network = match source.network_identity().await {

@@ -48,6 +48,8 @@ pub(super) struct Peer<'a> {
 struct Pair {
     /// The number of heads in a row that were within the lag, and not on another branch.
     streak: usize,
+    /// The higher of both heads when that row began, or when the peer ended its download. Blocks up to it may be of any age.
+    met_at: u64,
     /// Of the peer after the node, and of the node after the peer.
     by_peer: Pursuit,
     by_node: Pursuit,
@@ -141,7 +143,9 @@ impl<'a> Peer<'a> {
             .pairs
             .iter()
             .any(|it| it.streak == 0 || it.search.is_some());
-        if let Some(network) = self.identity.send(peer.source, is_apart).await? {
+        let shares_a_block = |pair: &Pair| matches!(pair.last, Some((.., Relation::Same { .. })));
+        let needs_genesis = is_apart && !self.pairs.iter().all(shares_a_block);
+        if let Some(network) = self.identity.send(peer.source, needs_genesis).await? {
             self.write(|peer| peer.node.network = Some(network));
             self.facts.announce();
         }
@@ -190,7 +194,11 @@ impl<'a> Peer<'a> {
         let is_near =
             moved == Move::Lower && lead(peer, local) < 0 || self.is_near(index, local, peer);
         let is_against = !is_near || is_shared == Some(false);
+        let was_downloading = self.write(|peer| self.check.is_downloading(peer));
         let pair = &mut self.pairs[index];
+        if pair.streak == 0 || was_downloading {
+            pair.met_at = peer.tip.height.max(local.tip.height);
+        }
         // One of its nodes is on the branch of the local one, and another is not.
         let search = pair
             .search
@@ -315,9 +323,11 @@ impl<'a> Peer<'a> {
         match found {
             Relation::Same { .. } => {
                 let lead = lead(&peer, &local);
-                vote.confirmation = checked_at
-                    .filter(|_| can_confirm)
-                    .map(|at| Confirmation { lead, at });
+                vote.confirmation = checked_at.filter(|_| can_confirm).map(|at| Confirmation {
+                    lead,
+                    has_new_block: peer.tip.height > pair.met_at,
+                    at,
+                });
                 (vote.common, pair.search) = (None, None);
             }
             Relation::Different { height } => {

@@ -282,3 +282,38 @@ async fn a_node_that_leaves_its_fork_is_synced_also_by_an_uneven_peer() {
         report.progress.verdict
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn peers_that_catch_up_do_not_make_a_halted_chain_look_live() {
+    let late = |behind, after_s, admits_download| Backend {
+        progress: Progress::CatchesUp {
+            behind,
+            after: Duration::from_secs(after_s),
+        },
+        admits_download,
+        ..Backend::HEALTHY
+    };
+    for (own, theirs) in [
+        (Backend::HEALTHY, late(500, 20, false)),
+        (Backend::HEALTHY, late(1, 20, false)),
+        (late(500, 30, false), late(500, 20, false)),
+        (late(500, 20, false), late(500, 20, true)),
+    ] {
+        for is_halted in [true, false] {
+            let node = near_nodes(Network {
+                is_halted,
+                ..Network::plain(Duration::from_secs(12))
+            });
+            let peers = (1..=3).map(|id| node(id, vec![theirs])).collect();
+
+            let check = SyncCheck::new(vec![node(0, vec![own])], peers, WITHIN);
+            let verdict = check.run(|_| {}).await.progress.verdict;
+
+            assert_eq!(
+                verdict.is_synced(),
+                !is_halted,
+                "{own:?}, {theirs:?}: {verdict}"
+            );
+        }
+    }
+}

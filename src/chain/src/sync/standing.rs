@@ -53,6 +53,10 @@ impl SyncCheck {
         height.saturating_sub(other) > self.lag_max
     }
 
+    pub(super) fn is_downloading(&self, peer: &PeerFacts) -> bool {
+        peer.freshness.blocks_to_download > self.lag_max
+    }
+
     /// Whether `voter` is stale, among `all` that answer and count.
     pub(super) fn staleness(&self, voter: &Voter<'_>, all: &[Voter<'_>]) -> Option<Stale> {
         let overtakes = |other: &Voter<'_>| {
@@ -86,13 +90,15 @@ impl SyncCheck {
             .iter()
             .filter(|it| matches!(alone(it), Standing::Confirms(_)));
         let confirming: Vec<&Voter<'_>> = confirming.collect();
-        // A peer that merely catches up with another one has no new block.
+        // A peer that merely catches up with another one, or with the node, has no new block.
         let on_its_chain = voters
             .iter()
             .filter(|it| !matches!(alone(it), Standing::Forked | Standing::OtherNetwork));
         let initial_height = on_its_chain.map(|it| it.facts.initial_height).max();
         let has_new_block = |voter: &Voter<'_>| {
-            Some(voter.head.height) > initial_height
+            let confirmation = voter.facts.votes[index].confirmation;
+            confirmation.is_some_and(|it| it.has_new_block)
+                && Some(voter.head.height) > initial_height
                 && voter.facts.node.unchanged_for() <= self.recent()
         };
         let is_live = confirming
@@ -185,7 +191,7 @@ impl SyncCheck {
     }
 
     fn own_staleness(&self, peer: &PeerFacts) -> Option<Stale> {
-        if peer.freshness.blocks_to_download > self.lag_max {
+        if self.is_downloading(peer) {
             return Some(Stale::Downloading);
         }
         self.old_age(peer)

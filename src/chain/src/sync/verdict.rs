@@ -354,9 +354,9 @@ impl fmt::Display for LocalState {
             Self::Synced { behind } => write!(f, "synced, {behind} behind"),
             Self::Ahead { blocks } => write!(f, "{blocks} blocks ahead"),
             Self::Behind { blocks } => write!(f, "{blocks} blocks behind"),
-            Self::Forked { common, .. } if common.height == 0 => {
-                f.write_str("forked, with no common block found above block 0")
-            }
+            Self::Forked { common, .. } if common.height == 0 => f.write_str(
+                "forked, either right after block 0 or deeper than the nodes list their blocks",
+            ),
             Self::Forked { common, depth } => write!(f, "forked, {depth} blocks above {common}"),
             Self::Undecided => f.write_str("not confirmed by a majority of the peers yet"),
             Self::Unreachable { why } => write!(f, "unreachable: {why}"),

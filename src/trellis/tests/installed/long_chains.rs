@@ -40,11 +40,28 @@ fn a_fork_is_found_at_any_depth_and_height() {
             let line = line(&format!("--app {app} --every-ms 50"), &local, &peers);
             let expected = match app {
                 "ethereum" => format!("forked, {} blocks above", height - 1_000_000),
-                _ => "forked, with no common block found".to_owned(),
+                _ => "deeper than the nodes list their blocks".to_owned(),
             };
             trellis.start(&words(&line)).wait_for(&expected);
         }
     }
+}
+
+#[test]
+fn the_beginning_of_a_logos_fork_is_found_beyond_one_list_of_ids() {
+    let chain = LongChain {
+        final_depth: 1_000,
+        ..LongChain::of_height(HEIGHT)
+    };
+    let peers = [near(chain)];
+    let local = near(LongChain {
+        fork: HEIGHT - 800,
+        ..chain
+    });
+    let line = line("--wire logos --every-ms 50", &local, &peers);
+    trellis()
+        .start(&words(&line))
+        .wait_for("forked, 800 blocks above");
 }
 
 #[test]

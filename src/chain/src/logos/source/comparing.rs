@@ -16,16 +16,18 @@ const LISTED_MAX: u64 = 512;
 const RANGES: [u64; 3] = [64, 512, 4_096];
 
 impl LogosSource {
-    /// The id at `height`, if the list that begins with `tip` reaches it.
+    /// The id at `height`, if the lists that begin with `tip` reach it.
     pub(super) async fn recent_id(
         &self,
         tip: &BlockPosition,
         height: u64,
     ) -> Result<Option<BlockId>, SourceError> {
-        if tip.height.saturating_sub(height) >= LISTED_MAX {
+        // Each list begins with the last id of the one before.
+        let lists = tip.height.saturating_sub(height).div_ceil(LISTED_MAX - 1);
+        let Ok(lists @ ..=LISTS_MAX) = usize::try_from(lists) else {
             return Ok(None);
-        }
-        let ids = optional(listed_ids(self, tip, height, 1).await)?;
+        };
+        let ids = optional(listed_ids(self, tip, height, lists).await)?;
         Ok(ids.and_then(|ids| id_in(&ids, tip, height)))
     }
 

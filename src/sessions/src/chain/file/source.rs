@@ -402,6 +402,10 @@ impl ChainSource for FileSource {
         self.network().await
     }
 
+    fn is_searching_genesis(&self) -> bool {
+        self.compared.genesis.is_walking()
+    }
+
     async fn id_at_height(&self, tip: &BlockPosition, height: u64) -> Asked<Option<BlockId>> {
         self.id_at(tip, height).await
     }

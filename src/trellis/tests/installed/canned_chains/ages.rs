@@ -139,6 +139,17 @@ fn a_block_without_a_parent_identifies_the_network_at_any_height() {
 }
 
 #[test]
+fn a_reset_network_is_told_from_a_fork_without_requests_by_height() {
+    let trellis = with_file(&TABLE.replace("at_height =", "# at_height ="));
+    let node = |top, fork| described(Chain { top, fork }, 1, Some(0));
+    let local = described(Chain::up_to(600), 1, Some(0));
+    let options = "--app mine --every-ms 50 --within 60s";
+    check(&trellis, options, &local, &[node(20, 0)]).assert(4, &["another network"]);
+    let forked = r#""verdict":"forked""#;
+    assert_reports(&trellis, "--app mine", &local, node(600, 590), forked);
+}
+
+#[test]
 fn an_unknown_cluster_is_an_invalid_argument() {
     let printed = check(
         &trellis(),

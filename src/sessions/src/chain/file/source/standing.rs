@@ -32,7 +32,7 @@ pub(super) struct Compared {
     is_syncing: OptionalCall<bool>,
     is_steady: OptionalCall<bool>,
     interval: OptionalCall<Option<Duration>>,
-    genesis: FirstBlock,
+    pub(super) genesis: FirstBlock,
 }
 
 impl FileSource {
