@@ -29,6 +29,7 @@ pub use waiter::Waiter;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::app::needed_nodes;
+    pub use crate::chain::epochs::{ChainClock, TimeUnit};
     pub use crate::chain::finality::settle_finality;
     pub use crate::durability::require_complete_power_losses;
     pub use crate::error::{

@@ -2,6 +2,7 @@
 
 mod branches;
 mod declared;
+mod epochs;
 mod faucet;
 mod genesis;
 mod ledgers;

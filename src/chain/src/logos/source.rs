@@ -217,6 +217,22 @@ impl ChainSource for LogosSource {
         accepted.await.map(drop)
     }
 
+    async fn slot(&self) -> Result<u64, SourceError> {
+        #[derive(Deserialize)]
+        struct Time {
+            current_slot: u64,
+        }
+        Ok(self.get::<Time>("/time/info").await?.current_slot)
+    }
+
+    async fn epoch(&self) -> Result<u64, SourceError> {
+        #[derive(Deserialize)]
+        struct Time {
+            current_epoch: u64,
+        }
+        Ok(self.get::<Time>("/time/info").await?.current_epoch)
+    }
+
     async fn peers(&self) -> Result<Peers, SourceError> {
         let network: NetworkInfo = self.get("/network/info").await?;
         Ok(Peers {

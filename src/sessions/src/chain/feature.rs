@@ -28,4 +28,8 @@ pub enum ChainFeature {
     Mining,
     /// The prices of gas at a block.
     GasPrices,
+    /// The current slot of a node.
+    Slots,
+    /// The current epoch of a node.
+    Epochs,
 }

@@ -17,6 +17,7 @@ use trellis_runtime::{Cluster, NodeSources};
 use super::{
     AccountRef, ChainDeployment, ChainOptions, ChainWallets, NamedWallet, Pace, PeersObserver,
     SentTransaction, WalletRegistry, WalletView, describe_chain,
+    epochs::TimeUnit,
     facts::facts,
     finality::{FinalityGuard, last_restore},
     funding_wallet,
@@ -53,6 +54,8 @@ struct Inner {
     begun: Cursor,
     finality: FinalityGuard,
     peers: OnceLock<ObservationHandle<PeersObserver>>,
+    slots: OnceLock<ObservationHandle<TimeUnit>>,
+    epochs: OnceLock<ObservationHandle<TimeUnit>>,
     sources: Arc<ChainSources>,
     signer: Option<Arc<dyn ChainWallets>>,
     /// Held while coins are selected, so that no two transactions spend the same.
@@ -111,6 +114,8 @@ impl ChainSession {
             begun: chain.cursor(),
             chain,
             peers: OnceLock::new(),
+            slots: OnceLock::new(),
+            epochs: OnceLock::new(),
             sources,
             selecting: tokio::sync::Mutex::default(),
             state: Mutex::new(state),
@@ -168,6 +173,20 @@ impl ChainSession {
             let client = client(&self.0.sources);
             let config = observation("peers");
             self.0.cluster.observe(PeersObserver, client, config)
+        })
+    }
+
+    /// The observation of the slot or the epoch of each node; it starts with the first call.
+    pub(super) fn times(&self, unit: TimeUnit) -> &ObservationHandle<TimeUnit> {
+        let handle = match unit {
+            TimeUnit::Slot => &self.0.slots,
+            TimeUnit::Epoch => &self.0.epochs,
+        };
+        handle.get_or_init(|| {
+            let config = observation(&unit.to_string());
+            self.0
+                .cluster
+                .observe(unit, client(&self.0.sources), config)
         })
     }
 

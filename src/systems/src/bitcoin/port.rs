@@ -92,6 +92,9 @@ impl ChainApp for BitcoinPort {
             ChainFeature::Inscriptions => {
                 "the Bitcoin binding has no inscriptions; send a payment instead"
             }
+            ChainFeature::Slots | ChainFeature::Epochs => {
+                "its chain has neither slots nor epochs; wait for a height instead"
+            }
             ChainFeature::GasPrices => "its transactions need no gas",
             ChainFeature::NodeFunding => {
                 "the Bitcoin binding funds payments only from named wallets; send from one of those"

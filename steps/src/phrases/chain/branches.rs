@@ -5,9 +5,9 @@ use std::time::Duration;
 use cucumber::{then, when};
 use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
 use trellis_clock::Instant;
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
-    Needs, StepResult,
+    Needs, StepError, StepResult,
     chain::{ChainFeature, Witnesses, describe_reorg},
 };
 
@@ -36,6 +36,14 @@ fn records_block(step: &StepArguments) -> Result<Vec<Effect>, String> {
     ])
 }
 
+/// The effects of a phrase that names a node and then a number of blocks, slots or epochs to wait for.
+pub(super) fn counts_on_node(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    if step.get::<u64>(1)? == 0 {
+        return Err("with 0, the step would always pass; wait for at least 1".to_owned());
+    }
+    Ok(vec![Effect::Mentions(step.get(0)?)])
+}
+
 declare! {
     Topic::Chains.phrase();
     "I record the tip of {node} as {string}" => effects(records_block),
@@ -45,6 +53,7 @@ declare! {
     "a reorg of at least {int} blocks was seen in {duration}",
     "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}" => effects(recalls_block),
     "{node} and {node} are on branches of at least {int} blocks in {duration}",
+    "only {node} leaves the chain for {int} block(s) in {duration}" => effects(counts_on_node),
 }
 
 /// Records the head of the node under this name, for later steps. Waits for at most 30 seconds or 14 block times while the head is the genesis block, which every node has.
@@ -201,4 +210,77 @@ async fn on_branches(
         })
     };
     world.passed(world.chain()?.confirm(both, &goal, *within, forked).await?)
+}
+
+/// Waits until all other running nodes have added this many blocks to their common chain, while this node has taken none of them.
+/// The node may be on a branch of its own or stand still, but it must answer.
+/// Each block that it takes from the others starts the count again, so choose more blocks than a healthy node can miss in a row.
+///
+/// ```gherkin
+/// When I isolate NODE_3
+/// Then only NODE_3 leaves the chain for 10 blocks in 60 seconds
+/// ```
+#[then(expr = "only {node} leaves the chain for {int} block(s) in {duration}")]
+async fn leaves_alone(
+    world: &mut TrellisWorld,
+    node: NodeRef,
+    blocks: u64,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let chain = world.chain()?;
+    let running = chain.cluster().running();
+    if running.len() < 2 || running.iter().all(|it| *it.name() != name) {
+        return Err(StepError::inconclusive(format!(
+            "cannot compare {name} with the other nodes, unless it and at least one other node are running"
+        )));
+    }
+    let goal = format!(
+        "all nodes but {name} to add {blocks} blocks to one chain, of which {name} takes none"
+    );
+    let mut first: Option<Parting> = None;
+    let mut is_known = true;
+    let has_left = |view: &ChainView| {
+        let now = Parting::of(view, &name);
+        is_known = now.is_some();
+        let Some(now) = now else { return false };
+        first.take_if(|first| first.last_shared != now.last_shared);
+        now.others
+            .height
+            .saturating_sub(first.get_or_insert(now).others.height)
+            >= blocks
+    };
+    match chain
+        .confirm(Witnesses::All, &goal, *within, has_left)
+        .await
+    {
+        Err(error) if !is_known && error.kind() == Some(VerdictKind::Violation) => Err(error
+            .with_kind(VerdictKind::Inconclusive)
+            .within("no common block of all nodes was observed")),
+        confirmed => world.passed(confirmed?),
+    }
+}
+
+/// Where one node stands relative to all others.
+#[derive(Clone, Copy)]
+struct Parting {
+    /// The highest block that all others have.
+    others: BlockRef,
+    /// The highest block of that chain that the node has too.
+    last_shared: BlockRef,
+}
+
+impl Parting {
+    fn of(view: &ChainView, name: &NodeName) -> Option<Self> {
+        let own = view.node(name.as_str())?.current_head()?;
+        let others = view.running().filter(|it| *it.name != *name.as_str());
+        let heads = others.map(NodeView::current_head);
+        let others =
+            heads.reduce(|one, other| view.graph.common_ancestor(&one?.id, &other?.id))??;
+        let last_shared = view.graph.common_ancestor(&others.id, &own.id)?;
+        Some(Self {
+            others,
+            last_shared,
+        })
+    }
 }
