@@ -42,6 +42,17 @@ Feature: Chains fork under a partition, and reorganise after it
     Then node "NODE_3" reaches 6 blocks beyond recorded height "cut" in 60 seconds
     And all nodes converged to within 1 blocks in 60 seconds
 
+  Scenario: A fault on the port for peers also keeps out a node that joins later
+    Given the application is "devchain"
+    And the cluster uses cryptarchia security parameter 1000
+    And a cluster of 2 nodes
+    And all nodes have at least 2 blocks and converged to within 1 blocks in 30 seconds
+    When I isolate NODE_2 on port p2p
+    And I start peer NODE_3 connected to NODE_1 and NODE_2
+    Then only NODE_2 leaves the chain for 5 blocks in 60 seconds
+    When I heal the network
+    Then all nodes converged to within 1 blocks in 60 seconds
+
   Scenario: An isolated node still follows its public peers
     Given the application is "devchain"
     And a local public chain of 3 nodes with 10 blocks

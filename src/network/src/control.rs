@@ -6,7 +6,7 @@ use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::NodeName;
 
-use crate::{Counters, NetworkState};
+use crate::{Counters, NamedPort, NetworkState};
 
 /// Controls the links between the nodes of a cluster and of its dependencies.
 #[async_trait]
@@ -25,6 +25,18 @@ pub trait NetworkControl: Send + Sync + 'static {
     /// # Errors
     /// A router or helper that has ended.
     async fn counters(&self) -> Result<Counters, NetworkError>;
+
+    /// Learns the ports of `node` before it starts. Without them, a fault on one port touches no packet.
+    ///
+    /// # Errors
+    /// A router or helper that has ended.
+    async fn name_ports(
+        &self,
+        _node: &NodeName,
+        _ports: Vec<NamedPort>,
+    ) -> Result<(), NetworkError> {
+        Ok(())
+    }
 
     /// Lets all nodes reach a TCP and UDP port outside the network. No rule applies to it.
     ///

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use trellis_domain::NodeName;
+use trellis_domain::{EndpointName, NodeName};
 
 /// The packets of one directed link. Where no rule needs single packets, a batch of the kernel counts as one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +83,9 @@ pub struct Counters {
     /// By sender and receiver.
     links: BTreeMap<NodeName, BTreeMap<NodeName, LinkCounters>>,
     pub(crate) overload: u64,
+    /// What the faults on each port did. They are kept apart, so that they cannot confirm a fault of the whole link.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) ports: BTreeMap<EndpointName, Self>,
 }
 
 impl Counters {
@@ -111,7 +114,28 @@ impl Counters {
         for links in rest.links.values_mut() {
             links.retain(|to, _| !nodes.contains(to));
         }
+        for port in rest.ports.values_mut() {
+            *port = port.without_receivers(nodes);
+        }
         rest
+    }
+
+    /// The counters of each link together with what the faults on its single ports did.
+    #[must_use]
+    pub fn totals(&self) -> Self {
+        let mut totals = self.clone();
+        for (from, to, link) in std::mem::take(&mut totals.ports)
+            .values()
+            .flat_map(Self::links)
+        {
+            totals.add_link(from, to, &LinkCounters { sent: 0, ..*link });
+        }
+        totals
+    }
+
+    /// Those of one `port`, or of whole links.
+    pub(crate) fn on(&self, port: Option<&EndpointName>) -> Option<&Self> {
+        port.map_or(Some(self), |port| self.ports.get(port))
     }
 
     pub(crate) fn add_link(&mut self, from: &NodeName, to: &NodeName, link: &LinkCounters) {
@@ -123,6 +147,9 @@ impl Counters {
     pub(crate) fn add(&mut self, other: &Self) {
         for (from, to, link) in other.links() {
             self.add_link(from, to, link);
+        }
+        for (port, counters) in &other.ports {
+            self.ports.entry(port.clone()).or_default().add(counters);
         }
         self.overload += other.overload;
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt, mem::discriminant, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use trellis_domain::NodeName;
+use trellis_domain::{EndpointName, NodeName};
 
 use crate::{Counters, LinkCounters, Loss, Rate, Rule};
 
@@ -41,6 +41,8 @@ pub enum NetworkFault {
     },
     /// Impairs all links to and from a node.
     Impair(NodeName, Impairment),
+    /// Limits a fault to the packets that come from this port of their sender, or go to this port of their receiver.
+    OnPort(EndpointName, Box<Self>),
 }
 
 /// A defect of a link that still carries packets. It applies to each direction by itself.
@@ -66,10 +68,31 @@ pub enum Impairment {
 pub struct NetworkState(Vec<NetworkFault>);
 
 impl NetworkState {
-    /// The rule of the link from `from` to `to`.
+    /// The rule of the link from `from` to `to`, without the faults on single ports.
     pub fn rule(&self, from: &NodeName, to: &NodeName) -> Rule {
+        self.rule_on(None, from, to)
+    }
+
+    /// The ports that have faults of their own.
+    pub(crate) fn ports(&self) -> impl Iterator<Item = &EndpointName> {
+        self.0.iter().filter_map(NetworkFault::port)
+    }
+
+    /// Whether a fault applies to any packet of the link.
+    pub(crate) fn disturbs(&self, from: &NodeName, to: &NodeName) -> bool {
+        self.0.iter().any(|fault| fault.affects(from, to))
+    }
+
+    /// The rule for one `port` of a link, or for the whole link. A packet must pass both.
+    pub(crate) fn rule_on(
+        &self,
+        port: Option<&EndpointName>,
+        from: &NodeName,
+        to: &NodeName,
+    ) -> Rule {
         let mut rule = Rule::default();
-        for fault in self.0.iter().filter(|it| self.governs(it, from, to)) {
+        let faults = self.0.iter().filter(|fault| fault.port() == port);
+        for fault in faults.filter(|it| self.governs(it, from, to)) {
             match fault.impairment() {
                 None => rule.is_cut = true,
                 Some(Impairment::Delay { delay, jitter }) => {
@@ -84,13 +107,19 @@ impl NetworkState {
 
     /// The sum of `counters` over the links of `fault`, except those where a stronger impairment of its kind applies.
     pub fn counters_of(&self, fault: &NetworkFault, counters: &Counters) -> LinkCounters {
-        let links = counters.links();
+        let links = counters
+            .on(fault.port())
+            .into_iter()
+            .flat_map(Counters::links);
         let governed = links.filter(|(from, to, _)| self.governs(fault, from, to));
         governed.fold(LinkCounters::default(), |sum, (.., link)| sum.plus(link))
     }
 
     fn governs(&self, fault: &NetworkFault, from: &NodeName, to: &NodeName) -> bool {
-        let mut rivals = self.0.iter().filter(|other| other.affects(from, to));
+        let mut rivals = self
+            .0
+            .iter()
+            .filter(|other| other.port() == fault.port() && other.affects(from, to));
         fault.affects(from, to) && !rivals.any(|other| other.is_stronger_than(fault))
     }
 
@@ -113,26 +142,55 @@ impl FromIterator<NetworkFault> for NetworkState {
 }
 
 impl NetworkFault {
+    /// The same fault, limited to `port` if there is one.
+    #[must_use]
+    pub fn on_port(self, port: Option<EndpointName>) -> Self {
+        match port {
+            Some(port) => Self::OnPort(port, Box::new(self)),
+            None => self,
+        }
+    }
+
+    /// The port to which it is limited.
+    pub fn port(&self) -> Option<&EndpointName> {
+        match self {
+            Self::OnPort(port, _) => Some(port),
+            _ => None,
+        }
+    }
+
+    /// The same fault on all ports.
+    pub fn without_port(&self) -> &Self {
+        match self {
+            Self::OnPort(_, fault) => fault,
+            _ => self,
+        }
+    }
+
     /// The nodes that it names.
     pub fn nodes(&self) -> BTreeSet<&NodeName> {
         match self {
             Self::Isolate(node) | Self::Impair(node, _) => BTreeSet::from([node]),
             Self::Partition(groups) => groups.iter().flatten().collect(),
             Self::Cut { from, to } => BTreeSet::from([from, to]),
+            Self::OnPort(_, fault) => fault.nodes(),
         }
     }
 
     /// Its impairment; `None` if it cuts links.
     pub fn impairment(&self) -> Option<Impairment> {
-        match self {
+        match self.without_port() {
             Self::Impair(_, impairment) => Some(*impairment),
             _ => None,
         }
     }
 
-    /// Whether it takes the place of `earlier`: an impairment of the same kind and node.
+    /// Whether it takes the place of `earlier`: an impairment of the same kind, node and port.
     pub fn replaces(&self, earlier: &Self) -> bool {
         match (self, earlier) {
+            (Self::OnPort(port, new), Self::OnPort(other, old)) => {
+                port == other && new.replaces(old)
+            }
             (Self::Impair(node, new), Self::Impair(other, old)) => {
                 node == other && discriminant(new) == discriminant(old)
             }
@@ -164,6 +222,10 @@ impl NetworkFault {
                 format!("there is no link from {from} to itself; name two nodes")
             }
             Self::Impair(_, impairment) => return impairment.check(),
+            Self::OnPort(_, fault) if fault.port().is_some() => {
+                "a fault can be limited to only one port; inject one for each port".to_owned()
+            }
+            Self::OnPort(_, fault) => return fault.check(members),
             _ => return Ok(()),
         };
         Err(InvalidFault(problem))
@@ -209,6 +271,7 @@ impl NetworkFault {
                     .iter()
                     .any(|group| group.contains(sender) && group.contains(receiver)),
                 Self::Cut { from, to } => from == sender && to == receiver,
+                Self::OnPort(_, fault) => fault.affects(sender, receiver),
             }
     }
 }
@@ -247,6 +310,7 @@ impl fmt::Display for NetworkFault {
             }
             Self::Cut { from, to } => write!(f, "cut from {from} to {to}"),
             Self::Impair(node, impairment) => write!(f, "{impairment} on the links of {node}"),
+            Self::OnPort(port, fault) => write!(f, "{fault} on port {port}"),
         }
     }
 }

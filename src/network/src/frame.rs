@@ -19,6 +19,50 @@ pub(crate) fn packet(frame: &[u8]) -> &[u8] {
     &frame[PACKET_AT..]
 }
 
+/// The ports of a TCP or UDP packet.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Ports {
+    pub(crate) source: u16,
+    pub(crate) destination: u16,
+    pub(crate) is_udp: bool,
+}
+
+/// Reads the ports of the packets of one link.
+#[derive(Debug, Default)]
+pub(crate) struct PortReader {
+    /// The id and the ports of the last fragmented packet. Only its first fragment has them.
+    fragmented: Option<(u16, Ports)>,
+}
+
+impl PortReader {
+    /// `None` for another protocol. The frame must have a [`destination`].
+    pub(crate) fn read(&mut self, frame: &[u8]) -> Option<Ports> {
+        const TCP: u8 = 6;
+        const UDP: u8 = 17;
+        const MORE_FRAGMENTS: u16 = 0x2000;
+        const FRAGMENT_OFFSET: u16 = 0x1fff;
+        let packet = packet(frame);
+        let word = |at: usize| Some(u16::from_be_bytes(*packet.get(at..)?.first_chunk()?));
+        let protocol = Some(packet[9]).filter(|it| [TCP, UDP].contains(it))?;
+        let id = word(4)?;
+        let fragment = word(6)?;
+        if fragment & FRAGMENT_OFFSET != 0 {
+            let (first_id, ports) = self.fragmented?;
+            return (first_id == id).then_some(ports);
+        }
+        let header_bytes = 4 * usize::from(packet[0] & 0xf);
+        let ports = Ports {
+            source: word(header_bytes)?,
+            destination: word(header_bytes + 2)?,
+            is_udp: protocol == UDP,
+        };
+        if fragment & MORE_FRAGMENTS != 0 {
+            self.fragmented = Some((id, ports));
+        }
+        Some(ports)
+    }
+}
+
 /// A UDP datagram without data, from 0.0.0.0 to `port` of 255.255.255.255.
 pub(crate) fn empty_broadcast(port: u16) -> Vec<u8> {
     let offloads = [0; OFFLOAD_BYTES / 2];

@@ -4,7 +4,7 @@
 //! It needs the capabilities `NET_ADMIN` and `NET_RAW`. When it ends, the diverted links stay cut.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io::{self, Write as _},
     net::Ipv4Addr,
     os::fd::OwnedFd,
@@ -17,7 +17,7 @@ use socket2::SockRef;
 use trellis_domain::NodeName;
 
 use crate::{
-    Counters, NetworkError, NetworkState,
+    Counters, NamedPort, NetworkError, NetworkState,
     control::During as _,
     netlink::{self, Netlink},
     router::{Exit, Router},
@@ -38,6 +38,7 @@ pub(crate) struct Setup {
     pub(crate) node: NodeName,
     pub(crate) state: NetworkState,
     pub(crate) addresses: Vec<(NodeName, Ipv4Addr)>,
+    pub(crate) ports: BTreeMap<NodeName, Vec<NamedPort>>,
 }
 
 pub(crate) type Reply = Result<Counters, String>;
@@ -77,6 +78,9 @@ fn execute(
             Some(diversion) => diversion,
             none => none.insert(Diversion::create(&setup.node).during("create a network device")?),
         };
+        for (node, ports) in &setup.ports {
+            diversion.router.name_ports(node, ports.clone());
+        }
         diversion.router.apply(&setup.state)?;
         diversion.update(&setup).during("change a route")?;
     }
@@ -130,7 +134,7 @@ impl Diversion {
         let (mut diverted, mut mtus) = (BTreeSet::new(), BTreeSet::new());
         for (node, address) in &setup.addresses {
             self.router.add_route(*address, node, self.exit.clone());
-            if setup.state.rule(&setup.node, node).is_clear() {
+            if !setup.state.disturbs(&setup.node, node) {
                 continue;
             }
             // Without a path, the address is in a network that the container is not in.

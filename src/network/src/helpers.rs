@@ -15,7 +15,7 @@ use tokio::{
 use trellis_domain::NodeName;
 
 use crate::{
-    Counters, NetworkControl, NetworkError, NetworkState,
+    Counters, NamedPort, NetworkControl, NetworkError, NetworkState,
     control::During as _,
     helper::{self, Reply, Setup},
     sys,
@@ -68,6 +68,7 @@ impl std::fmt::Debug for HelperNetwork {
 struct Members {
     state: NetworkState,
     by_key: BTreeMap<String, Member>,
+    ports: BTreeMap<NodeName, Vec<NamedPort>>,
     /// The counters of helpers that were disconnected.
     earlier: Counters,
 }
@@ -168,6 +169,16 @@ impl NetworkControl for HelperNetwork {
         exchange(network, None, true).await.map(drop)
     }
 
+    async fn name_ports(&self, node: &NodeName, ports: Vec<NamedPort>) -> Result<(), NetworkError> {
+        let mut network = self.lock().await;
+        network.ports.insert(node.clone(), ports);
+        if network.state.ports().next().is_none() {
+            // The helpers get all ports with the next fault.
+            return Ok(());
+        }
+        exchange(network, None, true).await.map(drop)
+    }
+
     async fn counters(&self) -> Result<Counters, NetworkError> {
         exchange(self.lock().await, None, false).await
     }
@@ -206,6 +217,7 @@ impl Members {
                 node: node.clone(),
                 state: self.state.clone(),
                 addresses: addresses.clone(),
+                ports: self.ports.clone(),
             });
             Some(helper.as_mut()?.exchange(node, setup))
         });

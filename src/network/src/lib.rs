@@ -12,12 +12,14 @@
 mod control;
 mod counters;
 mod fault;
+mod ports;
 mod relay;
 mod rule;
 
 pub use control::{NetworkControl, NetworkError};
 pub use counters::{Counters, LinkCounters};
 pub use fault::{Impairment, InvalidFault, NetworkFault, NetworkState};
+pub use ports::NamedPort;
 pub use relay::connect_past_relay;
 pub use rule::{Loss, Rate, Rule};
 

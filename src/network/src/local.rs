@@ -21,7 +21,8 @@ use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;
 
 use crate::{
-    Counters, Namespaces, NetworkControl, NetworkError, NetworkState, activation, batches,
+    Counters, NamedPort, Namespaces, NetworkControl, NetworkError, NetworkState, activation,
+    batches,
     control::During as _,
     keeper::Request,
     netlink::{self, LOOPBACK, Netlink},
@@ -185,6 +186,11 @@ impl NetworkControl for LocalNetwork {
     async fn counters(&self) -> Result<Counters, NetworkError> {
         self.0.namespaces.check_running()?;
         self.0.router.counters()
+    }
+
+    async fn name_ports(&self, node: &NodeName, ports: Vec<NamedPort>) -> Result<(), NetworkError> {
+        self.0.router.name_ports(node, ports);
+        Ok(())
     }
 
     async fn reach(&self, host: &str, port: u16) -> Result<(), NetworkError> {

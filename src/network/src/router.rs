@@ -18,11 +18,12 @@ use rustix::{
     io::Errno,
     net::{RecvFlags, SendFlags, recv, send, sendto},
 };
-use trellis_domain::NodeName;
+use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
-    Counters, NetworkError, NetworkState,
-    frame::{self, FRAME_BYTES_MAX},
+    Counters, NamedPort, NetworkError, NetworkState, Rule,
+    frame::{self, FRAME_BYTES_MAX, PortReader},
+    ports::name_of,
     shaper::{Fate, Shaper},
     sys,
 };
@@ -54,6 +55,8 @@ struct Shared {
 
 /// The sender and the receiver, as positions in [`Tables::names`].
 type Link = (usize, usize);
+/// One port of a link, or the whole link.
+type Scope = (Link, Option<EndpointName>);
 
 #[derive(Debug, Default)]
 struct Tables {
@@ -62,9 +65,11 @@ struct Tables {
     wires: Vec<(usize, Arc<OwnedFd>)>,
     routes: HashMap<Ipv4Addr, (usize, Exit)>,
     state: NetworkState,
-    links: HashMap<Link, Shaper>,
+    ports: HashMap<usize, Vec<NamedPort>>,
+    port_readers: HashMap<Link, PortReader>,
+    shapers: HashMap<Scope, Shaper>,
     /// Frames by the time at which they are due, and by their arrival.
-    held: BTreeMap<(Instant, u64), (Link, Vec<u8>)>,
+    held: BTreeMap<(Instant, u64), (Scope, Vec<u8>)>,
     held_bytes: usize,
     arrivals: u64,
     overload: u64,
@@ -123,6 +128,13 @@ impl Router {
         });
     }
 
+    pub(crate) fn name_ports(&self, node: &NodeName, ports: Vec<NamedPort>) {
+        self.change(|tables| {
+            let node = tables.position(node);
+            tables.ports.insert(node, ports);
+        });
+    }
+
     pub(crate) fn remove_route(&self, address: Ipv4Addr) {
         self.change(|tables| drop(tables.routes.remove(&address)));
     }
@@ -139,7 +151,11 @@ impl Router {
         tables.overload += drops.sum::<u64>();
         let mut counters = Counters::default();
         counters.overload = tables.overload;
-        for ((from, to), shaper) in &tables.links {
+        for (((from, to), port), shaper) in &tables.shapers {
+            let counters = match port {
+                Some(port) => counters.ports.entry(port.clone()).or_default(),
+                None => &mut counters,
+            };
             counters.add_link(&tables.names[*from], &tables.names[*to], &shaper.counters);
         }
         Ok(counters)
@@ -225,20 +241,28 @@ impl Tables {
 
     /// Frames that an earlier rule holds back are passed on at once, or dropped if their link is cut now.
     fn apply(&mut self, state: &NetworkState) {
-        self.state = state.clone();
-        let (now, mut changed) = (Instant::now(), Vec::new());
-        for (link, shaper) in &mut self.links {
-            if shaper.set_rule(state.rule(&self.names[link.0], &self.names[link.1]), now) {
-                changed.push(*link);
+        let earlier = std::mem::replace(&mut self.state, state.clone());
+        let now = Instant::now();
+        let mut changed = Vec::new();
+        for (scope @ (link, port), shaper) in &mut self.shapers {
+            let [from, to] = [link.0, link.1].map(|node| &self.names[node]);
+            let is_link_changed = earlier.rule(from, to) != state.rule(from, to);
+            if is_link_changed {
+                // The times in the queue of a port include the old delay of its link.
+                shaper.set_rule(Rule::default(), now);
+            }
+            if shaper.set_rule(state.rule_on(port.as_ref(), from, to), now) || is_link_changed {
+                changed.push(scope.clone());
             }
         }
-        for (due, (link, mut frame)) in std::mem::take(&mut self.held) {
-            if !changed.contains(&link) {
-                self.held.insert(due, (link, frame));
+        for (due, (scope, mut frame)) in std::mem::take(&mut self.held) {
+            if !changed.contains(&scope) {
+                self.held.insert(due, (scope, frame));
                 continue;
             }
             self.held_bytes -= frame.len();
-            if !self.links[&link].rule().is_cut {
+            let scopes = [(scope.0, None), scope];
+            if !scopes.iter().any(|it| self.shapers[it].rule().is_cut) {
                 self.forward(&mut frame);
             }
         }
@@ -262,12 +286,14 @@ impl Tables {
     fn route(&mut self, sender: usize, frame: &mut [u8]) {
         let route = frame::destination(frame).and_then(|address| self.routes.get(&address));
         let Some(&(receiver, _)) = route else { return };
-        let (link, now) = ((sender, receiver), Instant::now());
-        let shaper = self.links.entry(link).or_insert_with(|| {
-            let rule = self.state.rule(&self.names[sender], &self.names[receiver]);
-            Shaper::new(rule, now)
-        });
-        match shaper.admit(frame::packet(frame).len(), now, &mut self.random) {
+        let link = (sender, receiver);
+        let now = Instant::now();
+        let port = self.disturbed_port(link, frame);
+        let mut fate = self.admit((link, None), frame, now);
+        if port.is_some() {
+            fate = fate.then(now, |at| self.admit((link, port.clone()), frame, at));
+        }
+        match fate {
             Fate::Forward => self.forward(frame),
             Fate::Drop => {}
             Fate::ForwardAt(_) if self.held_bytes > HELD_BYTES_MAX => self.overload += 1,
@@ -275,9 +301,34 @@ impl Tables {
                 self.held_bytes += frame.len();
                 self.arrivals += 1;
                 let key = (due, self.arrivals);
-                self.held.insert(key, (link, frame.to_vec()));
+                self.held.insert(key, ((link, port), frame.to_vec()));
             }
         }
+    }
+
+    /// The port at either end of a frame, if that has a fault of its own on this link.
+    fn disturbed_port(&mut self, link: Link, frame: &[u8]) -> Option<EndpointName> {
+        self.state.ports().next()?;
+        let found = self.port_readers.entry(link).or_default().read(frame)?;
+        let [from, to] = [link.0, link.1].map(|node| &self.names[node]);
+        [(link.1, found.destination), (link.0, found.source)]
+            .into_iter()
+            .filter_map(|(node, number)| name_of(self.ports.get(&node)?, number, found.is_udp))
+            .find(|port| !self.state.rule_on(Some(port), from, to).is_clear())
+            .cloned()
+    }
+
+    fn admit(&mut self, scope: Scope, frame: &[u8], at: Instant) -> Fate {
+        let shaper = self
+            .shapers
+            .entry(scope)
+            .or_insert_with_key(|((from, to), port)| {
+                let rule = self
+                    .state
+                    .rule_on(port.as_ref(), &self.names[*from], &self.names[*to]);
+                Shaper::new(rule, at)
+            });
+        shaper.admit(frame::packet(frame).len(), at, &mut self.random)
     }
 
     /// Passes on the frames that are due. Returns when the next one is.

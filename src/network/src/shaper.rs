@@ -19,7 +19,19 @@ pub(crate) enum Fate {
     Drop,
 }
 
-/// The state of one directed link.
+impl Fate {
+    /// The fate after a second shaper, which `admits` the packet at the time when the first passes it on.
+    pub(crate) fn then(self, now: Instant, admits: impl FnOnce(Instant) -> Self) -> Self {
+        let next = match self {
+            Self::Forward => admits(now),
+            Self::ForwardAt(due) => admits(due),
+            Self::Drop => Self::Drop,
+        };
+        if next == Self::Forward { self } else { next }
+    }
+}
+
+/// The state of one directed link, or of one of its ports.
 #[derive(Debug)]
 pub(crate) struct Shaper {
     rule: Rule,

@@ -17,7 +17,8 @@ use std::{
 use socket2::{Domain, Socket, Type};
 use trellis_domain::NodeName;
 use trellis_network::{
-    Disk, Host, Impairment, LocalNetwork, Namespaces, NetworkControl as _, NetworkFault,
+    Disk, Host, Impairment, LocalNetwork, NamedPort, Namespaces, NetworkControl as _, NetworkFault,
+    NetworkState,
 };
 
 /// Longer than any wait on a busy machine.
@@ -150,6 +151,42 @@ async fn a_cut_drops_one_direction_until_it_is_healed() {
     let fragmented = "x".repeat(20_000);
     send(&a, &b, &fragmented);
     assert_eq!(receive(&b), fragmented);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fault_on_one_port_spares_the_other_ports_and_the_other_protocol() {
+    let Some(net) = fixture() else { return };
+    let a = udp(&net.a);
+    let gossip = udp(&net.b);
+    let other = udp(&net.b);
+    let address = gossip.local_addr().unwrap();
+    let listener = listen(&net.b, address.port());
+    let port = |name: &str, is_udp| NamedPort::new(name.parse().unwrap(), address.port(), is_udp);
+    let ports = vec![port("gossip", true), port("http", false)];
+    net.network.name_ports(&node("B"), ports).await.unwrap();
+    let whole = NetworkFault::Isolate(node("A"));
+    let cut = whole.clone().on_port("gossip".parse().ok());
+    net.apply([cut.clone(), delay(Duration::from_millis(1))])
+        .await;
+
+    let three_fragments = "x".repeat(4_000);
+    send(&a, &gossip, &three_fragments);
+    send(&gossip, &a, "dropped");
+    send(&a, &other, "there");
+    send(&other, &a, "back");
+    assert_eq!([receive(&other), receive(&a)], ["there", "back"]);
+    transfer(
+        connect(&net.a, address).unwrap(),
+        listener.accept().unwrap().0,
+        1_000,
+    );
+    let counters = net.network.counters().await.unwrap();
+    let credited = |fault| NetworkState::default().counters_of(fault, &counters).cut;
+    assert_eq!([credited(&cut), credited(&whole)], [4, 0], "{counters:?}");
+
+    net.apply([]).await;
+    send(&a, &gossip, "healed");
+    assert_eq!(receive(&gossip), "healed");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,6 +22,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("outcome", "torn writes"),
     ("percent", "95 %"),
     ("point", "before it next renames \"*.tmp\""),
+    ("port_name", "p2p"),
     ("rate", "1 Mbit/s"),
     ("request", "GET /status"),
     ("touched", "stopped and started"),

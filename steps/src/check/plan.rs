@@ -12,6 +12,7 @@ mod kinds;
 mod names;
 mod nodes;
 mod overrides;
+mod ports;
 pub(super) mod snapshots;
 mod sources;
 mod subjects;
@@ -257,6 +258,12 @@ impl Planner<'_> {
             OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
+            OwnEffect::OnPort(port, effect) => {
+                self.check_port(&port, step);
+                if let Some(effect) = effect {
+                    self.own_effect(*effect, step);
+                }
+            }
             OwnEffect::Injects(name) => self.check_declared(&name, false, step),
             OwnEffect::Heals(name) => self.check_declared(&name, true, step),
             OwnEffect::InjectsRandom(kinds) => self.check_random(&kinds, step),

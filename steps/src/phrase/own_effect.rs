@@ -1,6 +1,6 @@
 //! The effects that only shipped phrases have. The public [`Effect`](crate::Effect) is exhaustive, so it cannot grow.
 
-use trellis_domain::{KindName, NodeName, Operation};
+use trellis_domain::{EndpointName, KindName, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
@@ -12,6 +12,8 @@ pub(crate) enum OwnEffect {
     Isolates,
     /// Splits the network as its table says.
     Partitions,
+    /// Limits a network fault, which may have an effect of its own, to this port.
+    OnPort(EndpointName, Option<Box<Self>>),
     /// Injects the declared fault of this name.
     Injects(String),
     /// Heals it.

@@ -1,11 +1,19 @@
 //! Which nodes a request is meant for, in an application whose kinds have different ports.
 
 use super::client::NodeClient;
-use crate::request::Request;
+use crate::{file::AppFile, request::Request};
 
 /// Whether the kind of the node of `client` has `request` and its port.
 pub fn takes_request(client: &NodeClient, request: &Request) -> bool {
     request.for_kind(client.node().kind.as_ref()).is_ok() && !client.lacks_port_of(request)
+}
+
+impl AppFile {
+    /// The names of its ports and of those of its kinds.
+    pub fn port_names(&self) -> impl Iterator<Item = &str> {
+        let ports = self.with_kinds().flat_map(|(_, file)| &file.ports);
+        ports.map(|port| port.endpoint.as_str())
+    }
 }
 
 impl NodeClient {
@@ -14,18 +22,13 @@ impl NodeClient {
     /// A port that no kind has is a mistake, and so is one that a borrowed node should have. Both are reported when the request is sent.
     pub(crate) fn lacks_port_of(&self, request: &Request) -> bool {
         let is_of_other_kinds = |port: &str| {
-            let mut all = self
-                .cluster
-                .file
-                .with_kinds()
-                .flat_map(|(_, file)| &file.ports);
             self.node().kind.is_some()
                 && self
                     .file
                     .ports
                     .iter()
                     .all(|it| it.endpoint.as_str() != port)
-                && all.any(|it| it.endpoint.as_str() == port)
+                && self.cluster.file.port_names().any(|it| it == port)
         };
         match request.for_kind(self.node().kind.as_ref()) {
             Ok(own) => own.port().is_some_and(is_of_other_kinds),

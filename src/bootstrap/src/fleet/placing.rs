@@ -1,9 +1,10 @@
 //! Places single nodes, as the [`ClusterHooks`](crate::ClusterHooks) of their application ask.
 
 use trellis_domain::NodeName;
+use trellis_network::NamedPort;
 
 use super::{Fleet, lock};
-use crate::{NodeAction, Placement, ProviderError};
+use crate::{NodeAction, Placement, ProviderError, Transport};
 
 impl Fleet {
     /// The nodes whose addresses are in the files of all others, and so cannot change.
@@ -29,7 +30,20 @@ impl Fleet {
         if let Some(reserved) = lock(&self.reserved).remove(node) {
             return Ok(reserved);
         }
-        let placement = self.control.place(node, &self.profile(node).ports).await?;
+        let ports = self.profile(node).ports;
+        let placement = self.control.place(node, &ports).await?;
+        if let Some(network) = self.control.network() {
+            let named = ports.into_iter().filter_map(|port| {
+                let number = placement.ports.get(&port.endpoint)?.address.port;
+                Some(NamedPort::new(
+                    port.endpoint,
+                    number,
+                    port.transport == Transport::Udp,
+                ))
+            });
+            let named = named.collect();
+            network.name_ports(node, named).await?;
+        }
         let Some(hooks) = self.app().hooks() else {
             return Ok(placement);
         };

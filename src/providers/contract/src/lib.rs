@@ -40,6 +40,7 @@ macro_rules! contract_tests {
             a_teardown_interrupts_a_stop_and_can_be_repeated,
             an_isolation_holds_across_a_restart_until_it_is_healed,
             a_delay_and_a_cut_apply_to_their_directions,
+            a_fault_on_one_port_spares_the_others,
             batches_of_datagrams_cross_a_healthy_and_a_disturbed_link,
             a_node_is_initialised_upgraded_and_stopped_by_its_signal,
             a_node_with_network_faults_is_initialised_and_upgraded,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use trellis_bootstrap::FaultSupport;
 use trellis_domain::Operation;
-use trellis_network::{Impairment, NetworkFault, NetworkState};
+use trellis_network::{Impairment, NamedPort, NetworkFault, NetworkState};
 
 use crate::{Backend, SOON, TestCluster, TestNode, node, permit};
 
@@ -104,6 +104,28 @@ pub async fn a_delay_and_a_cut_apply_to_their_directions(backend: Backend) {
         cut("NODE_3", "NODE_1") > 0 && cut("NODE_1", "NODE_3") == 0,
         "{counters:?}"
     );
+    cluster.control.teardown().await.unwrap();
+}
+
+/// Only the port of the second node has the name of the fault.
+pub async fn a_fault_on_one_port_spares_the_others(backend: Backend) {
+    let Some((cluster, [one, two, _])) = cluster(backend).await else {
+        return;
+    };
+    assert_reaches(&one, &two).await;
+    let network = cluster.control.network().unwrap();
+    let fault = NetworkFault::Isolate(node("NODE_1")).on_port("p2p".parse().ok());
+    apply(&cluster, [fault.clone()]).await;
+    let port = NamedPort::new("p2p".parse().unwrap(), two.peer_address.port, false);
+    network
+        .name_ports(&node("NODE_2"), vec![port])
+        .await
+        .unwrap();
+    assert_cut(&one, &two).await;
+    assert_reaches(&two, &one).await;
+    let counters = network.counters().await.unwrap();
+    let credited = NetworkState::default().counters_of(&fault, &counters);
+    assert!(credited.cut > 0, "{counters:?}");
     cluster.control.teardown().await.unwrap();
 }
 

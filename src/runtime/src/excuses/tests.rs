@@ -77,6 +77,8 @@ fn a_cut_spares_a_majority_that_stays_connected() {
         (NetworkFault::Isolate(name("A")), "BC"),
         (NetworkFault::Isolate(name("DB")), ""),
         (partition("A|B C DB"), "BC"),
+        (partition("A|B C"), "BC"),
+        (partition("A|B C").on_port("p2p".parse().ok()), "BC"),
         (partition("A DB|B C"), ""),
         (partition("A|B|C DB"), ""),
         (
@@ -89,8 +91,10 @@ fn a_cut_spares_a_majority_that_stays_connected() {
     ] {
         let mut view = cluster();
         view.open_links(std::slice::from_ref(&fault), SECOND);
-        let spared: String = Excuses(&view)
-            .lacking(Symptom::Failure)
+        let spared: String = view
+            .members()
+            .map(|it| &it.name)
+            .filter(|it| Excuses(&view).of(it, Symptom::Failure).is_none())
             .map(NodeName::as_str)
             .collect();
         assert_eq!(spared, expected, "{fault}");

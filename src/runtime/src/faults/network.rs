@@ -1,12 +1,14 @@
 //! Faults of the network: who may cause them, and what a cluster offers for them.
 
+use std::collections::BTreeSet;
+
 use quick_async_trait::async_trait;
 use tokio::sync::watch;
-use trellis_domain::{NodeName, Operation};
-use trellis_network::{Counters, NetworkFault};
+use trellis_domain::{EndpointName, NodeName, Operation};
+use trellis_network::{Counters, InvalidFault, NetworkFault};
 
 use super::{Links, links::ended};
-use crate::{Cluster, Fault, OperationError};
+use crate::{Cluster, Fault, OperationError, dependencies::Dependencies as _};
 
 #[async_trait]
 impl Fault for NetworkFault {
@@ -21,8 +23,10 @@ impl Fault for NetworkFault {
         let nodes = cluster.inventory().snapshot();
         let managed = nodes.nodes().filter(|node| node.is_managed());
         self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
+        self.port()
+            .map_or(Ok(()), |port| cluster.check_port(port))?;
         // A dependency that a partition does not name is in all of its groups.
-        let mut applied = self.clone();
+        let mut applied = self.without_port().clone();
         if let Self::Partition(groups) = &mut applied {
             let named = self.nodes();
             for node in dependencies.iter().filter(|node| !named.contains(node)) {
@@ -34,6 +38,7 @@ impl Fault for NetworkFault {
         for node in self.nodes() {
             cluster.announce(Operation::DisturbNetwork, node).await;
         }
+        let applied = applied.on_port(self.port().cloned());
         links.inject(self, applied, cluster.tasks()).await
     }
 
@@ -86,6 +91,22 @@ impl Cluster {
 
     pub(crate) async fn count_packets(&self) -> Result<Counters, OperationError> {
         Ok(self.links()?.control.counters().await?)
+    }
+
+    fn check_port(&self, port: &EndpointName) -> Result<(), InvalidFault> {
+        let mut known = BTreeSet::new();
+        for cluster in self.dependencies().iter().chain([self]) {
+            let nodes = cluster.inventory().snapshot();
+            let endpoints = nodes.nodes().flat_map(|node| &node.endpoints);
+            known.extend(endpoints.map(|it| it.name().to_string()));
+        }
+        if known.contains(port.as_str()) {
+            return Ok(());
+        }
+        let known = Vec::from_iter(known).join(", ");
+        Err(InvalidFault::new(format!(
+            "no node has a port {port}; the ports are {known}"
+        )))
     }
 
     fn links(&self) -> Result<&std::sync::Arc<Links>, OperationError> {

@@ -11,11 +11,14 @@ use super::Member;
 pub(super) fn cut_off(fault: &NetworkFault, members: &[Member]) -> Vec<NodeName> {
     let named = fault.nodes();
     let (dependencies, own): (Vec<_>, Vec<_>) = members.iter().partition(|it| it.is_dependency);
+    // A dependency that a partition does not name is in all of its groups.
     let can_work = |group: &BTreeSet<NodeName>| {
         2 * own.iter().filter(|it| group.contains(&it.name)).count() > own.len()
-            && dependencies.iter().all(|it| group.contains(&it.name))
+            && dependencies
+                .iter()
+                .all(|it| group.contains(&it.name) || !named.contains(&it.name))
     };
-    let is_victim = |node: &&NodeName| match fault {
+    let is_victim = |node: &&NodeName| match fault.without_port() {
         NetworkFault::Partition(groups) => {
             !groups.iter().any(|it| it.contains(*node) && can_work(it))
         }
@@ -34,7 +37,7 @@ pub(super) fn cut_off(fault: &NetworkFault, members: &[Member]) -> Vec<NodeName>
 
 /// The ends of the only link that `fault` cuts, unless one is a dependency.
 pub(super) fn link_of(fault: &NetworkFault, members: &[Member]) -> Option<[NodeName; 2]> {
-    let NetworkFault::Cut { from, to } = fault else {
+    let NetworkFault::Cut { from, to } = fault.without_port() else {
         return None;
     };
     let ends = [from.clone(), to.clone()];

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Subcommand};
-use trellis_domain::{NameError, NodeName};
+use trellis_domain::{EndpointName, NameError, NodeName};
 use trellis_manual::NetworkAction;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 
@@ -16,6 +16,9 @@ use super::{ClusterArguments, StateArguments, block_on, console::print_result, e
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+    /// Limits the fault to the port with this name in the application file
+    #[arg(long, global = true, value_name = "NAME")]
+    port: Option<EndpointName>,
     #[command(flatten)]
     cluster: ClusterArguments,
 }
@@ -63,9 +66,14 @@ fn parse_group(text: &str) -> Result<BTreeSet<NodeName>, NameError> {
 }
 
 pub(crate) fn run(state: &StateArguments, arguments: Arguments) -> Result<(), Failure> {
-    let inject = NetworkAction::Inject;
+    let inject = |fault: NetworkFault| NetworkAction::Inject(fault.on_port(arguments.port.clone()));
     let impair = |node, impairment| inject(NetworkFault::Impair(node, impairment));
     let action = match arguments.command {
+        None | Some(Command::Heal) if arguments.port.is_some() => {
+            return Err(Failure::usage(
+                "--port only limits a new fault; leave it out to show or heal all faults",
+            ));
+        }
         None => NetworkAction::Show,
         Some(Command::Heal) => NetworkAction::Heal,
         Some(Command::Isolate { node }) => inject(NetworkFault::Isolate(node)),

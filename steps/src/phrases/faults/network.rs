@@ -1,6 +1,7 @@
 //! Network faults: phrases that cut, delay and limit the links between managed nodes. Only the nodes of a scenario with such a phrase get [a network of their own](../how-to/network-faults.md). The harness still reaches every node, and nodes still reach external ones. Faults add up, and last until they are healed, also across restarts. A fault that has touched no packet when it ends fails the scenario.
 
 mod groups;
+mod ports;
 
 use std::time::Duration;
 
@@ -43,21 +44,11 @@ declare! {
     "I isolate {node}" => counts_as(&[FAULT]).effects(disturbs).also(|_| Ok(OwnEffect::Isolates)),
     "I partition the network into:" =>
         counts_as(&[FAULT])
-        .effects(|step| {
-            let named = Groups::of(step)?.nodes().map(|node| Effect::Does(Operation::DisturbNetwork, node));
-            Ok(named.chain([Effect::DoesToAll(Operation::DisturbNetwork)]).collect())
-        })
+        .effects(partitions)
         .also(|_| Ok(OwnEffect::Partitions))
         .example("| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
     "I cut the link from {node} to {node}" =>
-        counts_as(&[FAULT, CUT])
-        .effects(|step| {
-            let (from, to): (NodeRef, NodeRef) = (step.get(0)?, step.get(1)?);
-            if from == to {
-                return Err(format!("there is no link from {from} to itself; name two nodes"));
-            }
-            Ok([from, to].map(|node| Effect::Does(Operation::DisturbNetwork, node)).into())
-        }),
+        counts_as(&[FAULT, CUT]).effects(cuts),
     "the links of {node} have {duration} delay" =>
         counts_as(&[FAULT])
         .effects(|step| {
@@ -86,6 +77,28 @@ fn disturbs(step: &StepArguments) -> Result<Vec<Effect>, String> {
     step.does(Operation::DisturbNetwork, 0)
 }
 
+fn partitions(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let named = Groups::of(step)?
+        .nodes()
+        .map(|node| Effect::Does(Operation::DisturbNetwork, node));
+    Ok(named
+        .chain([Effect::DoesToAll(Operation::DisturbNetwork)])
+        .collect())
+}
+
+fn cuts(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    let from: NodeRef = step.get(0)?;
+    let to: NodeRef = step.get(1)?;
+    if from == to {
+        return Err(format!(
+            "there is no link from {from} to itself; name two nodes"
+        ));
+    }
+    Ok([from, to]
+        .map(|node| Effect::Does(Operation::DisturbNetwork, node))
+        .into())
+}
+
 fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
     let delay = *delay;
     let impairment = Impairment::Delay { delay, jitter };
@@ -105,13 +118,17 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// Drops all packets between nodes that are not in the same row. The table has no header. A cell has nodes, separated by commas, or `the other nodes`, or is empty. A node in two rows is a bridge: it reaches both groups. Every managed node must be in a row; one that joins later is cut off. A node of `needs` reaches all groups unless the table names it.
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    disturb(world, partition_of(world, step).await?).await
+}
+
+async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFault> {
     let written = Groups::of(step).map_err(StepError::mistake)?;
     let mut names = Vec::new();
     for node in written.nodes() {
         names.push((node.clone(), world.resolve(&node).await?));
     }
     let members = managed_nodes(world.cluster()?, |_| true);
-    disturb(world, written.partition(&names, &members)).await
+    Ok(written.partition(&names, &members))
 }
 
 /// Drops the packets from the first node to the second, and none in the other direction. TCP needs both directions, so its connections between the two stall.
@@ -159,12 +176,18 @@ async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepR
 async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
     let to = world.resolve(&to).await?;
-    let (cut, cluster) = (NetworkFault::Cut { from, to }, world.cluster()?);
-    if !cluster.network_faults().borrow().contains(&cut) {
+    let cut = NetworkFault::Cut { from, to };
+    let cluster = world.cluster()?;
+    let mut active = cluster.network_faults().borrow().clone();
+    active.retain(|fault| *fault.without_port() == cut);
+    if active.is_empty() {
         return Err(StepError::mistake(format!("there is no {cut}")));
     }
-    world.interruptible(cut.confirm(cluster)).await??;
-    Ok(cut.heal(cluster).await?)
+    for fault in active {
+        world.interruptible(fault.confirm(cluster)).await??;
+        fault.heal(cluster).await?;
+    }
+    Ok(())
 }
 
 /// Ends all network faults at once. Fails if there is none, or if one has touched no packet and touches none within 2 more seconds. It does not wait for the nodes to reconnect.
