@@ -13,11 +13,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    sync::mpsc::{self, UnboundedReceiver, UnboundedSender},
-    time::{Instant, timeout_at},
-};
-use trellis_domain::{Evidence, NodeName};
+use tokio::{sync::mpsc::UnboundedSender, time::Instant};
+use trellis_domain::NodeName;
 
 pub(crate) use entry::{Entry, Pace};
 pub(crate) use lag::{REMEDY, missed_rate};
@@ -25,7 +22,7 @@ pub use summary::RequestSummary;
 pub(crate) use summary::micros;
 pub(crate) use tally::Tally;
 
-use crate::{StepError, StepResult, share::Share};
+use crate::share::Share;
 use lag::{Lag, Mark, Timing};
 use summary::{LATENCY_MAX, Lateness, Measured, Recent};
 use tally::{NodeTally, Outcome};
@@ -304,61 +301,6 @@ impl Latencies {
     pub(crate) fn default_limit(&self) -> Option<Duration> {
         let state = self.state();
         state.has_default_limit.then_some(state.answer_within)
-    }
-
-    /// Counts the requests that are due by now. Those that wait are awaited while they can be answered `within` the limit and decide whether `share` is met.
-    ///
-    /// Later requests are left out: those of a node that hangs would be undecided, and the answers of the others would dilute them.
-    async fn tally(&self, share: Share, within: Duration) -> Tally {
-        let (mut tally, mut outcomes) = self.begin_tally(within);
-        let (begun, oldest) = (Instant::now(), tally.oldest_undecided);
-        // A request that still waits then is late, whatever the harness has added.
-        let deadline = || {
-            let excuse = self.state().lag.excuse(oldest, Instant::now());
-            begun + within.min(LATENCY_MAX) + excuse
-        };
-        let mut until = deadline();
-        while !tally.decides(share) {
-            match timeout_at(until, outcomes.recv()).await {
-                Ok(Some(outcome)) => tally.complete(outcome),
-                Err(_) if deadline() > until => until = deadline(),
-                _ => break,
-            }
-        }
-        tally.longest_stall = self.state().lag.longest(Instant::now());
-        tally
-    }
-
-    fn begin_tally(&self, within: Duration) -> (Tally, UnboundedReceiver<Outcome>) {
-        let (sender, outcomes) = mpsc::unbounded_channel();
-        (self.state().tally(within, Some(&sender)), outcomes)
-    }
-
-    /// Judges whether `share` of the requests that are due by now are answered `within` this time.
-    pub(crate) async fn judge(&self, share: Share, within: Duration) -> StepResult<Evidence> {
-        self.accept(share);
-        let tally = self.tally(share, within).await;
-        tally.judge(share).map_err(|error| {
-            let mut lines = vec![error.to_string(), self.summary().to_string()];
-            lines.extend(self.last_error().map(|it| format!("the last error: {it}")));
-            let at_best = tally.in_time() + self.unknown();
-            if share.is_met(at_best, tally.due()) {
-                return StepError::inconclusive(lines.join("\n  "));
-            }
-            error.with_text(lines.join("\n  "))
-        })
-    }
-
-    /// Waits for the requests that are due by now, or for the first one that fails.
-    pub(crate) async fn tally_until_failure(&self) -> Tally {
-        let (mut tally, mut outcomes) = self.begin_tally(LATENCY_MAX);
-        // Each request has a time limit, so this ends.
-        while tally.failed() == 0
-            && let Some(outcome) = outcomes.recv().await
-        {
-            tally.complete(outcome);
-        }
-        tally
     }
 
     pub(crate) fn unknown(&self) -> u64 {

@@ -1,6 +1,7 @@
 //! The bookkeeping of requests and its verdicts, with paused time.
 
 use tokio::time::{advance, sleep};
+use trellis_domain::Evidence;
 
 use super::*;
 

@@ -126,6 +126,9 @@ fn a_failure_and_the_reports_show_the_phrase_and_its_step() {
     ];
     assert_steps(&trellis, steps, 1, &parts);
     let read = |file| fs::read_to_string(trellis.path("target/trellis/latest").join(file)).unwrap();
+    // A search tells the failures of one phrase apart by this fact.
+    let fact = r#""kind":"failed_inner_step","value":"in its step `the answer is"#;
+    assert!(read("events.ndjson").contains(fact));
     let messages = read("messages.ndjson");
     assert!(
         messages.contains("{node} repeats {string} as {string}") && !messages.contains("UNDEFINED")
