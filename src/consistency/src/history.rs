@@ -57,6 +57,16 @@ pub enum ClientKind {
     Queues,
 }
 
+/// For messages: what clients of this `kind` do, and what they share.
+pub fn words_of(kind: ClientKind) -> (&'static str, &'static str) {
+    match kind {
+        ClientKind::Keys => ("use single keys", "keys"),
+        ClientKind::Transactions => ("run transactions", "lists"),
+        ClientKind::Logs => ("use logs", "logs"),
+        ClientKind::Queues => ("use queues", "queues"),
+    }
+}
+
 /// Identifies an operation that has begun.
 #[derive(Debug)]
 pub struct Ticket(Slot);

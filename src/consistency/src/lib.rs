@@ -27,6 +27,7 @@ mod coverage;
 mod file;
 mod history;
 mod jepsen;
+mod judge;
 mod linearizable;
 mod logs;
 mod lost;
@@ -47,3 +48,10 @@ pub use queues::Undelivered;
 pub use series::Interval;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::history::words_of;
+    pub use crate::judge::{Claim, Found, Judgement, anomalies, judge};
+}

@@ -197,6 +197,7 @@ impl<'a> Check<'a> {
                 Some(_) => zones.push(self.chain(value, &mut reached)),
             }
         }
+        assert!(reached <= swaps, "a swap is in two chains");
         if reached < swaps && self.findings.is_empty() {
             self.cycle();
         }

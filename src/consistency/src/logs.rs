@@ -4,7 +4,7 @@
 
 mod offset;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -174,6 +174,8 @@ impl<'a> Log<'a> {
                 reordered(&[operation], pair[0], pair[1]);
             }
         }
+        // The sweep below passes each earlier send only once.
+        assert!(sends.is_sorted_by_key(|(send, _)| send.begin_us));
         let mut ended = sends.clone();
         ended.sort_by_key(|(send, _)| send.end_us);
         let (mut ended, mut highest) = (ended.into_iter().peekable(), None);

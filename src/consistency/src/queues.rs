@@ -7,7 +7,7 @@
 
 mod sharing;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -216,6 +216,7 @@ impl History {
                 unknown_dequeues: queue.unknown,
             };
             let lost = missing.len().saturating_sub(queue.unknown);
+            assert!(lost <= queue.acknowledged, "more lost than acknowledged");
             account.acknowledged = queue.acknowledged - lost;
             for it in &missing[..lost] {
                 account.add(false, it.enqueue.begin_us, || Violation {

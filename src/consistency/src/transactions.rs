@@ -12,7 +12,7 @@ mod isolation;
 mod reads;
 mod store;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::{collections::BTreeMap, fmt};
 

@@ -235,6 +235,7 @@ impl History {
         anomaly: Anomaly,
         operations: Vec<Operation>,
     ) -> Violation {
+        assert!(!operations.is_empty(), "{anomaly} has no evidence");
         let ends = operations.iter().map(|it| it.end_us.unwrap_or(it.begin_us));
         let begins = operations.iter().map(|it| it.begin_us);
         let (begin_us, end_us) = (begins.min().unwrap_or_default(), ends.max());

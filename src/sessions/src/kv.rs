@@ -28,12 +28,18 @@ pub use file::FileKv;
 pub use observer::ReplicaObserver;
 pub use port::{KvError, KvFeature, Read, ReplicatedKv};
 pub use session::KvSession;
-pub use trellis_consistency::{
-    self as consistency, Anomaly, ClientKind, Isolation, ListAction, Offset,
-};
+pub use trellis_consistency::{Anomaly, ClientKind, Isolation, ListAction, Offset};
 pub use view::{MemberView, ReplicaView};
 pub use voters::MemberChange;
 pub use writer::WriteCounts;
+
+/// Histories of clients, and their checkers.
+pub mod consistency {
+    pub use trellis_consistency::*;
+
+    #[allow(hidden_glob_reexports)]
+    mod __private {}
+}
 
 #[doc(hidden)]
 #[expect(deprecated)]

@@ -8,7 +8,7 @@ use super::*;
 /// Operations between `;`, each with its begin and end: `0 1 send a 5`, `2 3 poll - 5=a 6=b`, `8 9 final - 5=a`.
 ///
 /// A send has `?` or `!` in place of its offset if it is unknown or has failed. A poll has its start first.
-fn history(text: &str) -> History {
+pub(crate) fn history(text: &str) -> History {
     let mut history = History::default();
     for (operation, client) in text.split(';').zip(1..) {
         let words: Vec<&str> = operation.split_whitespace().collect();

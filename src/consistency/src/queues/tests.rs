@@ -5,7 +5,7 @@ use fastrand::Rng;
 use crate::{Action, Anomaly, Gap, History, Operation, Outcome};
 
 /// `+a` enqueues, `-a` dequeues, and `.` is the final read. A `?` at the end makes it unknown, and a `!` failed. A capital in front sends it to that node instead of A. A fault lasts from `(` to `)`. It has been stored and read again.
-fn history(text: &str) -> History {
+pub(crate) fn history(text: &str) -> History {
     let mut history = History::default();
     for (word, at) in format!("+1 +2 +3 -3 -1 -2 {text}").split(' ').zip(0..) {
         if matches!(word, "(" | ")") {

@@ -101,6 +101,8 @@ impl Graph {
                 }
             }
         }
+        // Otherwise a history with a forbidden cycle would pass.
+        assert!(!found.is_empty(), "the search has missed a known cycle");
         let mut found: Vec<_> = found.into_values().collect();
         found.sort_by_key(|(rank, cycle, _)| (*rank, cycle.cost()));
         let found = found.into_iter();
@@ -152,6 +154,7 @@ impl Graph {
                 }
             }
         }
+        assert!(open.is_empty(), "a state is in no component");
         components
     }
 }

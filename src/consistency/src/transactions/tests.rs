@@ -10,7 +10,7 @@ use crate::Operation;
 /// Transactions between `;`. Each has its client, begin and end, then its parts, as in `1 0 9: x+a y=b,c`.
 ///
 /// A client with `?` got no answer, and one with `!` a refusal; `final` stands for a final read.
-fn history(text: &str) -> History {
+pub(crate) fn history(text: &str) -> History {
     let mut history = History::default();
     for transaction in text.split(';') {
         let (head, parts) = transaction.split_once(':').unwrap();

@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::Args;
+use trellis_sessions::__private::{Claim, Found, Judgement, anomalies, judge};
 use trellis_sessions::kv::consistency::{
     Action, Anomaly, ClientKind, Gap, History, InitialValue, Isolation, Outcome, Violation,
     import_edn,
@@ -38,15 +39,6 @@ pub(crate) struct Arguments {
     initial_value: Option<InitialValue>,
 }
 
-/// What the checker of a history says.
-struct Judgement {
-    /// Such as `linearizable`.
-    property: String,
-    violations: Vec<String>,
-    /// A value that no operation has written, and that a register may have had from the start.
-    likely_initial: Option<String>,
-}
-
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let is_imported = arguments
         .file
@@ -62,6 +54,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "--initial-value needs a history of registers in EDN",
         ));
     }
+    let has_transactions = history.kind() == ClientKind::Transactions;
+    if arguments.isolation.is_some() && !has_transactions && !history.is_empty() {
+        return Err(Failure::usage(
+            "--isolation needs a history with transactions",
+        ));
+    }
     let mut lines: Vec<String> = Vec::new();
     let mut successes = 0;
     for (node, counts) in history.counts_since(0) {
@@ -75,38 +73,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             format!("{node}: {counts}")
         });
     }
-    let Judgement {
-        property,
-        violations,
-        likely_initial,
-    } = judge(&history, arguments.isolation, &mut lines)?;
-    let lost = history.lost_writes();
-    lines.extend(history.losses().map(|it| it.to_string()));
-    lines.extend(violations.iter().cloned());
-    match history.final_reads() {
-        // That format has none.
-        0 if is_imported => {}
-        0 => lines.push("not checked for lost writes: the history has no final reads".to_owned()),
-        reads => lines.push(format!(
-            "{} of {reads} final reads lack a write",
-            lost.len().min(reads)
-        )),
-    }
-    if let unanswered @ 1.. = history.unanswered_final_reads() {
-        lines.push(format!(
-            "not checked: {unanswered} final reads without a result"
-        ));
-    }
-    if is_imported && violations.is_empty() && successes < FEW_SUCCESSES {
-        notes.push("the history is small, so it says little about its system".to_owned());
-    }
-    if let Some(value) = likely_initial.filter(|_| is_imported) {
-        notes.push(format!(
-            "{value} was seen before any write had ended; if the registers begin with it, pass that value as --initial-value"
-        ));
-    }
-    lines.extend(notes.iter().map(|note| format!("note: {note}")));
-    print_result(readable::text(&lines.join("\n")))?;
     // The rules of evidence belong to the claim of a scenario.
     let gap = match history.unchecked_keys().next() {
         Some(key) => Some(Gap::UncheckedKey(key.to_owned()).to_string()),
@@ -115,15 +81,58 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         None => history.stored_gap().map(|it| it.to_string()),
     };
-    let problem = match gap {
-        _ if !violations.is_empty() => format!("the history is not {property}"),
-        _ if !lost.is_empty() => "acknowledged writes are lost".to_owned(),
-        Some(gap) => gap,
-        None => {
-            return print_result(format!(
-                "the history of {} operations is {property}",
-                history.len()
-            ));
+    let chosen = arguments.isolation.or(history.claimed_isolation());
+    let isolation = chosen.unwrap_or(Isolation::SERIALIZABLE);
+    let judgement = judge(&history, Claim::Stored(isolation), gap.map_or(Ok(()), Err));
+    let found = match &judgement {
+        Judgement::Refuted(found) => &found[..],
+        _ => &[],
+    };
+    let violation = found.iter().find(|it| !matches!(it, Found::Losses(_)));
+    let property = match (history.kind(), violation) {
+        // Transactions have a report of their own, so such a violation is one of single keys.
+        (ClientKind::Keys, _) | (ClientKind::Transactions, Some(Found::Violation(_))) => {
+            "linearizable".to_owned()
+        }
+        (ClientKind::Transactions, _) => isolation.to_string(),
+        _ => {
+            lines.extend(allowances(&history));
+            "consistent".to_owned()
+        }
+    };
+    lines.extend(found.iter().map(ToString::to_string));
+    match history.final_reads() {
+        // That format has none.
+        0 if is_imported => {}
+        0 => lines.push("not checked for lost writes: the history has no final reads".to_owned()),
+        reads => lines.push(format!(
+            "{} of {reads} final reads lack a write",
+            history.lost_writes().len().min(reads)
+        )),
+    }
+    if let unanswered @ 1.. = history.unanswered_final_reads() {
+        lines.push(format!(
+            "not checked: {unanswered} final reads without a result"
+        ));
+    }
+    if is_imported && violation.is_none() && successes < FEW_SUCCESSES {
+        notes.push("the history is small, so it says little about its system".to_owned());
+    }
+    let initial_of = |found: &Found| likely_initial(&history, found.first());
+    if is_imported && let Some(value) = found.iter().find_map(initial_of) {
+        notes.push(format!(
+            "{value} was seen before any write had ended; if the registers begin with it, pass that value as --initial-value"
+        ));
+    }
+    lines.extend(notes.iter().map(|note| format!("note: {note}")));
+    print_result(readable::text(&lines.join("\n")))?;
+    let problem = match &judgement {
+        Judgement::Refuted(_) if violation.is_some() => format!("the history is not {property}"),
+        Judgement::Refuted(_) => "acknowledged writes are lost".to_owned(),
+        Judgement::Gap(gap) => gap.clone(),
+        Judgement::Pass(()) => {
+            let count = history.len();
+            return print_result(format!("the history of {count} operations is {property}"));
         }
     };
     Err(Failure::new(FAILED, problem))
@@ -174,53 +183,15 @@ fn read(path: &Path) -> Result<History, Failure> {
     }
 }
 
-/// Adds what is allowed, but worth knowing, to `notes`.
-fn judge(
-    history: &History,
-    isolation: Option<Isolation>,
-    notes: &mut Vec<String>,
-) -> Result<Judgement, Failure> {
-    let of_keys = history.violations();
-    let mut violations: Vec<String> = of_keys.iter().map(ToString::to_string).collect();
-    let property = match history.kind() {
-        ClientKind::Transactions if violations.is_empty() => {
-            let isolation = isolation.or(history.claimed_isolation());
-            let isolation = isolation.unwrap_or(Isolation::SERIALIZABLE);
-            let report = history.check_transactions(isolation);
-            violations.extend(report.violations.first().map(|_| report.to_string()));
-            isolation.to_string()
-        }
-        kind if kind != ClientKind::Transactions && isolation.is_some() && !history.is_empty() => {
-            return Err(Failure::usage(
-                "--isolation needs a history with transactions",
-            ));
-        }
-        kind @ (ClientKind::Logs | ClientKind::Queues) => {
-            let found = if kind == ClientKind::Logs {
-                history.log_violations()
-            } else {
-                history.queue_violations()
-            };
-            let undelivered = history.undelivered();
-            notes.extend((undelivered.messages > 0).then(|| undelivered.to_string()));
-            for violation in found {
-                match violation.anomaly {
-                    Anomaly::LostWrite => {}
-                    Anomaly::DoubledWrite if !history.forbids_doubles() => {
-                        notes.push("allowed: a doubled write".to_owned());
-                    }
-                    _ => violations.push(violation.to_string()),
-                }
-            }
-            "consistent".to_owned()
-        }
-        _ => "linearizable".to_owned(),
-    };
-    Ok(Judgement {
-        property,
-        violations,
-        likely_initial: of_keys.iter().find_map(|it| likely_initial(history, it)),
-    })
+/// What is allowed of messages, but worth knowing.
+fn allowances(history: &History) -> Vec<String> {
+    let undelivered = history.undelivered();
+    let mut lines = Vec::from_iter((undelivered.messages > 0).then(|| undelivered.to_string()));
+    let is_double = |it: &Violation| it.anomaly == Anomaly::DoubledWrite;
+    if !history.forbids_doubles() && anomalies(history).iter().any(is_double) {
+        lines.push("allowed: a doubled write".to_owned());
+    }
+    lines
 }
 
 /// The phantom value of `violation`, if it was seen before any write of its key had ended.
