@@ -162,6 +162,8 @@ impl Recorder {
             };
             span.has_clients = runs_us.iter().any(covers);
             span.excuses_nothing = !Excuses::are_given_by(it, Symptom::Failure);
+            let excused = || Excuses(view).excused_by(it).map(ToString::to_string);
+            span.excused = it.end_us.is_none().then(|| excused().collect());
             span
         });
         spans.collect()
