@@ -4,6 +4,7 @@
 //! `worlds` draws scenarios and systems from seeds. The other modules test one rule each with chosen ones.
 
 mod backend;
+mod histories;
 mod play;
 mod products;
 mod responses;

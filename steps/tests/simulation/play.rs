@@ -18,6 +18,7 @@ use trellis_steps::{Harness, StepError, StepResult, SuiteApp};
 
 use crate::{
     backend::Backend,
+    histories::Stored,
     runtime::block_on,
     system::{Request, Response, System},
 };
@@ -61,6 +62,7 @@ pub(crate) struct Outcome {
     /// The steps that began, each with its time.
     pub(crate) steps: Vec<(String, Range<Instant>)>,
     pub(crate) stall: Option<Range<Instant>>,
+    pub(crate) stored: Option<Stored>,
 }
 
 /// Plays `steps`, one a line, with the keys `app` in the application file. `respond` answers for all nodes.
@@ -160,6 +162,7 @@ impl Scenario {
             events: events.iter().map(ToString::to_string).collect(),
             steps: self.steps().map(str::to_owned).zip(spans).collect(),
             stall: stalled.get().cloned(),
+            stored: Stored::find(folder),
         }
     }
 

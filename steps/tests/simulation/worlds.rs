@@ -68,6 +68,22 @@ impl Played {
         }
         played
     }
+
+    /// The verdict on the stored history, if a claim about clients has decided the live one.
+    fn stored_verdict(&self) -> Option<Verdict> {
+        let Outcome {
+            steps,
+            verdict,
+            stored,
+            ..
+        } = &self.outcome;
+        // A later step shows that the preflight has passed.
+        let (_, passed) = steps.split_last()?;
+        let had_clients = passed.iter().any(|(step, _)| step.contains("clients keep"));
+        // A history does not record the stalls of Trellis.
+        (had_clients && *verdict != Verdict::Environment)
+            .then(|| stored.as_ref().expect("clients leave a history").verdict)
+    }
 }
 
 impl fmt::Display for Played {
@@ -152,6 +168,10 @@ fn each_world_gets_its_verdict() {
         }
         if !played.accepted.contains(&verdict) {
             println!("TRELLIS_TEST_WORLD={seed}: {played}");
+            wrong.lock().unwrap().insert(seed);
+        }
+        if let Some(stored) = played.stored_verdict().filter(|it| *it != verdict) {
+            println!("TRELLIS_TEST_WORLD={seed}: its stored history gets {stored:?}; {played}");
             wrong.lock().unwrap().insert(seed);
         }
         let mut tallies = tallies.lock().unwrap();

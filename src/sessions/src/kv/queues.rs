@@ -126,6 +126,9 @@ impl KvSession {
                             readers.refused.push(node.name().clone());
                         }
                         Err(error) => {
+                            self.recorder
+                                .history()
+                                .set_silent(node.name().as_str(), true);
                             return Err(StepError::from(error)
                                 .within(format!("cannot drain {queue} through {node}")));
                         }

@@ -1,0 +1,103 @@
+//! The history that a scenario has stored, and the final reads of each kind of client.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fs,
+    path::Path,
+    time::Duration,
+};
+
+use serde_json::{Value, json};
+use trellis_sessions::{
+    __private::{Claim, Judgement, judge},
+    kv::consistency::{History, Isolation},
+};
+
+use crate::{
+    play::{Verdict, play},
+    system::Response,
+};
+
+const CLIENT: &str = r#"
+[client]
+write = "POST /write/{{ key }}/{{ value }}"
+read = "GET /read/{{ key }} | .value"
+queue = { enqueue = "POST /push/{{ queue }}/{{ value }}", dequeue = "POST /pop/{{ queue }} | .value" }
+log = { send = "POST /push/{{ log }}/{{ value }} | .value", poll = "GET /poll/{{ log }}/{{ after or 0 }} | .value" }
+"#;
+
+/// What the file of a history says without its scenario.
+#[derive(Debug)]
+pub(crate) struct Stored {
+    pub(crate) verdict: Verdict,
+    header: Value,
+}
+
+impl Stored {
+    /// Judges the history at or below `path`, if there is one.
+    pub(crate) fn find(path: &Path) -> Option<Self> {
+        if !path.ends_with("history.ndjson") {
+            let mut entries = fs::read_dir(path).ok()?;
+            return entries.find_map(|entry| Self::find(&entry.unwrap().path()));
+        }
+        let text = fs::read_to_string(path).unwrap();
+        let history = History::from_lines(text.lines()).unwrap();
+        let claimed = history.claimed_isolation();
+        let claim = Claim::Stored(claimed.unwrap_or(Isolation::SERIALIZABLE));
+        let verdict = match judge(&history, claim, history.stored_gap().map_or(Ok(()), Err)) {
+            Judgement::Refuted(_) => Verdict::Violation,
+            Judgement::Gap(_) => Verdict::Inconclusive,
+            Judgement::Pass(()) => Verdict::Pass,
+        };
+        let header = text.lines().next().unwrap().parse().unwrap();
+        Some(Self { verdict, header })
+    }
+}
+
+#[test]
+fn a_node_that_fails_its_final_reads_is_stored_as_silent() {
+    for work in [
+        "reading and writing 2 keys",
+        "sending to and polling 1 log",
+        "enqueuing to and dequeuing from 1 queue",
+    ] {
+        let steps = format!(
+            "Given a cluster of 1 node
+            And 2 clients keep {work}
+            Then no acknowledged write is lost
+            When I send POST /break to NODE_1
+            Then every node has every acknowledged write within 5 seconds"
+        );
+        let mut data = BTreeMap::<String, VecDeque<String>>::new();
+        let mut is_broken = false;
+        let outcome = play(&steps, CLIENT, move |request| {
+            let mut parts = request.path.split('/').skip(1);
+            let [operation, key, value] = [(); 3].map(|()| parts.next().unwrap_or_default());
+            let values = data.entry(key.to_owned()).or_default();
+            is_broken |= operation == "break";
+            let result = match operation {
+                // The node still answers for other keys, so its replica can be observed.
+                "read" | "poll" | "pop" if is_broken && !key.contains("trellis") => {
+                    return Response::new(500, "broken");
+                }
+                "read" => json!(values.back()),
+                "pop" => json!(values.pop_front()),
+                "poll" => (1..)
+                    .zip(values)
+                    .skip(value.parse().unwrap())
+                    .map(|message| json!(message))
+                    .collect(),
+                _ => {
+                    values.push_back(value.to_owned());
+                    json!(values.len())
+                }
+            };
+            Response::ok(json!({"value": result})).after(Duration::from_millis(50))
+        });
+        let case = format!("{work}: {}", outcome.message);
+        assert_eq!(outcome.verdict, Verdict::Inconclusive, "{case}");
+        let stored = outcome.stored.unwrap();
+        assert_eq!(stored.verdict, Verdict::Inconclusive, "{case}");
+        assert_eq!(stored.header["silent"], json!(["NODE_1"]), "{case}");
+    }
+}
