@@ -67,6 +67,7 @@ impl Active {
         let seen = match (counters.sent, &self.down) {
             (0, Some(node)) => format!("{node} was down, so it would not have received any packet; start it during the fault"),
             (0, _) if self.is_outdone => "a stronger fault of its kind applied to its links".to_owned(),
+            (0, _) if self.fault.port().is_some() => "no packet of its links used that port, or another fault dropped them first; name a port that nodes use among themselves, since the requests of Trellis are never disturbed".to_owned(),
             (0, _) => "no packet was sent on its links; check that the nodes are connected, and give them work during the fault".to_owned(),
             (sent, _) if sent == counters.cut => format!("another fault cut all packets on its links ({counters})"),
             _ => format!("it touched none of the packets on its links ({counters}); send more, or make it stronger"),
@@ -185,7 +186,7 @@ impl Links {
             [] => "network: healed".to_owned(),
             faults => format!("network: {}", joined(faults, "; ")),
         };
-        let counters = self.latest.borrow();
+        let counters = self.latest.borrow().totals();
         let mut links: Vec<_> = counters.links().collect();
         links.sort_by_key(|(.., link)| !link.is_affected());
         // Writing to a string cannot fail.
@@ -242,7 +243,9 @@ impl Links {
         loop {
             sleep(SAMPLE_EVERY).await;
             match self.sample(&mut self.active.lock().await).await {
-                Ok(()) => self.journal.observe(|| charted(&self.latest.borrow())),
+                Ok(()) => self
+                    .journal
+                    .observe(|| charted(&self.latest.borrow().totals())),
                 Err(error) => return self.journal.fault_failed(&error),
             }
         }
@@ -258,7 +261,7 @@ impl Links {
     }
 
     fn record_links(&self) {
-        let counters = self.latest.borrow().clone();
+        let counters = self.latest.borrow().totals();
         self.journal.observe(|| charted(&counters));
         let links = counters
             .links()
