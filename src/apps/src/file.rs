@@ -200,9 +200,14 @@ impl AppFile {
     /// # Errors
     /// The first error in the file, with its line.
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
-        let source = Source::parse(file, text)?;
+        let mut source = Source::parse(file, text)?;
         if source.raw.program.is_none() && source.raw.image.is_none() {
-            return Err(source.error(0..0, "set `program` or `image`"));
+            if source.raw.chain.is_none() {
+                return Err(source.error(0..0, "set `program` or `image`"));
+            }
+            // Its nodes run elsewhere and are known by their URLs, so the number is never used.
+            let http = raw::Spanned::new(0..0, raw::RawPort::Tcp(80));
+            source.raw.ports.entry("http".to_owned()).or_insert(http);
         }
         Checker::new(&source).check_with_kinds()
     }
@@ -219,6 +224,9 @@ impl AppFile {
         ["program", "image", "extends"]
             .iter()
             .any(|key| table.contains_key(*key))
+            || table
+                .get("chain")
+                .is_some_and(|chain| chain.get("head").is_some())
     }
 
     /// The defaults for an application without a file: requests and metrics use the port `http`.
@@ -366,9 +374,18 @@ impl AppFile {
         let files = self.with_kinds().map(|(_, file)| file);
         let limits = files.flat_map(|file| {
             let watches = file.watch.iter().map(|(_, it)| it.answer_within);
-            watches.chain([file.answer_within])
+            watches.chain([file.probe_within()])
         });
         limits.max().flatten()
+    }
+
+    /// The longest time limit of its own probes, if it sets any.
+    pub(crate) fn probe_within(&self) -> Option<Duration> {
+        let limits = self.ready.iter().filter_map(|probe| match probe {
+            Ready::Answers(request, _) => request.answer_within,
+            _ => None,
+        });
+        limits.chain(self.answer_within).max()
     }
 
     /// The longest interval between polls that it or one of its kinds sets.

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use reqwest::Client;
 use rustls::{
     ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    client::WebPkiServerVerifier,
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
 };
 use thiserror::Error;
 
-use crate::tls::PROVIDER;
+use crate::tls::{PROVIDER, Verifier};
 
 /// The certificates of a client, in PEM.
 #[derive(Clone, Copy)]
@@ -19,6 +20,8 @@ pub struct PrivateTls<'a> {
     pub authorities: &'a str,
     /// Its certificate chain and its private key.
     pub identity: Option<(&'a str, &'a str)>,
+    /// The name that it expects in the certificate of each server, instead of the host in the URL.
+    pub server_name: Option<&'a str>,
 }
 
 /// Certificates or a key that cannot be used. The message does not show them.
@@ -32,6 +35,7 @@ impl<'a> PrivateTls<'a> {
         Self {
             authorities,
             identity,
+            server_name: None,
         }
     }
 
@@ -47,8 +51,13 @@ impl<'a> PrivateTls<'a> {
         }
         let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
             .with_safe_default_protocol_versions()
-            .expect("ring supports TLS 1.2 and 1.3")
-            .with_root_certificates(roots);
+            .expect("ring supports TLS 1.2 and 1.3");
+        let config = match self.server_name {
+            None => config.with_root_certificates(roots),
+            Some(name) => config
+                .dangerous()
+                .with_custom_certificate_verifier(expecting(name, roots)?),
+        };
         let config = match self.identity {
             None => config.with_no_client_auth(),
             Some((chain, key)) => {
@@ -63,6 +72,19 @@ impl<'a> PrivateTls<'a> {
         let builder = crate::builder().tls_backend_preconfigured(config);
         builder.build().map_err(|error| TlsError(error.to_string()))
     }
+}
+
+fn expecting(name: &str, roots: RootCertStore) -> Result<Arc<Verifier>, TlsError> {
+    let name = ServerName::try_from(name.to_owned()).map_err(|_| {
+        TlsError(format!(
+            "the server name {name:?} is not a host name such as node.example"
+        ))
+    })?;
+    let verifier =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&PROVIDER))
+            .build()
+            .map_err(|error| TlsError(format!("invalid authority: {error}")))?;
+    Ok(Arc::new(Verifier::FixedName(verifier, name)))
 }
 
 fn certificates(pem: &str, subject: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {

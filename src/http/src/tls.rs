@@ -1,4 +1,4 @@
-//! TLS with the certificates of the system.
+//! Verifies the certificates of servers, by default with the authorities of the system.
 
 use std::sync::{Arc, LazyLock};
 
@@ -19,7 +19,7 @@ pub(crate) fn system_config() -> ClientConfig {
         .with_safe_default_protocol_versions()
         .expect("ring supports TLS 1.2 and 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(SystemRoots))
+        .with_custom_certificate_verifier(Arc::new(Verifier::SystemRoots))
         .with_no_client_auth()
 }
 
@@ -36,11 +36,15 @@ static VERIFIER: LazyLock<Option<Arc<WebPkiServerVerifier>>> = LazyLock::new(|| 
         .ok()
 });
 
-/// Verifies with [`VERIFIER`], which is created at the first use.
 #[derive(Debug)]
-struct SystemRoots;
+pub(crate) enum Verifier {
+    /// Verifies with [`VERIFIER`], which is created at the first use.
+    SystemRoots,
+    /// Expects this name, whatever the address of the server.
+    FixedName(Arc<WebPkiServerVerifier>, ServerName<'static>),
+}
 
-impl ServerCertVerifier for SystemRoots {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -49,6 +53,15 @@ impl ServerCertVerifier for SystemRoots {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        if let Self::FixedName(verifier, name) = self {
+            return verifier.verify_server_cert(
+                end_entity,
+                intermediates,
+                name,
+                ocsp_response,
+                now,
+            );
+        }
         let Some(verifier) = &*VERIFIER else {
             let none = "this system has no CA certificates; install ca-certificates";
             return Err(Error::General(none.to_owned()));

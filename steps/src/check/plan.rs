@@ -426,6 +426,13 @@ impl Planner<'_> {
             self.problems
                 .add(at(FindError::NoDefault.to_string()).with_help(help));
         }
+        if let Some(name) = self.app_without_program() {
+            let message = format!(
+                "the scenario starts nodes, but the file of {name} has neither `program` nor `image`"
+            );
+            let help = "set one of them, or name running nodes with `external nodes:`".to_owned();
+            self.problems.add(at(message).with_help(help));
+        }
         self.plan.missing = self.missing();
         if self.plan.nodes_max > self.facts.budget {
             let message = format!(
@@ -457,6 +464,15 @@ impl Planner<'_> {
             && self
                 .app_facts()
                 .is_none_or(|app| starts_nodes && needs_file(app))
+    }
+
+    /// The name of its application, if it starts nodes from a file that only describes running ones.
+    fn app_without_program(&self) -> Option<String> {
+        let file = self.step_app()?.inner.file.as_ref()?.file();
+        let starts_nodes = !self.managed.is_empty() && self.described.is_none();
+        let has_only_chain =
+            file.chain().is_some() && file.program.is_none() && file.image.is_none();
+        (starts_nodes && has_only_chain).then(|| file.name.to_string())
     }
 
     /// The programs that it needs and that this machine lacks.

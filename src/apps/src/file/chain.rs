@@ -18,6 +18,8 @@ pub struct ChainTable {
     pub(crate) syncing: Option<Request>,
     pub(crate) steady: Option<Steady>,
     pub(crate) block_time: Option<Duration>,
+    pub(crate) slot: Option<Request>,
+    pub(crate) epoch: Option<Request>,
     pub(crate) peers: Option<Request>,
     pub(crate) mine: Option<Request>,
     /// Whether `mine` uses `count`.
@@ -71,6 +73,16 @@ impl ChainTable {
         self.at_height.is_some()
     }
 
+    /// Whether it has `slot`.
+    pub fn has_slot(&self) -> bool {
+        self.slot.is_some()
+    }
+
+    /// Whether it has `epoch`.
+    pub fn has_epoch(&self) -> bool {
+        self.epoch.is_some()
+    }
+
     /// Whether it has `peers`.
     pub fn has_peers(&self) -> bool {
         self.peers.is_some()
@@ -96,6 +108,8 @@ impl ChainTable {
             &self.at_height,
             &self.chain_id,
             &self.syncing,
+            &self.slot,
+            &self.epoch,
             &self.peers,
             &self.mine,
         ];

@@ -63,7 +63,7 @@ pub(super) struct RawFile {
     /// Your own certificates, instead of generated ones.
     pub(super) tls: Option<Spanned<RawTls>>,
     /// When a node is ready, such as "GET /health", "tcp PORT" or "log TEXT". All entries must hold.
-    pub(super) ready: Option<Vec<Text>>,
+    pub(super) ready: Option<Vec<Spanned<RawRequest>>>,
     /// A jq filter that says whether a response with a successful status is an error, such as ".error" or ".code > 0". With it, Trellis does not guess.
     pub(super) error: Option<Text>,
     /// The time limit of probes, watches and requests, such as "10s".
@@ -235,6 +235,8 @@ pub(super) struct RawStop {
 pub(super) struct RawTls {
     /// The PEM file of the authority.
     pub(super) ca: Text,
+    /// The name that the certificates of the nodes must have, instead of their addresses.
+    pub(super) server_name: Option<Text>,
     /// The certificate of all nodes.
     pub(super) cert: Option<Text>,
     /// Its private key.
@@ -327,6 +329,10 @@ pub(super) struct RawChain {
     #[serde(default, deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) block_time: Option<Duration>,
+    /// Gives the number of the current slot.
+    pub(super) slot: Option<Spanned<RawRequest>>,
+    /// Gives the number of the current epoch.
+    pub(super) epoch: Option<Spanned<RawRequest>>,
     /// Gives the number of peers.
     pub(super) peers: Option<Spanned<RawRequest>>,
     /// Mines `count` blocks, or one.
@@ -356,6 +362,8 @@ impl RawChain {
             &self.at_height,
             &self.chain_id,
             &self.syncing,
+            &self.slot,
+            &self.epoch,
             &self.peers,
             &self.mine,
         ];

@@ -4,9 +4,11 @@ use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
     path::Path,
+    sync::LazyLock,
 };
 
 use minijinja::{Value, value::Serde};
+use regex::Regex;
 use toml::Table;
 use trellis_bootstrap::{NodePlan, NodePort, PortSpec};
 use trellis_domain::KindName;
@@ -36,6 +38,8 @@ pub(super) struct Outline {
     pub(super) outputs: Vec<String>,
     /// Those that are secret.
     pub(super) secrets: Vec<String>,
+    /// The fields that templates read in outputs, such as `key.address`.
+    pub(super) fields: Vec<String>,
 }
 
 /// The other nodes that the templates of a file can refer to.
@@ -89,7 +93,50 @@ pub(super) fn table(table: &Table) -> Variables {
         .collect()
 }
 
+/// The fields of outputs of `init` that the templates in `text` read: `key.address` for `node.init.key.address`.
+pub(super) fn output_fields(text: &str) -> Vec<String> {
+    static FIELD: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\.init\.(\w+(?:\.[A-Za-z_]\w*)+)[^{}\n]*[}%]\}")
+            .expect("the expression is valid")
+    });
+    let mut fields = Vec::new();
+    let mut from = 0;
+    // One tag may read several.
+    while let Some(field) = FIELD.captures_at(text, from).and_then(|found| found.get(1)) {
+        fields.push(field.as_str().to_owned());
+        from = field.end();
+    }
+    fields
+}
+
 impl Outline {
+    /// Whether the output `name` is read as JSON. A secret one is not, because its parts would not be masked.
+    pub(super) fn is_json(&self, name: &String) -> bool {
+        !self.secrets.contains(name) && self.keys_below(name).next().is_some()
+    }
+
+    fn keys_below(&self, path: &str) -> impl Iterator<Item = &str> {
+        let fields = self.fields.iter();
+        fields.filter_map(move |field| {
+            field
+                .strip_prefix(path)?
+                .strip_prefix('.')?
+                .split('.')
+                .next()
+        })
+    }
+
+    /// A value that has all fields which templates read below `path`.
+    fn output(&self, path: &str) -> Value {
+        let field = |key: &str| (key.to_owned(), self.output(&format!("{path}.{key}")));
+        let fields: Variables = self.keys_below(path).map(field).collect();
+        if fields.is_empty() {
+            "0".into()
+        } else {
+            fields.into()
+        }
+    }
+
     /// `member` in the requests of `[membership]`.
     pub(super) fn member(&self, has_started: bool) -> Value {
         let traits = Traits {
@@ -101,18 +148,16 @@ impl Outline {
 
     fn traits(&self, has_outputs: bool) -> Traits {
         let outputs = self.outputs.iter().filter(|_| has_outputs);
-        let sample = |name| {
+        let sample = |name: &String| {
             if self.secrets.contains(name) {
-                SECRET_OUTPUT
+                SECRET_OUTPUT.into()
             } else {
-                "0"
+                self.output(name)
             }
         };
         Traits {
             kind: self.kind.clone(),
-            outputs: outputs
-                .map(|name| (name.clone(), sample(name).into()))
-                .collect(),
+            outputs: outputs.map(|name| (name.clone(), sample(name))).collect(),
             ..Traits::default()
         }
     }

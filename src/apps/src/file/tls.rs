@@ -20,6 +20,7 @@ pub(crate) enum TlsSource {
     Generated,
     Given {
         authority: String,
+        server_name: Option<String>,
         node: Option<Identity>,
         client: Option<Identity>,
     },
@@ -52,7 +53,13 @@ pub(crate) fn paths(folder: &Path) -> Value {
     table(MEMBERS.map(|name| (name, path(name).into())))
 }
 
-pub(crate) fn http_client(authority: &str, client: Option<&Identity>) -> Result<Client, DynError> {
+pub(crate) fn http_client(
+    authority: &str,
+    server_name: Option<&str>,
+    client: Option<&Identity>,
+) -> Result<Client, DynError> {
     let identity = client.map(|it| (it.cert.as_str(), it.key.as_str()));
-    Ok(PrivateTls::new(authority, identity).client()?)
+    let mut tls = PrivateTls::new(authority, identity);
+    tls.server_name = server_name;
+    Ok(tls.client()?)
 }

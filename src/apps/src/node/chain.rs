@@ -216,7 +216,21 @@ impl ChainClient {
 
     /// The number of its peers; `None` without a request for it.
     pub async fn peers(&self) -> Asked<Option<u64>> {
-        let Some(request) = &self.table.peers else {
+        self.number(self.table.peers.as_ref()).await
+    }
+
+    /// Its current slot; `None` without a request for it.
+    pub async fn slot(&self) -> Asked<Option<u64>> {
+        self.number(self.table.slot.as_ref()).await
+    }
+
+    /// Its current epoch; `None` without a request for it.
+    pub async fn epoch(&self) -> Asked<Option<u64>> {
+        self.number(self.table.epoch.as_ref()).await
+    }
+
+    async fn number(&self, request: Option<&Request>) -> Asked<Option<u64>> {
+        let Some(request) = request else {
             return Ok(None);
         };
         values::number("a number", &self.ask(request, &[]).await?).map(Some)

@@ -45,6 +45,10 @@ enum NodeIdentities {
 
 impl ClusterTls {
     pub(crate) fn new(source: &TlsSource) -> Result<Self, DynError> {
+        let server_name = match source {
+            TlsSource::Generated => None,
+            TlsSource::Given { server_name, .. } => server_name.as_deref(),
+        };
         let (authority, nodes, client) = match source.clone() {
             TlsSource::Generated => {
                 let (authority, issuer) = authority()?;
@@ -56,6 +60,7 @@ impl ClusterTls {
                 authority,
                 node,
                 client,
+                ..
             } => (authority, NodeIdentities::Shared(node), client),
         };
         let folder = tempfile::Builder::new()
@@ -66,7 +71,7 @@ impl ClusterTls {
             file.write_to(&mut File::create_new(folder.path().join(&file.path))?)?;
         }
         Ok(Self {
-            http: Opaque::new(http_client(&authority, client.as_ref())?),
+            http: Opaque::new(http_client(&authority, server_name, client.as_ref())?),
             authority,
             nodes,
             folder: folder.path().to_owned(),

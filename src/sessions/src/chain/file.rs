@@ -179,6 +179,8 @@ impl ChainApp for FileChain {
         };
         let needs_binding = match feature {
             ChainFeature::Finality => return entry(self.table.has_finalized(), "finalized"),
+            ChainFeature::Slots => return entry(self.table.has_slot(), "slot"),
+            ChainFeature::Epochs => return entry(self.table.has_epoch(), "epoch"),
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
             ChainFeature::Mempool => "mempools",

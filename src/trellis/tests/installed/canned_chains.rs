@@ -1,6 +1,7 @@
 //! `[chain]` tables and `sync-check` against servers with prepared answers, for nodes that cannot be installed.
 
 mod ages;
+mod files;
 
 use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},

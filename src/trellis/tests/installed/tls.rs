@@ -46,7 +46,7 @@ fn the_certificates_of_the_user_are_used_and_verified() {
         return;
     };
     let new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
-    let signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:false";
+    let signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1,DNS:node.test -addext basicConstraints=CA:false";
     for (name, more) in [("ca", ""), ("other", ""), ("node", signed)] {
         let line = format!("{new} -subj /CN={name} -keyout {name}.key -out {name}.pem {more}");
         let mut openssl = Command::new("openssl");
@@ -56,12 +56,31 @@ fn the_certificates_of_the_user_are_used_and_verified() {
         assert!(made.output().unwrap().status.success(), "{line}");
     }
     let file = fs::read_to_string(trellis.path("apps/etcd-tls.toml")).unwrap();
-    for (ca, key, within, code, message) in [
-        ("ca", "node", 30, 0, "1 passed"),
-        ("other", "node", 3, 1, "not ready within"),
-        ("ca", "other", 1, 2, "unusable certificate or key"),
+    let named = "server_name = 'node.test'";
+    for (ca, key, more, within, code, message) in [
+        ("ca", "node", "", 30, 0, "1 passed"),
+        ("ca", "node", named, 30, 0, "1 passed"),
+        (
+            "ca",
+            "node",
+            "server_name = 'other.test'",
+            3,
+            1,
+            "not ready within",
+        ),
+        (
+            "ca",
+            "node",
+            "server_name = 'a b'",
+            1,
+            2,
+            "is not a host name",
+        ),
+        ("other", "node", "", 3, 1, "not ready within"),
+        ("other", "node", named, 3, 1, "not ready within"),
+        ("ca", "other", "", 1, 2, "unusable certificate or key"),
     ] {
-        let tls = format!("[tls]\nca = '{ca}.pem'\ncert = 'node.pem'\nkey = '{key}.key'");
+        let tls = format!("[tls]\nca = '{ca}.pem'\ncert = 'node.pem'\nkey = '{key}.key'\n{more}");
         trellis.write("apps/etcd-tls.toml", &format!("{file}{tls}"));
         let steps =
             format!("Given nodes must be ready within {within} seconds\nAnd a cluster of 1 node");

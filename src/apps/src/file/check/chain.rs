@@ -62,6 +62,8 @@ impl Checker<'_> {
             syncing: optional(&raw.syncing, &[])?,
             steady: steady.transpose()?,
             block_time: raw.block_time,
+            slot: optional(&raw.slot, &[])?,
+            epoch: optional(&raw.epoch, &[])?,
             peers: optional(&raw.peers, &[])?,
             mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
             mine,

@@ -24,6 +24,7 @@ impl Checker<'_> {
             .values()
             .chain(raw.requests.values())
             .chain(&raw.setup)
+            .chain(raw.ready.iter().flatten())
             .chain(client.iter().flatten())
             .map(|request| (request.get_ref(), request.span()));
         let headers = requests.chain(chain).flat_map(|(request, span)| {

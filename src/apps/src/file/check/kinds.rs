@@ -14,7 +14,7 @@ use crate::{
         inheritance::{Heir, dropped_checks},
         phrases::WrittenPhrase,
         raw::{RawFile, Spanned},
-        sample::{Neighbours, Outline},
+        sample::{Neighbours, Outline, output_fields},
         tls::TlsSource,
         written::Written,
     },
@@ -103,6 +103,7 @@ impl Checker<'_> {
             kind: kind.cloned(),
             ports: self.ports(raw)?,
             outputs: raw.outputs().cloned().collect(),
+            fields: output_fields(self.text),
             secrets: self.secret_outputs.clone(),
         })
     }

@@ -7,6 +7,7 @@ use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::{
+    data::filter::Filter,
     file::{
         InitCommand,
         placement::render_words,
@@ -48,7 +49,7 @@ impl Checker<'_> {
             };
             let is_early = earlier.outputs.len() < own.outputs.len();
             let checker = self.with_samples(raw, &earlier, neighbours, !is_early);
-            let command = checker.node_command(text, &entry.span())?;
+            let mut command = checker.node_command(text, &entry.span())?;
             if name.is_none() && command.filter.is_some() {
                 let help =
                     "write { name = \"id\", command = \"..\" }; for a pipe, write run sh -c '..'";
@@ -61,6 +62,9 @@ impl Checker<'_> {
                     return Err(invalid(
                         "an output needs a name of its own, of letters, digits and _",
                     ));
+                }
+                if command.filter.is_none() && own.is_json(name) {
+                    command.filter = Some(Filter::new(".").expect("it is a filter").into());
                 }
                 earlier.outputs.push(name.clone());
             }
@@ -186,10 +190,12 @@ impl Checker<'_> {
         let authority = read(&given.ca)?;
         let node = identity(&given.cert, &given.key)?;
         let client = identity(&given.client_cert, &given.client_key)?.or_else(|| node.clone());
-        let usable = tls::http_client(&authority, client.as_ref());
+        let server_name = given.server_name.as_ref().map(|it| it.get_ref().clone());
+        let usable = tls::http_client(&authority, server_name.as_deref(), client.as_ref());
         usable.map_err(|error| self.at(table.span(), error.to_string()))?;
         Ok(Some(TlsSource::Given {
             authority,
+            server_name,
             node,
             client,
         }))

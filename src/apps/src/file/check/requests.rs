@@ -79,18 +79,25 @@ impl Checker<'_> {
             return Ok(raw.ports.keys().cloned().map(Ready::Bound).collect());
         };
         let mut checked = Vec::new();
-        for text in ready {
-            let span = text.span();
-            let mut ready =
-                Ready::parse(text.get_ref()).map_err(|error| self.at(span.clone(), error))?;
+        for entry in ready {
+            let span = entry.span();
+            let mut written = entry.get_ref().clone();
+            let is_long = matches!(written, RawRequest::Long { .. });
+            let (RawRequest::Short(text) | RawRequest::Long { request: text, .. }) = &mut written;
+            let mut ready = Ready::parse(text).map_err(|error| self.at(span.clone(), error))?;
             match &mut ready {
                 Ready::Answers(request, condition) => {
-                    self.parse_request(request.text(), &span)?;
-                    self.check_request(request, &span)?;
-                    request.answer_within = raw.answer_within;
+                    // The text without its condition.
+                    request.text().clone_into(text);
+                    **request =
+                        self.request(&Spanned::new(span.clone(), written), raw.answer_within)?;
                     if let Some(condition) = condition {
                         self.condition(condition, &span)?;
                     }
+                }
+                _ if is_long => {
+                    let error = self.at(span, "only a request or a command has the long form");
+                    return Err(error.with_help(format!("write just {text:?}")));
                 }
                 Ready::Logged(text) => drop(self.template(text, &span, Scope::CommandLine)?),
                 other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,

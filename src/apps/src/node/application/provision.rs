@@ -63,7 +63,7 @@ impl Provisioning for FileApp {
     }
 
     fn probe_within(&self) -> Option<Duration> {
-        let limits = self.file.with_kinds().map(|(_, file)| file.answer_within);
+        let limits = self.file.with_kinds().map(|(_, file)| file.probe_within());
         limits.max().flatten()
     }
 
@@ -289,9 +289,26 @@ async fn run(
     // As text, a number keeps all its digits.
     let is_composite = value.is_array() || value.is_object() && text.starts_with('{');
     let value = if is_composite {
-        Value::from(Serde(value))
+        for_templates(&value)
     } else {
         text.into()
     };
     Ok(Some((name.clone(), value)))
+}
+
+/// JSON as a value of templates. A number beyond 64 bits becomes a text, which keeps all its digits.
+fn for_templates(value: &serde_json::Value) -> Value {
+    match value {
+        _ if json::number_text(value).is_some() => json::json_text(value).into(),
+        serde_json::Value::Array(items) => {
+            items.iter().map(for_templates).collect::<Vec<_>>().into()
+        }
+        serde_json::Value::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(key, field)| (key.clone(), for_templates(field)));
+            fields.collect::<Variables>().into()
+        }
+        _ => Value::from(Serde(value)),
+    }
 }

@@ -371,6 +371,18 @@ impl ChainSource for FileSource {
         self.unsupported("submitting a transaction")
     }
 
+    async fn slot(&self) -> Asked<u64> {
+        let slot = self.headers.client.slot().await;
+        let slot = slot.map_err(|error| self.headers.error("slot", error))?;
+        slot.map_or_else(|| self.unsupported("chain.slot"), Ok)
+    }
+
+    async fn epoch(&self) -> Asked<u64> {
+        let epoch = self.headers.client.epoch().await;
+        let epoch = epoch.map_err(|error| self.headers.error("epoch", error))?;
+        epoch.map_or_else(|| self.unsupported("chain.epoch"), Ok)
+    }
+
     async fn peers(&self) -> Asked<Peers> {
         match self.headers.client.peers().await {
             Ok(Some(count)) => Ok(Peers {
