@@ -125,8 +125,12 @@ pub(crate) fn allow_call(listener: BorrowedFd<'_>, id: u64) -> io::Result<()> {
     checked(unsafe { libc::ioctl(listener.as_raw_fd(), request, &raw const answer) }).map(drop)
 }
 
-/// Whether the block at `offset` of a file has been written. It first writes back the cached changes of the file.
-pub(crate) fn is_in_written_extent(file: BorrowedFd<'_>, offset: u64) -> io::Result<bool> {
+/// Whether the block at `offset` of a file has been written. If it `flushes`, it first writes back the cached changes of the file.
+pub(crate) fn is_in_written_extent(
+    file: BorrowedFd<'_>,
+    offset: u64,
+    flushes: bool,
+) -> io::Result<bool> {
     /// `struct fiemap`, followed by one `struct fiemap_extent`.
     #[derive(Default)]
     #[repr(C)]
@@ -147,7 +151,7 @@ pub(crate) fn is_in_written_extent(file: BorrowedFd<'_>, offset: u64) -> io::Res
     let mut map = Map {
         start: offset,
         length: 1,
-        flags: FLAG_SYNC,
+        flags: if flushes { FLAG_SYNC } else { 0 },
         capacity: 1,
         ..Map::default()
     };

@@ -1,6 +1,7 @@
 //! Reads a file, and asks its file system which of its blocks have data.
 
 use std::{
+    cell::LazyCell,
     fs::File,
     io,
     ops::Range,
@@ -60,6 +61,20 @@ pub(super) fn with_data(file: &File, range: &Range<u64>) -> Vec<Range<u64>> {
 /// Whether the page at `offset` has been written, and so is neither a hole nor merely allocated.
 pub(super) fn is_written(file: &File, offset: u64) -> bool {
     // A seek also finds allocated space that was only read, except on tmpfs, which has no map of extents.
-    sys::is_in_written_extent(file.as_fd(), offset)
+    sys::is_in_written_extent(file.as_fd(), offset, true)
         .unwrap_or_else(|_| !with_data(file, &(offset..offset + PAGE_BYTES)).is_empty())
+}
+
+/// The written pages among `pages`, which lie in `range`. It is cheap enough for each write, because it flushes nothing.
+pub(super) fn written_among(
+    file: &File,
+    range: &Range<u64>,
+    pages: impl Iterator<Item = u64>,
+) -> Vec<u64> {
+    let runs = LazyCell::new(|| with_data(file, &whole_pages(range)));
+    let is_written = |offset: &u64| {
+        sys::is_in_written_extent(file.as_fd(), *offset, false)
+            .unwrap_or_else(|_| runs.iter().any(|run| run.contains(offset)))
+    };
+    pages.filter(is_written).collect()
 }

@@ -2,6 +2,8 @@
 
 use std::{mem, ops::Range, time::Instant};
 
+use super::blocks::is_zero;
+
 pub(super) const PAGE_BYTES: u64 = 4096;
 
 #[derive(Debug, Default)]
@@ -23,6 +25,8 @@ pub(super) struct Change {
     /// The earlier content of the beginning of that range. The rest was zero, or beyond the end of the file.
     pub(super) earlier: Vec<u8>,
     pub(super) size_before: u64,
+    /// The pages, in order, in which it has replaced written zeros, as opposed to a hole or allocated space.
+    pub(super) written_zeros: Vec<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -173,10 +177,25 @@ impl Change {
         }
     }
 
+    /// The pages in which it replaces only zeros.
+    pub(super) fn zero_pages(&self) -> impl Iterator<Item = u64> {
+        pages(&self.range, self.size_before).filter(|page| {
+            let part = overlap(&self.range, &(*page..page + PAGE_BYTES));
+            is_zero(self.earlier_in(&part))
+        })
+    }
+
+    pub(super) fn had_written_zeros(&self, page: u64) -> bool {
+        self.written_zeros.binary_search(&page).is_ok()
+    }
+
     fn part(&self, range: &Range<u64>) -> Option<Self> {
         let range = overlap(&self.range, range);
         (!range.is_empty()).then(|| Self {
             earlier: self.earlier_in(&range).to_vec(),
+            written_zeros: pages(&range, self.size_before)
+                .filter(|page| self.had_written_zeros(*page))
+                .collect(),
             range,
             ..*self
         })

@@ -111,7 +111,8 @@ impl Entry {
         self.scan(&range, counter)?;
         let (saved, number) = (overlap(&range, &(0..size)), counter.next());
         let is_saved = can_save(&saved);
-        let change = Change {
+        let mut change = Change {
+            written_zeros: Vec::new(),
             earlier: if is_saved {
                 self.read(&saved)?
             } else {
@@ -123,6 +124,11 @@ impl Entry {
             kind,
             range,
         };
+        // Afterwards, the file system no longer tells whether these blocks had been written before.
+        if kind == Kind::Write && !change.earlier.is_empty() {
+            let file = opened(&mut self.reader, &self.handle)?;
+            change.written_zeros = blocks::written_among(file, &saved, change.zero_pages());
+        }
         counter.bytes += change.bytes();
         self.changes.add(change);
         if !is_saved {
@@ -146,14 +152,19 @@ impl Entry {
         let whole = whole_pages(&range);
         let file = opened(&mut self.reader, &self.handle)?;
         let mut durable = read(file, &whole)?;
-        let mut unsynced = BTreeSet::new();
+        let mut first_changes = BTreeMap::new();
         for change in self.changes.iter().rev() {
             change.undo_in(&mut durable, whole.start);
-            unsynced.extend(pages(&overlap(&change.range, &whole), size));
+            let changed = pages(&overlap(&change.range, &whole), size);
+            first_changes.extend(changed.map(|page| (page, change)));
         }
         for (offset, page) in pages(&range, size).zip(durable.chunks(index(PAGE_BYTES))) {
             // The file system also reports a block as written if an unsynced write has filled it.
-            if is_zero(page) && (unsynced.contains(&offset) || !blocks::is_written(file, offset)) {
+            let was_written = || match first_changes.get(&offset) {
+                Some(change) => change.had_written_zeros(offset),
+                None => blocks::is_written(file, offset),
+            };
+            if is_zero(page) && !was_written() {
                 continue;
             }
             let part = overlap(&range, &(offset..offset + PAGE_BYTES));
@@ -178,6 +189,7 @@ impl Entry {
                 at: all.at.max(change.at),
                 range: all.range.start.min(change.range.start)..all.range.end.max(change.range.end),
                 earlier: Vec::new(),
+                written_zeros: Vec::new(),
                 ..*change
             })
         });
@@ -247,6 +259,7 @@ impl Entry {
                 kind: Kind::Write,
                 range: store.range,
                 earlier: store.earlier,
+                written_zeros: Vec::new(),
                 size_before: size,
             };
             counter.bytes += change.bytes();

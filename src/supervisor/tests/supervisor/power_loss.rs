@@ -90,12 +90,26 @@ fn a_direct_write_needs_a_sync_unless_its_block_is_durable() {
     let direct =
         "yes | dd of=file bs=4096 count=2 iflag=fullblock status=none oflag=direct conv=notrunc";
     let zeros = "dd if=/dev/zero of=file bs=4096 count=1 status=none conv=notrunc";
+    let buffered = direct.replace("oflag=direct", "");
     for (space, before, after, lost) in [
         ("truncate -s", "true", "true", 8192),
         ("fallocate -l", "cat file", "true", 8192),
         ("fallocate -l", direct, "true", 8192),
         ("fallocate -l", zeros, "true", 8192),
         ("fallocate -l", &format!("{zeros},fsync"), "true", 4096),
+        (
+            "fallocate -l",
+            &format!("{zeros},fsync; {buffered}"),
+            "true",
+            4096,
+        ),
+        (
+            "truncate -s",
+            &format!("{zeros},fsync; {buffered}"),
+            "true",
+            4096,
+        ),
+        ("truncate -s", &format!("{zeros}; {buffered}"), "true", 8192),
         ("fallocate -l", "true", "sync file", 0),
     ] {
         let rig = Rig::new();
