@@ -25,7 +25,7 @@ const PANICS: &[&str] = &[
     r"\*\*\* stack smashing detected \*\*\*",
     r"^==\d+==ERROR: \w+Sanitizer",
     r"pure virtual method called",
-    // Python.
+    // Python. The interpreter never indents a traceback, so an indented one is an exception that the program has caught.
     r"^Traceback \(most recent call last\):",
     r"^Fatal Python error: ",
 ];
@@ -34,6 +34,29 @@ const PANICS: &[&str] = &[
 pub(crate) static PANIC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("(?m){}", PANICS.join("|"))).expect("the expressions are valid")
 });
+
+/// Matches the last line of a Python traceback about a peer that hung up, as Trellis does when it abandons a request.
+pub(crate) static HANG_UP: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?m)^(?:BrokenPipe|ConnectionReset|ConnectionAborted|ssl\.SSLEOF)Error\b")
+        .expect("the expression is valid")
+});
+
+/// Matches the last line of any Python traceback.
+static EXCEPTION: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"^[\w.]*[a-z]\w*(?:: |$)").expect("the expression is valid"));
+
+/// Whether `line` is the first frame of an exception that has ended a Python thread.
+pub(crate) fn is_thread_entry(line: &str) -> bool {
+    line.ends_with(", in _bootstrap_inner")
+}
+
+/// Whether `alarm` is a Python traceback that lacks its last line so far, and has not ended a thread.
+pub(crate) fn may_be_hang_up(alarm: &[String]) -> bool {
+    alarm[0].starts_with("Traceback (")
+        && !alarm
+            .iter()
+            .any(|line| EXCEPTION.is_match(line) || is_thread_entry(line))
+}
 
 /// Matches a line that reports an error.
 pub(crate) static ERROR: LazyLock<Regex> = LazyLock::new(|| {
@@ -74,6 +97,7 @@ mod tests {
             "INFO panicked peers are banned",
             "ERROR cannot bind",
             "assertion checks are enabled",
+            "\tTraceback (most recent call last):",
         ] {
             assert!(!PANIC.is_match(line), "{line}");
         }

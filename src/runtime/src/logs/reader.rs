@@ -17,7 +17,7 @@ use trellis_bootstrap::{
 use trellis_report::{EventLog, LogExcerpt};
 
 use super::{LogDigest, contains_any, times::LogTimes};
-use crate::panics::{ERROR, PANIC};
+use crate::panics::{ERROR, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -184,7 +184,7 @@ impl LogReader {
         let text = String::from_utf8_lossy(&lines);
         let mut rest = self.continue_alarm(&text, alarms);
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
-            self.note_error(before);
+            self.scan_between(before, alarms);
             rest = after;
             // The rest of an unfinished line may allow it.
             if line.ends_with(UNFINISHED)
@@ -201,7 +201,7 @@ impl LogReader {
                 rest = self.continue_alarm(rest, alarms);
             }
         }
-        self.note_error(rest);
+        self.scan_between(rest, alarms);
         self.note_last_line(&text);
     }
 
@@ -221,6 +221,12 @@ impl LogReader {
             if line.trim().is_empty() || PANIC.is_match(line) {
                 return rest;
             }
+            if HANG_UP.is_match(line)
+                && !is_declared(line, alarms)
+                && self.withdraw_traceback(alarms)
+            {
+                return after;
+            }
             if let Some(alarm) = self.digest.alarms.last_mut() {
                 // Unless the alarm announces its message, a line without indentation may be about something else.
                 let is_part = self.is_open || alarm[0].ends_with(':');
@@ -237,7 +243,7 @@ impl LogReader {
                 alarm.push(shown(line));
                 // The last line of a long alarm contains its message.
                 if alarm.len() > ALARM_LINES_MAX {
-                    alarm.remove(1);
+                    alarm.remove(1 + usize::from(is_thread_entry(&alarm[1])));
                 }
             }
             rest = after;
@@ -245,7 +251,27 @@ impl LogReader {
         rest
     }
 
-    fn note_error(&mut self, text: &str) {
+    /// Withdraws the latest traceback to which a hang-up may belong. Returns whether there is one.
+    fn withdraw_traceback(&mut self, alarms: &LogAlarms) -> bool {
+        let is_harmless = |alarm: &Vec<String>| {
+            may_be_hang_up(alarm) && !alarm.iter().any(|line| is_declared(line, alarms))
+        };
+        let Some(index) = self.digest.alarms.iter().rposition(is_harmless) else {
+            return false;
+        };
+        self.digest.alarms.remove(index);
+        self.recorded -= usize::from(index < self.recorded);
+        true
+    }
+
+    /// Searches the `text` between two alarms.
+    fn scan_between(&mut self, text: &str, alarms: &LogAlarms) {
+        if !self.digest.alarms.is_empty() {
+            // Threads mix their lines, which separates a traceback from its last line.
+            for _ in HANG_UP.find_iter(text) {
+                self.withdraw_traceback(alarms);
+            }
+        }
         if self.digest.first_error.is_none()
             && !self.is_ending
             && let Some(found) = ERROR.find(text)
@@ -253,6 +279,11 @@ impl LogReader {
             self.digest.first_error = Some(shown(line_at(text, found.start()).1));
         }
     }
+}
+
+/// Whether the application declares `line` an alarm.
+fn is_declared(line: &str, alarms: &LogAlarms) -> bool {
+    alarms.fails.iter().any(|pattern| pattern.is_match(line))
 }
 
 /// The text before the next alarm, the line of the alarm, and the text after it.
@@ -264,7 +295,7 @@ fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str
     let mut position = 0;
     for ended in text.split_inclusive('\n') {
         let line = ended.trim_end_matches(['\r', '\n']);
-        if PANIC.is_match(line) || alarms.fails.iter().any(|pattern| pattern.is_match(line)) {
+        if PANIC.is_match(line) || is_declared(line, alarms) {
             return Some((&text[..position], line, &text[position + ended.len()..]));
         }
         position += ended.len();

@@ -79,6 +79,45 @@ fn a_panic_includes_the_lines_that_belong_to_it() {
     check("panic: cut off", &[&["panic: cut off"]]);
 }
 
+const TRACEBACK: &str = "Traceback (most recent call last):";
+const BROKEN_PIPE: &str = "BrokenPipeError: [Errno 32] Broken pipe";
+
+#[test]
+fn a_client_that_hangs_up_is_no_panic() {
+    let frame = "  File \"a.py\", line 1, in respond";
+    let begin = format!("{TRACEBACK}\n{frame}\n");
+    let hang_up = format!("{begin}{BROKEN_PIPE}\n");
+    check(&hang_up, &[]);
+    check(
+        &format!("{begin}GET / 200\n{hang_up}ConnectionResetError\n"),
+        &[],
+    );
+    check(
+        &format!(
+            "{}{begin}KeyError: 1\n{hang_up}{BROKEN_PIPE}\n",
+            hang_up.repeat(ALARMS_MAX)
+        ),
+        &[&[TRACEBACK, frame, "KeyError: 1"]],
+    );
+    let entry = "  File \"threading.py\", line 1, in _bootstrap_inner";
+    check(
+        &format!("{TRACEBACK}\n{entry}\n{}{BROKEN_PIPE}\n", " f\n".repeat(9)),
+        &[&[TRACEBACK, entry, " f", " f", " f", " f", " f", BROKEN_PIPE]],
+    );
+}
+
+#[test]
+fn an_application_can_declare_any_traceback_an_alarm() {
+    for (pattern, indent) in [("Traceback", "\t"), ("Traceback", ""), ("BrokenPipe", "")] {
+        let log = TestLog::new(LogAlarms {
+            fails: vec![Regex::new(pattern).unwrap()],
+            allows: Vec::new(),
+        });
+        log.write(format!("{indent}{TRACEBACK}\n{indent}{BROKEN_PIPE}\n").as_bytes());
+        assert_eq!(log.digest().alarms.len(), 1, "{pattern}");
+    }
+}
+
 #[test]
 fn an_earlier_error_does_not_hide_a_panic() {
     let log = TestLog::new(LogAlarms::default());
