@@ -24,7 +24,7 @@ use trellis_report::ClusterEvent;
 
 use crate::{
     Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline,
-    faults::{Damaged, Links},
+    faults::{Damaged, IncompleteLoss, Links},
     logs::NodeLogs,
     monitor::watch_exits,
     recording::NodeRecord,
@@ -64,6 +64,7 @@ pub(crate) struct Inner {
     pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
     /// Whether a step has counted earlier writes as written back.
     pub(crate) has_written_back: OnceLock<()>,
+    pub(crate) incomplete_losses: Mutex<Vec<IncompleteLoss>>,
     pub(crate) armed: Mutex<crate::faults::ArmedFaults>,
     pub(crate) damaged: Mutex<Damaged>,
     /// Held while an announced node starts, since its files must list exactly the members.
@@ -152,6 +153,7 @@ impl Cluster {
                 pending_starts: Arc::default(),
                 hooks: Mutex::default(),
                 has_written_back: OnceLock::new(),
+                incomplete_losses: Mutex::default(),
                 armed: Mutex::default(),
                 damaged: Mutex::default(),
                 announcing: tokio::sync::Mutex::default(),
@@ -317,6 +319,7 @@ impl Cluster {
             Box::pin(self.confirm_interferences()).await;
             Box::pin(self.show_refused_calls()).await;
             Box::pin(self.read_log_files_for_alarms()).await;
+            self.confirm_power_losses();
             self.show_excused_ends();
         }
         end(&self.inner.tasks).await;

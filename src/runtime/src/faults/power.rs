@@ -1,6 +1,9 @@
 //! Power loss: a kill that also takes the writes that were not synced.
 
-use std::{fmt, slice};
+use std::{
+    fmt, slice,
+    sync::{MutexGuard, PoisonError},
+};
 
 use futures::future::{join_all, try_join_all};
 use quick_async_trait::async_trait;
@@ -9,7 +12,7 @@ use trellis_bootstrap::{
     Loss,
 };
 use trellis_clock::Instant;
-use trellis_domain::{NodeName, NodeState, Operation, Permit};
+use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
 
 use crate::{Cluster, Fault, FaultKind, OperationError};
 
@@ -20,6 +23,13 @@ const CAUSE: &str = "power loss";
 /// Cuts the power of a node; healing starts it with the data that is left.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PowerLoss(NodeName, Loss);
+
+/// A power loss that may have left unsynced writes in `files`.
+pub(crate) struct IncompleteLoss {
+    node: NodeName,
+    incarnation: u32,
+    files: String,
+}
 
 impl PowerLoss {
     /// The fault of `node`.
@@ -113,6 +123,32 @@ impl Cluster {
         }
     }
 
+    /// Fails the scenario if a node was started with writes that a real power loss might have taken.
+    ///
+    /// Any later claim may rest on those writes. Call it last, because such a claim can still find a violation.
+    pub(crate) fn confirm_power_losses(&self) {
+        let has_stayed_down = |loss: &IncompleteLoss| {
+            self.node(&loss.node)
+                .is_ok_and(|node| node.incarnation == loss.incarnation)
+        };
+        let losses = self.incomplete_losses();
+        if let Some(IncompleteLoss { node, files, .. }) =
+            losses.iter().find(|it| !has_stayed_down(it))
+        {
+            let text = format!(
+                "cannot tell whether {node} recovers from a power loss: Trellis could not undo all writes to {files}; it follows up to 32 MiB of data in a mapped file and 256 MiB of unsynced overwrites, so write less, or configure smaller files"
+            );
+            self.journal().failed(VerdictKind::Inconclusive, text);
+        }
+    }
+
+    fn incomplete_losses(&self) -> MutexGuard<'_, Vec<IncompleteLoss>> {
+        self.inner
+            .incomplete_losses
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Ends a frozen node. Returns whether it had written.
     pub(super) async fn lose_power(
         &self,
@@ -144,8 +180,11 @@ impl Cluster {
         self.timeline().explain_downtime(name, CAUSE);
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
-            let problem = format!("the power loss of {name} could not undo all writes to {files}");
-            self.timeline().set_incomplete_power_loss(problem);
+            self.incomplete_losses().push(IncompleteLoss {
+                node: name.clone(),
+                incarnation: permit.node().incarnation,
+                files,
+            });
         }
         Ok(undone?.is_some())
     }

@@ -90,7 +90,7 @@ fn a_power_loss_keeps_a_file_that_a_command_has_changed_while_the_node_was_down(
 }
 
 #[test]
-fn a_write_that_cannot_be_undone_makes_a_claim_about_losses_inconclusive() {
+fn a_write_that_cannot_be_undone_makes_a_recovery_inconclusive() {
     let file = r#"
         program = "sh"
         args = ["-c", """cd {{ node.data }}
@@ -108,6 +108,10 @@ fn a_write_that_cannot_be_undone_makes_a_claim_about_losses_inconclusive() {
         Then no acknowledged write is lost";
     let parts = ["kind: inconclusive", "could not undo all writes to large"];
     assert_steps(&with_file(file), steps, 1, &parts);
+    let (until_loss, _) = steps.split_once("And I start").unwrap();
+    let by_log = format!("{until_loss}And I start NODE_1\nThen no node has logged \"corrupt\"");
+    assert_steps(&with_file(file), &by_log, 1, &parts);
+    assert_steps(&with_file(file), until_loss, 0, &["1 passed"]);
     let synced = file.replace("notrunc", "notrunc,fsync");
     assert_steps(&with_file(&synced), steps, 0, &["1 passed"]);
 }
