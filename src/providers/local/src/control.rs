@@ -26,7 +26,7 @@ use crate::{
     copies::Copies,
     damage,
     deployer::{BACKEND, unusable},
-    files::{At as _, FileError, copy_folder, copy_public},
+    files::{At as _, FileError, copy_folder, copy_public, replace_folder},
     folder::{self, ClusterFolder},
     label::Label,
     log_files,
@@ -512,7 +512,9 @@ impl NodeControl for LocalControl {
         let target = target.to_owned();
         let action = NodeAction::Operate(Operation::SaveData);
         let node = self.nodes.find(action, name)?;
-        let copy = node.blocking(move |node| Ok(copy_folder(&node.data(), &target)?));
+        // A partial copy would look like lost data, and would leave no room for the reports on a full disk.
+        let copy = node
+            .blocking(move |node| Ok(replace_folder(&target, |to| copy_folder(&node.data(), to))?));
         copy.await.map_err(|error| action.failed(name, error))
     }
 

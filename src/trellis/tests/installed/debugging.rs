@@ -1,9 +1,12 @@
 //! What a failure leaves to examine, and runs against a cluster that stays up.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use serde_json::Value;
-use test_support::trellis_command::{TrellisCommand, is_alive, signal};
+use test_support::{
+    machine::has,
+    trellis_command::{Printed, TrellisCommand, is_alive, signal},
+};
 
 use super::{SLEEPER, assert_steps, eventually, texts_below, with_file};
 
@@ -69,6 +72,56 @@ fn data_is_kept_on_request_and_nothing_pauses_without_a_terminal() {
     let beside = fs::read_dir(folder.with_file_name("")).unwrap();
     assert_eq!(beside.count(), 2, "only the failure and its data are kept");
     trellis.assert_clean();
+}
+
+#[test]
+fn data_that_does_not_fit_on_the_disk_costs_neither_the_verdict_nor_the_reports() {
+    if !has(
+        &["unshare", "-rm", "true"],
+        "install util-linux, and allow user namespaces",
+    ) {
+        return;
+    }
+    let fill = "head -c 5000000 /dev/zero >{{ node.data }}/table; echo up";
+    let trellis = with_file(&SLEEPER.replace("echo up", fill));
+    trellis.write_scenario("Given a cluster of 1 node\nThen 5 nodes are running");
+    let script = r#"mkdir small && mount -t tmpfs -o size=8m none small || exit
+        "$0" test --keep-data --out small; echo "exit code $?"
+        echo "copies: $(find small -name table | wc -l)"; grep -o '<failure' small/latest/junit.xml"#;
+    let mut call = Command::new("unshare");
+    call.args(["-rm", "sh", "-c", script, env!("CARGO_BIN_EXE_trellis")]);
+    call.current_dir(trellis.path(""))
+        .env("TRELLIS_STATE", trellis.state());
+    let parts = [
+        "kind: violation",
+        "data: not kept",
+        "No space left",
+        "exit code 1",
+        "copies: 0",
+    ];
+    Printed::from(call.output().unwrap()).assert(0, &parts);
+}
+
+#[test]
+fn a_run_against_a_cluster_that_is_up_waits_for_its_dependencies() {
+    let trellis = with_file(&format!("{SLEEPER}\nneeds.db = 'needs/db.toml'"));
+    let database = "program = 'sleep'\nargs = ['1000']\nready = ['run sh {{ app.dir }}/probe']";
+    trellis.write("apps/needs/db.toml", database);
+    // It fails once for each of these files.
+    let probe = r#"for file in "${0%/*}"/busy-*; do ! rm "$file"; exit; done"#;
+    trellis.write("apps/needs/probe", probe);
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    for number in 1..=3 {
+        trellis.write(&format!("apps/needs/busy-{number}"), "");
+    }
+    trellis.write_scenario(
+        "Given a cluster of 1 node\nWhen I run \"test ! -e apps/needs/busy-3\" on NODE_1",
+    );
+    trellis
+        .call(&["test", "--against", "up:mine"])
+        .assert(0, &["1 passed"]);
+    trellis.ok(&["down"]);
+    up.wait();
 }
 
 #[test]

@@ -304,6 +304,8 @@ async fn keep_data(world: &TrellisWorld) -> String {
     };
     let folder = world.attempt.folder.with_added_extension("data");
     let errors = collect_data(cluster, &folder).await;
+    // It is removed only if it is empty, as it is when each copy has failed.
+    let _ = tokio::fs::remove_dir(&folder).await;
     let mut parts = vec![if folder.exists() {
         folder.display().to_string()
     } else {
