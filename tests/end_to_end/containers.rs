@@ -17,7 +17,7 @@ use trellis_domain::{ManagedNode, ScenarioSources};
 use trellis_runtime::{Cluster, Journal};
 use trellis_scenario::{Needs, StepResult, kv::KvSession};
 
-use crate::shop_image;
+use crate::{container_logs, shop_image};
 
 /// Longer than any wait on a busy machine.
 const SOON: Duration = Duration::from_mins(2);
@@ -373,5 +373,58 @@ fn network_faults_work_in_a_job_container_with_the_settings_of_the_manual() {
         ]);
         let output = job.output().unwrap();
         assert!(output.status.success(), "{output:?}");
+    }
+}
+
+/// An empty project that runs its nodes in containers.
+fn in_containers() -> Option<TrellisCommand> {
+    let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
+    trellis.write("trellis.toml", "[run]\non = 'docker'\nbuild_images = true");
+    has_docker().then_some(trellis)
+}
+
+#[test]
+fn unnamed_log_files_are_searched() {
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    container_logs::unnamed_files_are_searched(&trellis);
+}
+
+#[test]
+fn restored_log_files_have_no_new_lines() {
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    container_logs::restored_lines_are_not_new(&trellis);
+}
+
+#[test]
+fn a_container_that_another_program_ends_is_not_blamed_on_the_system() {
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    let file = r#"program = 'sh'
+        args = ['-c', "trap 'kill -KILL $$' HUP; trap 'exit 0' TERM; echo up; sh -c 'kill -STOP $$' & wait"]
+        ready = ['log up']"#;
+    trellis.write("apps/mine.toml", file);
+    // Only the container of this run has the name of its folder.
+    let script = r#"docker "$@" "$(docker ps -q -f "name=$(basename "$(realpath target/trellis/latest)")-.*node-1")""#;
+    trellis.write("docker.sh", script);
+    for (command, kind) in [
+        ("kill", "kind: environment"),
+        ("stop", "kind: environment"),
+        ("rm -f", "kind: environment"),
+        ("kill -s HUP", "kind: violation"),
+    ] {
+        // The kill by Trellis must not explain the later end.
+        trellis.write_scenario(&format!(
+            r#"Given a cluster of 1 node
+            When I kill NODE_1
+            And I start NODE_1
+            And I run "sh docker.sh {command}" on NODE_1
+            Then NODE_1 logs "more" within 60 seconds"#
+        ));
+        trellis.call(&["test"]).assert(1, &[kind]);
     }
 }

@@ -8,6 +8,8 @@ use test_support::{
     trellis_command::{Running, TrellisCommand},
 };
 
+use crate::container_logs::{self, ABSENT, STOP};
+
 const ETCD: &str = include_str!("../../fixtures/apps/etcd.toml");
 
 /// A project that runs etcd in pods.
@@ -369,4 +371,38 @@ fn a_pod_that_the_cluster_removes_is_not_blamed_on_the_system() {
             "{printed}"
         );
     }
+}
+
+#[test]
+fn unnamed_log_files_are_searched() {
+    let Some(trellis) = project() else { return };
+    container_logs::unnamed_files_are_searched(&trellis);
+}
+
+#[test]
+fn restored_log_files_have_no_new_lines() {
+    let Some(trellis) = project() else { return };
+    container_logs::restored_lines_are_not_new(&trellis);
+}
+
+#[test]
+fn log_files_that_vanish_with_their_pod_prove_no_absence() {
+    let Some(trellis) = project() else { return };
+    let script = "echo fine >/tmp/a.log; trap 'echo on fire >>/tmp/a.log; exit' TERM";
+    let problem = Some("the end of its file /tmp/a.log could not be read");
+    container_logs::check(&trellis, script, "", &[STOP, ABSENT], problem);
+    container_logs::check(
+        &trellis,
+        script,
+        "alarms.fail = ['on fire']",
+        &[STOP],
+        problem,
+    );
+    container_logs::check(
+        &trellis,
+        script,
+        "logs = ['!/tmp/a.log']",
+        &[STOP, ABSENT],
+        None,
+    );
 }

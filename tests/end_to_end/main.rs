@@ -6,6 +6,8 @@ mod attach;
 mod bootstrap;
 #[cfg(feature = "docker")]
 mod compose_copies;
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
+mod container_logs;
 #[cfg(feature = "docker")]
 mod containers;
 #[cfg(feature = "kubernetes")]

@@ -100,8 +100,8 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::backend::log_files::{
-        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, naming_advice,
-        unnamed_logs, unread_reason, unsearched_reason,
+        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, lost_end_reason,
+        naming_advice, unnamed_logs, unread_reason, unsearched_reason,
     };
     pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
     pub use crate::disruption::{disruption, is_disruption};

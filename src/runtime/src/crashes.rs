@@ -32,6 +32,8 @@ impl Cluster {
                 node.incarnation
             };
             self.journal().excuse_ends(name, last);
+            // A line is excused by the time at which it is read.
+            self.read_log_files_of(std::slice::from_ref(name)).await;
             self.inner.logs.excuse(name, are_expected).await;
         }
     }

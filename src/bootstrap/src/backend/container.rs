@@ -95,6 +95,23 @@ pub trait ContainerNode: Send + Sync + 'static {
         None
     }
 
+    /// Whether the files outside its data folder vanish as soon as it ends, as those of a pod do.
+    #[doc(hidden)]
+    fn is_ephemeral(&self) -> bool {
+        false
+    }
+
+    /// As [`NodeProcess::download`], also for the data of an ended node. It may overlap other calls.
+    #[doc(hidden)]
+    async fn download(
+        &self,
+        path: &Path,
+        names: &[String],
+        archive: &mut tokio::fs::File,
+    ) -> Result<(), DynError> {
+        self.process().download(path, names, archive).await
+    }
+
     /// Saves the data of the stopped node.
     async fn save_data(self: Arc<Self>, _label: String, _lock: NodeLock) -> Result<(), DynError> {
         Err("its backend cannot copy data".into())

@@ -4,7 +4,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use futures::{StreamExt as _, stream};
@@ -16,7 +16,7 @@ use trellis_supervisor::Supervisor;
 
 use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
-    log_files::{ContainerFiles, LogFiles, Selection},
+    log_files::{ContainerLogs, Selection},
     placed_nodes::CONCURRENT_ENDS_MAX,
     supervision,
 };
@@ -39,8 +39,7 @@ struct Node {
     config: Mutex<NodeConfig>,
     /// Its data folder, unless it is a service that has none.
     data: OnceLock<PathBuf>,
-    log_files: LogFiles,
-    placed: SystemTime,
+    logs: ContainerLogs,
 }
 
 /// The command and files for the next start.
@@ -60,22 +59,22 @@ impl ContainerControl {
         }
     }
 
+    async fn for_each_node<F: Future<Output = ()>>(&self, work: impl Fn(Arc<Node>) -> F) {
+        stream::iter(self.nodes.all())
+            .for_each_concurrent(CONCURRENT_ENDS_MAX, work)
+            .await;
+    }
+
     /// Ends all containers together, so that none fails for the lack of another. Returns the errors.
     async fn end_all(&self) -> Vec<String> {
-        let nodes = self.nodes.all();
-        // The files of a pod can be read only while it runs.
-        let read = |node: Arc<Node>| async move { node.read_named_files().await };
-        stream::iter(nodes.clone())
-            .for_each_concurrent(CONCURRENT_ENDS_MAX, read)
+        self.for_each_node(|node| async move { node.logs.before_teardown().await })
             .await;
         // They are ended in several rounds, and those of a later one may end without their peers.
-        if nodes.len() > CONCURRENT_ENDS_MAX {
+        if self.nodes.all().len() > CONCURRENT_ENDS_MAX {
             let expect = |node: Arc<Node>| async move {
                 node.run().expect_end(node.backend.process()).await;
             };
-            stream::iter(nodes)
-                .for_each_concurrent(CONCURRENT_ENDS_MAX, expect)
-                .await;
+            self.for_each_node(expect).await;
         }
         let (nodes, others) = tokio::join!(self.nodes.end_all(Node::end), self.cluster.halt());
         [nodes, others].concat()
@@ -105,13 +104,11 @@ impl ContainerControl {
                 );
             }
         }
-        let log = backend.process().run().log().path().to_owned();
         Ok(Node {
+            logs: ContainerLogs::new(Arc::clone(&backend)),
             backend,
             config: Mutex::default(),
             data: OnceLock::new(),
-            placed: SystemTime::now(),
-            log_files: LogFiles::new(log, Selection::default()),
         })
     }
 }
@@ -132,41 +129,30 @@ impl Node {
             command: command.ok_or("it was never launched")?,
             files,
         };
+        // The first launch of one service starts all of them, so its files may already have new lines.
+        let may_run = self.run().is_running() || is_launch && self.data.get().is_none();
+        if !may_run {
+            self.logs.finish().await;
+        }
         if self.run().log().is_diverted() {
             return self.backend.clone().start(request, lock).await;
         }
-        // The first launch of one service starts all of them, so its files may already have new lines.
-        let may_run = self.run().is_running() || is_launch && self.data.get().is_none();
-        if !may_run && self.log_files.has_names().await {
-            self.log_files.finish(&self.files()).await;
-            self.log_files.skip_existing(&self.files()).await;
+        if !may_run {
+            self.logs.before_start().await;
         }
         let instance = self.backend.clone().start(request, lock).await?;
-        self.log_files.open().await;
+        self.logs.files.open().await;
         // Ends with the container, which the teardown ends.
-        tokio::spawn(async move { self.log_files.follow(&self.files()).await });
+        tokio::spawn(async move { self.logs.follow().await });
         Ok(instance)
-    }
-
-    fn files(&self) -> ContainerFiles {
-        ContainerFiles {
-            node: Arc::clone(&self.backend),
-            placed: self.placed,
-        }
-    }
-
-    /// A download takes time, so unnamed files alone are read only on request.
-    async fn read_named_files(&self) {
-        if self.log_files.has_names().await {
-            self.log_files.read(&self.files()).await;
-        }
     }
 
     async fn signal(self: Arc<Self>, signal: Signal) -> Result<(), DynError> {
         self.run().check_launched()?;
         // A pause would also stop the program that reads files in the container.
         let sent = self
-            .log_files
+            .logs
+            .files
             .between_reads(self.backend.process().send(signal));
         if !sent.await? {
             return Err("it is not running".into());
@@ -175,9 +161,7 @@ impl Node {
     }
 
     async fn end(self: Arc<Self>) -> Result<(), DynError> {
-        self.run().end(self.backend.process()).await?;
-        self.read_named_files().await;
-        Ok(())
+        self.run().end(self.backend.process()).await
     }
 }
 
@@ -192,8 +176,9 @@ impl NodeOperations for ContainerControl {
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
         self.nodes
             .operate(permit, |node, _| async move {
+                node.logs.before_stop().await;
                 let stopped = node.run().stop(node.backend.process(), grace).await;
-                node.read_named_files().await;
+                node.logs.after_end().await;
                 stopped
             })
             .await
@@ -207,8 +192,9 @@ impl NodeOperations for ContainerControl {
     async fn kill(&self, permit: &Permit) -> Result<(), ProviderError> {
         self.nodes
             .operate(permit, |node, _| async move {
+                node.logs.before_kill().await;
                 let killed = node.run().kill(node.backend.process()).await;
-                node.read_named_files().await;
+                node.logs.after_end().await;
                 killed
             })
             .await
@@ -230,7 +216,9 @@ impl NodeOperations for ContainerControl {
         self.nodes
             .operate(permit, |node, lock| async move {
                 node.run().check_stopped()?;
-                node.backend.clone().save_data(label.to_owned(), lock).await
+                let saved = node.backend.clone().save_data(label.to_owned(), lock);
+                // A read of an ended pod needs its volume too.
+                node.logs.files.between_reads(saved).await
             })
             .await
     }
@@ -245,6 +233,7 @@ impl NodeOperations for ContainerControl {
         self.nodes
             .operate(permit, |node, lock| async move {
                 node.run().check_stopped()?;
+                node.logs.before_restore().await;
                 node.backend.clone().restore_data(label, source, lock).await
             })
             .await
@@ -320,13 +309,13 @@ impl NodeControl for ContainerControl {
         let data = node.data.get();
         let home = data.and_then(|it| it.parent()).unwrap_or(Path::new("/"));
         let selection = Selection::new(home.to_owned(), data.cloned(), patterns);
-        node.log_files.select(selection).await;
+        node.logs.files.select(selection).await;
         Ok(())
     }
 
     async fn read_log_files(&self, name: &NodeName) {
         if let Ok(node) = self.nodes.find(NodeAction::Collect, name) {
-            node.log_files.read(&node.files()).await;
+            node.logs.read().await;
         }
     }
 
@@ -413,7 +402,12 @@ impl NodeControl for ContainerControl {
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
-        ProviderError::check_nothing_left(self.end_all().await)
+        self.for_each_node(|node| async move { node.logs.before_stop().await })
+            .await;
+        let errors = self.end_all().await;
+        self.for_each_node(|node| async move { node.logs.read().await })
+            .await;
+        ProviderError::check_nothing_left(errors)
     }
 
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {

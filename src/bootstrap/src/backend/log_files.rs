@@ -4,6 +4,7 @@
 //! Other files that look like logs may be data. They are copied to `logs/` beside it, and can only make a result unknown.
 
 mod archive;
+mod container;
 mod copier;
 mod cursor;
 mod kept;
@@ -18,11 +19,14 @@ use tokio::{
 };
 use trellis_clock::{Instant, sleep};
 
-pub(super) use self::archive::ContainerFiles;
+pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};
 pub use self::{
     cursor::FoundFile,
-    kept::{LOST_FILE, UNFINISHED, naming_advice, unnamed_logs, unread_reason, unsearched_reason},
+    kept::{
+        LOST_FILE, UNFINISHED, lost_end_reason, naming_advice, unnamed_logs, unread_reason,
+        unsearched_reason,
+    },
     selection::{Search, Selection},
 };
 
@@ -44,6 +48,11 @@ pub trait FileSource: Send + Sync {
 
     /// Whether the node has ended, for a backend that does not call [`LogFiles::finish`] then.
     fn has_ended(&self) -> bool {
+        false
+    }
+
+    /// Whether the files outside the data folder are gone, as they are after the end of a pod.
+    fn has_only_data(&self) -> bool {
         false
     }
 }
@@ -68,6 +77,16 @@ impl LogFiles {
     /// Whether the application names any file.
     pub async fn has_names(&self) -> bool {
         self.lock().await.selection.has_names()
+    }
+
+    /// Whether the application names a file, or the node has written another one.
+    async fn has_any(&self) -> bool {
+        self.lock().await.has_files()
+    }
+
+    /// Stops reading until the next start.
+    async fn close(&self) {
+        self.lock().await.is_open = false;
     }
 
     /// Call before a start. What the files have now was copied before, or is from a snapshot or an earlier run.
@@ -134,7 +153,18 @@ async fn look(copier: Locked, source: &dyn FileSource, look: Look) {
     let mut pending = Some((copier, look));
     while let Some((mut copier, look)) = pending {
         let found = find(source, &copier.selection, look).await;
+        // The search may have missed files that vanished with the node.
+        if !matches!(look, Look::BeforeStart | Look::Last) && source.has_ended() {
+            pending = Some((copier, Look::Last));
+            continue;
+        }
+        let has_lost_files = look == Look::Last && source.has_only_data();
         let copied = spawn_blocking(move || {
+            let found = if has_lost_files {
+                copier.mark_lost_files().and(found)
+            } else {
+                found
+            };
             let next = copier.update(found, look)?;
             Some((copier, next))
         });
@@ -161,6 +191,7 @@ async fn find(
                 .map(Search::for_unnamed),
         );
     }
+    searches.retain(|search| !selection.ignores_folder(&search.path));
     for search in searches {
         found.extend(source.find(search, Arc::clone(selection)).await?);
     }

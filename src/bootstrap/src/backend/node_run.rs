@@ -220,6 +220,18 @@ impl NodeRun {
         request.take_if(|signal| *signal == Signal::Kill);
     }
 
+    /// Whether its end was requested since its last start.
+    #[doc(hidden)]
+    pub async fn is_end_requested(&self) -> bool {
+        self.end_request.lock().await.is_some()
+    }
+
+    /// Records, before [`NodeRun::finish`], that the backend was already removing the node when its end was requested.
+    #[doc(hidden)]
+    pub async fn ended_from_outside(&self) {
+        *self.end_request.lock().await = None;
+    }
+
     /// Records the end, after `copying` has completed the log.
     pub async fn finish(&self, end: RunEnd, mut copying: JoinHandle<io::Result<()>>) {
         let copied = timeout(KILLED_WITHIN, &mut copying).await;

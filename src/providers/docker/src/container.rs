@@ -27,6 +27,7 @@ use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
     engine::{failed, is_conflict, is_missing},
+    events::fatal_signal,
     files,
     hooks::{self, Hooks},
 };
@@ -175,13 +176,27 @@ impl Container {
         if code.is_some_and(|code| code >= 0 && code != KILLED) {
             self.run.ended_without_kill().await;
         }
-        let mut end = state.map_or_else(|reason| disruption(&reason), end_of);
+        let mut end = match state {
+            Ok(state) => self.end_with_cause(state).await,
+            Err(reason) => disruption(&reason),
+        };
         if let Some(advice) = self.advice_on_success.get()
             && end == RunEnd::of_code(0)
         {
             end.status = format!("{}; {advice}", end.status);
         }
         self.run.finish(end, log).await;
+    }
+
+    async fn end_with_cause(&self, state: ContainerState) -> RunEnd {
+        if !self.run.is_end_requested().await
+            && let Some(signal) = fatal_signal(&self.docker, &self.name, &state).await
+        {
+            return disruption(&format!(
+                "another client of Docker sent signal {signal} to its container"
+            ));
+        }
+        end_of(state)
     }
 
     /// Copies the log until the container has ended.
@@ -364,10 +379,10 @@ impl NodeProcess for Container {
     }
 
     async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
-        let found = self
-            .inspect()
-            .await
-            .map_err(failed(format!("cannot list the volumes of {self}")))?;
+        let found = match self.inspect().await {
+            Err(error) if is_missing(&error) => return Ok(Vec::new()),
+            found => found.map_err(failed(format!("cannot list the volumes of {self}")))?,
+        };
         let volumes = found
             .mounts
             .into_iter()

@@ -13,6 +13,7 @@ mod config;
 mod container;
 mod deployer;
 mod engine;
+mod events;
 mod export;
 mod files;
 mod helper;

@@ -1,15 +1,16 @@
 //! Reads files of a running pod, with its shell and `tar`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use futures::future::OptionFuture;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::AttachParams};
-use tokio::fs::File;
+use tokio::{fs::File, io::AsyncWrite};
 use trellis_bootstrap::DynError;
 
 use crate::{
     api::{CONTAINER, failed},
+    manifest::{CONFIG, DATA},
     tools::Tools,
 };
 
@@ -37,6 +38,38 @@ IFS='
 tar -cf - $files || [ $? = 1 ]
 "#;
 
+/// Lists the files that look like logs, outside the folder `$0`. Those that are older than `$1` are from the image.
+const LIST: &str = r#"
+created=$1
+walk() {
+    for file in "$1"*.log "$1"*.log.* "$1"*.err; do
+        [ ! -f "$file" ] || [ "$file" -ot "$created" ] || printf '%s\n' "$file"
+    done
+    for inner in "$1"*/ "$1".[!.]*/; do
+        case $inner in /proc/ | /sys/ | /dev/ | "$0"/) continue ;; esac
+        [ ! -d "$inner" ] || [ -L "${inner%/}" ] || walk "$inner"
+    done
+}
+walk /
+"#;
+
+/// The files that look like logs, and that `pod` has written outside its data folder.
+pub(crate) async fn new_logs(
+    api: &Api<Pod>,
+    pod: &str,
+    tools: &Tools,
+) -> Result<Vec<PathBuf>, DynError> {
+    let mut command = tools.shell(LIST);
+    // The folder of the configuration has the time at which the pod was created, by the clock of its machine.
+    command.extend([DATA, CONFIG].map(str::to_owned));
+    let mut output = Vec::new();
+    execute(api, pod, tools, command, &mut output).await?;
+    Ok(String::from_utf8_lossy(&output)
+        .lines()
+        .map(PathBuf::from)
+        .collect())
+}
+
 /// As [`NodeProcess::download`](trellis_bootstrap::backend::NodeProcess::download).
 pub(crate) async fn download(
     api: &Api<Pod>,
@@ -55,12 +88,22 @@ pub(crate) async fn download(
             .to_string(),
     );
     command.extend_from_slice(names);
+    execute(api, pod, tools, command, archive).await
+}
+
+async fn execute(
+    api: &Api<Pod>,
+    pod: &str,
+    tools: &Tools,
+    command: Vec<String>,
+    output: &mut (impl AsyncWrite + Unpin),
+) -> Result<(), DynError> {
     let params = AttachParams::default().container(CONTAINER).stderr(false);
     let shell = api.exec(pod, command, &params).await;
     let mut shell = shell.map_err(failed("cannot run `sh` in its container"))?;
     let status = shell.take_status();
     if let Some(mut stdout) = shell.stdout() {
-        tokio::io::copy(&mut stdout, archive).await?;
+        tokio::io::copy(&mut stdout, output).await?;
     }
     let status = OptionFuture::from(status)
         .await
@@ -73,5 +116,9 @@ pub(crate) async fn download(
         .message
         .as_deref()
         .unwrap_or("the connection was closed");
-    Err(format!("`tar` failed in its container: {detail}{}", tools.advice()).into())
+    Err(format!(
+        "`sh` or `tar` failed in its container: {detail}{}",
+        tools.advice()
+    )
+    .into())
 }

@@ -1,7 +1,10 @@
 //! A node: its service, data and files, and the pod that is created for each start.
 
+mod reader;
+
 use std::{
     collections::BTreeMap,
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
@@ -9,6 +12,7 @@ use futures::future;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
 use quick_async_trait::async_trait;
 use serde_json::json;
+use tokio::fs::File;
 use trellis_bootstrap::{
     Address, ArtifactFile, DynError, Instance, LogTail, NodePort, Placement, PortSpec, Transport,
     backend::{
@@ -46,6 +50,10 @@ struct State {
     /// The claim with its data, and the program of its last start.
     claim: String,
     program: Option<ContainerProgram>,
+    /// The program that has saved the data which replaced its own since that start.
+    restored: Option<ContainerProgram>,
+    /// The pod that shows its data while it is stopped.
+    reader: Option<String>,
     /// The files for its data folder, and how many of them the last pod got.
     new_data: Vec<ArtifactFile>,
     sent: usize,
@@ -63,6 +71,8 @@ impl Node {
             starts: 0,
             claim: cluster.scope.name(&host),
             program: None,
+            restored: None,
+            reader: None,
             new_data: Vec::new(),
             sent: 0,
             addresses: BTreeMap::new(),
@@ -179,6 +189,23 @@ impl ContainerNode for Node {
         self.pod.pending(lines).await
     }
 
+    fn is_ephemeral(&self) -> bool {
+        true
+    }
+
+    async fn download(
+        &self,
+        path: &Path,
+        names: &[String],
+        archive: &mut File,
+    ) -> Result<(), DynError> {
+        if self.pod.run.is_running() {
+            self.pod.download(path, names, archive).await
+        } else {
+            Box::pin(self.download_data(path, names, archive)).await
+        }
+    }
+
     fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
         self.state().new_data.extend_from_slice(files);
         Ok(())
@@ -191,6 +218,7 @@ impl ContainerNode for Node {
         _: NodeLock,
     ) -> Result<Instance, DynError> {
         self.pod.run.check_stopped()?;
+        self.remove_reader().await;
         let StartRequest { command, files, .. } = request;
         let program = self.cluster.images.of_command(&command).await?;
         let tools = self.cluster.tools(&program).await;
@@ -203,6 +231,7 @@ impl ContainerNode for Node {
             }
             state.sent = state.new_data.len();
             state.program = Some(program.clone());
+            state.restored = None;
             state.starts += 1;
             (state.starts, state.claim.clone(), state.new_data.clone())
         };
@@ -253,6 +282,7 @@ impl ContainerNode for Node {
         let program = program.ok_or("it was never launched")?;
         // A sidecar would keep the volume on the machine of that pod.
         self.remove_pod(&self.pod.name()).await;
+        self.remove_reader().await;
         let mut data = SavedData { claim, program };
         let copy = self.cluster.next_name("copy");
         let copied = self.cluster.copy_data(&data, &copy);
@@ -272,9 +302,11 @@ impl ContainerNode for Node {
         _: NodeLock,
     ) -> Result<(), DynError> {
         let data = self.cluster.copies.find(&label, &source)?;
+        self.remove_reader().await;
         let restored = self.cluster.next_name(&self.host);
         let copied = self.cluster.copy_data(&data, &restored);
         copied.await?;
+        self.state().restored = Some(data.program);
         let replaced = std::mem::replace(&mut self.state().claim, restored);
         self.remove_claim(&replaced).await
     }

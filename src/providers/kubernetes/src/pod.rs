@@ -5,7 +5,7 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -27,13 +27,14 @@ use tokio::{
 };
 use tracing::warn;
 use trellis_bootstrap::{
+    __private::is_disruption,
     DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
-    download::download,
+    download::{download, new_logs},
     events,
     forward::Target,
     helper::Helper,
@@ -45,6 +46,8 @@ use crate::{
 
 /// The maximum time until the API server knows that a container has ended.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);
+
+pub(crate) const NOT_RUNNING: &str = "Kubernetes shows the files of a pod only while it runs";
 
 /// The pod of a node. Each start creates another one.
 pub(crate) struct NodePod {
@@ -65,6 +68,8 @@ struct Current {
     tools: Tools,
     /// Whether the container of the node has started.
     has_started: bool,
+    /// Whether Trellis itself has deleted it before its end.
+    is_deleted: bool,
 }
 
 impl NodePod {
@@ -85,6 +90,7 @@ impl NodePod {
                 claim: String::new(),
                 tools: Tools::Own,
                 has_started: false,
+                is_deleted: false,
             }),
             run,
         })
@@ -116,6 +122,7 @@ impl NodePod {
             claim,
             tools,
             has_started: false,
+            is_deleted: false,
         };
         self.run.log().change_source().await;
         self.run.begin(format!("pod {name}")).await?;
@@ -183,6 +190,11 @@ impl NodePod {
             }
         });
         let end = self.until_ended(&name).await;
+        // An eviction may fail a claim, and so begin the teardown, before the watch reports it.
+        let is_evicted = is_disruption(&end.status) && !self.current().is_deleted;
+        if is_evicted {
+            self.run.ended_from_outside().await;
+        }
         self.disconnect_helper().await;
         self.run.finish(end, log).await;
     }
@@ -331,7 +343,6 @@ impl NodeProcess for NodePod {
         names: &[String],
         archive: &mut File,
     ) -> Result<(), DynError> {
-        const NOT_RUNNING: &str = "Kubernetes shows the files of a pod only while it runs";
         let pod = self.name();
         if !self.run.is_running() || self.pods.is_starting(&pod) {
             return Err(NOT_RUNNING.into());
@@ -339,6 +350,18 @@ impl NodeProcess for NodePod {
         let tools = self.current().tools.clone();
         tokio::select! {
             done = download(&self.api, &pod, &tools, path, names, archive) => done,
+            _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
+        }
+    }
+
+    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
+        let pod = self.name();
+        if !self.run.is_running() || self.pods.is_starting(&pod) {
+            return Ok(Vec::new());
+        }
+        let tools = self.current().tools.clone();
+        tokio::select! {
+            listed = new_logs(&self.api, &pod, &tools) => listed,
             _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
         }
     }
@@ -355,6 +378,7 @@ impl NodeProcess for NodePod {
                 return Ok(false);
             }
         } else if self.pods.is_starting(&pod) {
+            self.current().is_deleted = true;
             let deleted = api::delete(&self.api, &pod).await;
             deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);

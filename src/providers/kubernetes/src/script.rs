@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::LogParams;
 use serde_json::Value;
 use tokio::time::timeout;
-use trellis_bootstrap::backend::RunEnd;
+use trellis_bootstrap::{DynError, backend::RunEnd};
 use trellis_docker::ContainerProgram;
 
 use crate::{
@@ -52,6 +52,17 @@ impl Cluster {
         script: Script<'_>,
         patience: Patience,
     ) -> Result<(), ScriptError> {
+        let created = async { self.create_pod(self.script_pod(name, script)?).await };
+        let created = created.await;
+        created.map_err(|error| ScriptError::NotRun(error.to_string()))?;
+        let result = self.result(name, patience).await;
+        // After an error, the teardown removes it.
+        let _ = api::delete(&self.api::<Pod>(), name).await;
+        result
+    }
+
+    /// The manifest of the pod `name`, which runs `script`.
+    pub(crate) fn script_pod(&self, name: &str, script: Script<'_>) -> Result<Pod, DynError> {
         let mut command = script.tools.shell(script.text);
         let container = Container {
             program: ContainerProgram {
@@ -62,17 +73,9 @@ impl Cluster {
             env: BTreeMap::new(),
             volumes: script.volumes,
         };
-        let created = async {
-            let mut pod = self.pod(name, None, container)?;
-            script.tools.add_to(&mut pod);
-            self.create_pod(pod).await
-        };
-        let created = created.await;
-        created.map_err(|error| ScriptError::NotRun(error.to_string()))?;
-        let result = self.result(name, patience).await;
-        // After an error, the teardown removes it.
-        let _ = api::delete(&self.api::<Pod>(), name).await;
-        result
+        let mut pod = self.pod(name, None, container)?;
+        script.tools.add_to(&mut pod);
+        Ok(pod)
     }
 
     async fn result(&self, pod: &str, patience: Patience) -> Result<(), ScriptError> {

@@ -127,7 +127,7 @@ impl Journal {
         }
         let instance = node.instance.clone().unwrap_or_default();
         if is_disruption(&report.status) {
-            self.0.state.send_modify(|state| state.is_disrupted = true);
+            self.0.state.send_modify(note_disruption);
             // Unlike an end of its own, no step can expect this and no fault excuses it.
             let text = format!("{} ({instance}) was {}", node.name(), report.status);
             self.failed(VerdictKind::Environment, text);
@@ -250,6 +250,18 @@ impl Journal {
     }
 }
 
+/// A claim may fail for the lack of a node before the backend reports its removal. An earlier crash or alarm stands.
+fn note_disruption(state: &mut State) {
+    state.is_disrupted = true;
+    for incident in &mut state.incidents {
+        if incident.kind == VerdictKind::Violation
+            && matches!(incident.event, ClusterEvent::Violated { .. })
+        {
+            incident.kind = VerdictKind::Environment;
+        }
+    }
+}
+
 fn violation(state: &State) -> Option<String> {
     let mut events = state.incidents.iter().map(|incident| &incident.event);
     events.find_map(|event| match event {
@@ -260,7 +272,7 @@ fn violation(state: &State) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use trellis_bootstrap::LogTail;
+    use trellis_bootstrap::{__private::disruption, LogTail};
     use trellis_domain::{NodeInventory, NodeSighting, Origin, PeerId};
 
     use super::*;
@@ -314,14 +326,46 @@ mod tests {
         assert_eq!(journal.incidents(), [alarm("no idea")]);
     }
 
-    #[tokio::test]
-    async fn a_second_exit_of_the_same_container_is_another_incident() {
-        let name: NodeName = "A".parse().unwrap();
+    fn inventory_of(name: &NodeName) -> NodeInventory {
         let deployer = "containers".to_owned();
         let mut sighting = NodeSighting::new(name.clone(), Origin::Managed { deployer });
         sighting.peer_id = Some(PeerId::new("a"));
         let mut inventory = NodeInventory::default();
         inventory.merge([sighting]).unwrap();
+        inventory
+    }
+
+    #[test]
+    fn an_eviction_that_is_reported_late_explains_a_failed_invariant_but_no_crash() {
+        let name = "A".parse().unwrap();
+        let journal = Journal::default();
+        journal.record_incident(ended("B", "pod b"));
+        journal.violated("B has too few peers".to_owned());
+        let report = ExitReport {
+            status: disruption("its pod was evicted").status,
+            log: LogTail::default(),
+            taken_port: None,
+        };
+        journal.node_ended(inventory_of(&name).node(&name).unwrap(), &report);
+        let kinds: Vec<_> = journal
+            .failures()
+            .into_iter()
+            .map(|(kind, _)| kind)
+            .collect();
+        assert_eq!(
+            kinds,
+            [
+                VerdictKind::Violation,
+                VerdictKind::Environment,
+                VerdictKind::Environment
+            ]
+        );
+    }
+
+    #[tokio::test]
+    async fn a_second_exit_of_the_same_container_is_another_incident() {
+        let name = "A".parse().unwrap();
+        let mut inventory = inventory_of(&name);
         let journal = Journal::default();
         for code in [1, 2] {
             inventory

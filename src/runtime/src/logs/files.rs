@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use trellis_bootstrap::{
-    __private::{naming_advice, unnamed_logs, unread_reason, unsearched_reason},
+    __private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason, unsearched_reason},
     log_file,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -16,7 +16,7 @@ impl Cluster {
         self.read_log_files_of(&self.managed_names()).await;
     }
 
-    /// Call before the nodes are ended, since the files of a pod can be read only while it runs.
+    /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
         let mut nodes = self.managed_names();
@@ -36,7 +36,7 @@ impl Cluster {
         }
     }
 
-    async fn read_log_files_of(&self, nodes: &[NodeName]) {
+    pub(crate) async fn read_log_files_of(&self, nodes: &[NodeName]) {
         if let Some(fleet) = &self.inner.fleet {
             let reads = nodes
                 .iter()
@@ -89,6 +89,10 @@ impl NodeLogs {
                 let text = format!(
                     "the file {name} of {node} has a panic or an alarm; {advice}\n  | {lines}"
                 );
+                journal.failed(VerdictKind::Inconclusive, text);
+            } else if unnamed.has_lost_file {
+                let reason = lost_end_reason(&name);
+                let text = format!("cannot tell whether {node} logged an alarm: {reason}");
                 journal.failed(VerdictKind::Inconclusive, text);
             }
             if let Err(error) = cut_middle(&copy, KEPT_BYTES) {

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use trellis_bootstrap::__private::{naming_advice, unnamed_logs, unread_reason};
+use trellis_bootstrap::__private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason};
 
 use crate::node::log_scan::{Finding, Scan, Scope};
 
@@ -33,6 +33,8 @@ struct UnnamedScan {
     scan: Scan,
     /// The reason for an unknown result, if the file has the text.
     doubt: String,
+    /// The reason for an unknown result, if its copy is incomplete.
+    gap: String,
 }
 
 impl NodeMark {
@@ -68,6 +70,7 @@ impl NodeScan {
             let since = self.since.unnamed.get(&copy).copied().unwrap_or_default();
             self.unnamed.entry(copy).or_insert_with(|| UnnamedScan {
                 scan: Scan::new(&self.text, since, Scope::AllStarts),
+                gap: lost_end_reason(&name),
                 doubt: format!(
                     "the text is only in its file {name}; {}",
                     naming_advice(&name)
@@ -87,7 +90,7 @@ impl NodeScan {
             .values()
             .find_map(|file| match file.scan.finding() {
                 Finding::Logged => Some(file.doubt.as_str()),
-                Finding::Unknown(reason) => Some(reason),
+                Finding::Unknown(_) => Some(file.gap.as_str()),
                 Finding::Absent => None,
             });
         match (self.scan.finding(), doubt.or(self.unread.as_deref())) {

@@ -17,9 +17,9 @@ use crate::{DynError, backend::ContainerNode, in_one_line};
 
 const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
 
-pub(crate) struct ContainerFiles {
-    pub(crate) node: Arc<dyn ContainerNode>,
-    pub(crate) placed: SystemTime,
+pub(super) struct ContainerFiles {
+    pub(super) node: Arc<dyn ContainerNode>,
+    pub(super) placed: SystemTime,
 }
 
 #[async_trait]
@@ -28,7 +28,6 @@ impl FileSource for ContainerFiles {
         let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
         let download = self
             .node
-            .process()
             .download(&search.path, &search.names, &mut archive);
         let Ok(downloaded) = timeout(DOWNLOADED_WITHIN, download).await else {
             let path = search.path.display();
@@ -54,20 +53,26 @@ impl FileSource for ContainerFiles {
 
     async fn other_places(&self, selection: &Selection) -> io::Result<Vec<PathBuf>> {
         let process = self.node.process();
-        let mut places = process
-            .changed_paths()
+        let mut places = timeout(DOWNLOADED_WITHIN, process.changed_paths())
             .await
+            .map_err(|_| {
+                io::Error::other(format!(
+                    "its files were not listed within {DOWNLOADED_WITHIN:?}"
+                ))
+            })?
             .map_err(|error| failed(&error))?;
         places.retain(|path| selection.may_accept(path));
-        // A service of Compose has no data folder of ours.
-        if selection.searched.is_none() {
-            places.extend(process.volumes().await.map_err(|error| failed(&error))?);
-        }
+        places.extend(process.volumes().await.map_err(|error| failed(&error))?);
+        places.retain(|path| !selection.is_in_data(path));
         Ok(places)
     }
 
     fn has_ended(&self) -> bool {
         !self.node.process().run().is_running()
+    }
+
+    fn has_only_data(&self) -> bool {
+        self.node.is_ephemeral() && self.has_ended()
     }
 }
 

@@ -87,6 +87,30 @@ impl Copier {
         None
     }
 
+    pub(super) fn has_files(&self) -> bool {
+        self.selection.has_names() || !self.cursors.is_empty()
+    }
+
+    /// Records that the last lines of the files outside the data folder are unknown. Blocks.
+    pub(super) fn mark_lost_files(&mut self) -> io::Result<()> {
+        let selection = &self.selection;
+        let lost = self
+            .cursors
+            .extract_if(.., |it| !selection.is_in_data(&it.path));
+        for cursor in lost.filter(|it| !it.is_named) {
+            let marker = format!("\n{LOST_FILE}\n");
+            kept::append_copy(
+                &self.log,
+                selection.relative(&cursor.path),
+                marker.as_bytes(),
+            )?;
+        }
+        if selection.has_names_outside_data() {
+            node_log::mark(&self.log, LOST_FILE)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn latest_unnamed(&self) -> Vec<(String, Vec<u8>)> {
         let texts = unnamed_logs(&self.log)
             .into_iter()

@@ -14,6 +14,8 @@ pub const UNFINISHED: &str = " [unfinished line]";
 pub const LOST_FILE: Marker = Marker::LeftOut(0);
 
 const COPIES: &str = "logs";
+/// The folder among the copies for files that have an absolute name.
+const ROOT: &str = "_root";
 pub(super) const UNREAD: &str = "unread-logs.txt";
 pub(super) const UNSEARCHED: &str = "unsearched-logs.txt";
 /// The most of an unfinished line of the output that is repeated.
@@ -30,7 +32,11 @@ pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
             if path.is_dir() {
                 folders.push(path);
             } else if let Ok(name) = path.strip_prefix(&root) {
-                copies.push((name.display().to_string(), path));
+                let name = match name.strip_prefix(ROOT) {
+                    Ok(absolute) => format!("/{}", absolute.display()),
+                    Err(_) => name.display().to_string(),
+                };
+                copies.push((name, path));
             }
         }
     }
@@ -42,6 +48,13 @@ pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
 pub fn naming_advice(name: &str) -> String {
     format!(
         r#"if that file is a log, add logs = ["{name}"] to the application file; if it is data, add logs = ["!{name}"]"#
+    )
+}
+
+/// Why the unnamed file `name` proves no absence, if its copy has [`LOST_FILE`].
+pub fn lost_end_reason(name: &str) -> String {
+    format!(
+        r#"the end of its file {name} could not be read; a pod keeps only its data folder, so write the file there, or ignore it with logs = ["!{name}"]"#
     )
 }
 
@@ -79,6 +92,9 @@ pub(super) fn append_copy(log: &Path, name: &Path, text: &[u8]) -> io::Result<()
     // GitHub refuses to upload a file with one of these in its path.
     let is_refused = |c: char| c.is_control() || "\":<>|*?\\".contains(c);
     let mut path = log.with_file_name(COPIES);
+    if name.is_absolute() {
+        path.push(ROOT);
+    }
     for part in name.components() {
         if let Component::Normal(part) = part {
             path.push(part.to_string_lossy().replace(is_refused, "_"));

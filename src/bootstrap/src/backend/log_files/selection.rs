@@ -65,6 +65,21 @@ impl Selection {
         self.may_accept(&file.path) && (is_spelt_out || file.is_text())
     }
 
+    /// Whether a pattern such as `!data/**` ignores all files below `folder`.
+    pub(super) fn ignores_folder(&self, folder: &Path) -> bool {
+        self.ignored.iter().any(|it| it.path == folder.join("**"))
+    }
+
+    pub(super) fn is_in_data(&self, path: &Path) -> bool {
+        self.searched
+            .as_ref()
+            .is_some_and(|data| path.starts_with(data))
+    }
+
+    pub(super) fn has_names_outside_data(&self) -> bool {
+        self.named.iter().any(|it| !self.is_in_data(&it.path))
+    }
+
     pub(super) fn has_names(&self) -> bool {
         !self.named.is_empty()
     }
