@@ -136,7 +136,7 @@ fn steps_do_not_sleep_or_poll() {
     let has_timers = [
         "steps/src/harness",
         "src/sessions/src/kv/client.rs",
-        "src/sessions/src/kv/queues.rs",
+        "src/sessions/src/kv/models/queues/drain.rs",
     ];
     for file in
         rust_files(&folders).filter(|file| !has_timers.iter().any(|it| file.starts_with(it)))

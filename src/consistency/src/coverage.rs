@@ -35,7 +35,7 @@ pub struct Counts {
 
 /// The answers that a claim about a history needs in the end. It is stored with the history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Claim {
+pub(crate) struct Needed {
     since_us: u64,
     healthy: Vec<String>,
 }
@@ -133,7 +133,7 @@ impl History {
     /// Stores the arguments of [`History::gap`] with which a claim is judged.
     pub fn set_claim(&mut self, since_us: u64, healthy: &[&str]) {
         let healthy = healthy.iter().map(|it| (*it).to_owned()).collect();
-        self.claim = Some(Claim { since_us, healthy });
+        self.claim = Some(Needed { since_us, healthy });
     }
 
     /// Stores whether a claim has asked `node` in vain, which its operations may not show.
@@ -176,7 +176,7 @@ impl History {
     }
 
     fn gap_of_claim(&self) -> Option<Gap> {
-        if let Some(Claim { since_us, healthy }) = &self.claim {
+        if let Some(Needed { since_us, healthy }) = &self.claim {
             let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
             return self.gap(*since_us, &healthy);
         }

@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use crate::{
     Action, ClientKind, FaultSpan, History, Isolation, ListAction, OPERATIONS_MAX, Operation,
-    Outcome, coverage::Claim, history::Entry,
+    Outcome, coverage::Needed, history::Entry,
 };
 
 /// The latest version of the text form, which is in its header.
@@ -38,7 +38,7 @@ struct Header {
     /// The number of further lines, so that a file that was cut off cannot pass.
     lines: usize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    claim: Option<Claim>,
+    claim: Option<Needed>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     silent: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -6,8 +6,8 @@ use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
 use crate::{
-    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Claim, linearizable::search::Cache,
-    transactions::Transactions,
+    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Needed,
+    linearizable::search::Cache, transactions::Transactions,
 };
 
 /// The size limit of a history.
@@ -29,7 +29,7 @@ pub struct History {
     /// The last reads of each key, list or log. They may be stale, so no order is required of them.
     pub(crate) final_reads: Vec<Operation>,
     /// What the last claim about it required.
-    pub(crate) claim: Option<Claim>,
+    pub(crate) claim: Option<Needed>,
     /// The nodes that were asked in vain, at a checkpoint or for their final reads.
     pub(crate) silent: BTreeSet<String>,
     /// The isolation that was last claimed of its transactions.

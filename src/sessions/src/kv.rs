@@ -1,28 +1,29 @@
 //! Replicated key-value applications: the port, the observed replicas, clients, and the checks of their history.
 
 pub(crate) mod checkpoint;
+mod claims;
 mod client;
 mod clients;
 mod file;
-mod finals;
+mod final_reads;
 pub(crate) mod findings;
-pub(crate) mod haste;
-mod judge;
-mod lists;
+mod history;
+mod models;
 mod observer;
-mod patience;
 mod port;
 mod preflight;
 pub(crate) mod probe;
-mod queues;
 mod recorder;
+mod retry;
 mod session;
 mod single;
-mod verify;
+mod store;
+pub(crate) mod trial;
 mod view;
 mod voters;
-mod work;
 mod writer;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use file::FileKv;
 pub use observer::ReplicaObserver;
@@ -46,3 +47,8 @@ pub mod consistency {
 pub use crate::legacy::{
     KvRefusal, ReplicaObservation, ReplicaPredicate, ReplicaWatch, WaitFailure,
 };
+
+/// A panic fails its scenario anyway, and the report still needs the value.
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

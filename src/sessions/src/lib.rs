@@ -40,8 +40,8 @@ pub mod __private {
     pub use crate::kv::{
         checkpoint::settle,
         findings::{too_few_successes, wrong_read},
-        haste::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
         probe::spread_probe,
+        trial::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
     };
     pub use crate::waiter::failed_wait;
 }

@@ -3,6 +3,7 @@
 use std::{fmt, time::Duration};
 
 use quick_async_trait::async_trait;
+use trellis_sessions::__private::words_of;
 
 use crate::{
     Context, Expectation, Plan, StepResult, Workload,
@@ -63,12 +64,7 @@ impl Clients {
 
 impl fmt::Display for Clients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shared = match self.kind {
-            ClientKind::Transactions => "lists",
-            ClientKind::Logs => "logs",
-            ClientKind::Queues => "queues",
-            _ => "keys",
-        };
+        let (_, shared) = words_of(self.kind);
         write!(f, "{} clients on {} {shared}", self.count, self.keys)
     }
 }

@@ -2,45 +2,33 @@
 //!
 //! A failure here counts only in the end, and only if the nodes cannot be asked then.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeSet;
 
 use trellis_clock::timeout;
 use trellis_consistency::Gap;
 use trellis_domain::NodeName;
 use trellis_runtime::{__private::Excuses, FaultPeriod};
 
-use super::KvSession;
+use super::{KvSession, locked};
 use crate::{StepError, StepResult};
 
 /// What checkpoints have waited for in vain.
 #[derive(Default)]
-pub(super) struct Unsettled(Mutex<State>);
-
-#[derive(Default)]
-struct State {
+pub(super) struct Unsettled {
     /// The failure of the writer, and the number of acknowledgements by then.
     writer: Option<(StepError, u64)>,
     silent: BTreeSet<NodeName>,
 }
 
-impl Unsettled {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Waits for what the end of the scenario would ask of the writer and the clients.
 pub async fn settle(kv: &KvSession) {
-    if !kv.has_majority() {
+    if !kv.store.has_majority() {
         return;
     }
     let (written, silent) = tokio::join!(kv.confirm_writer_works(), kv.await_answers());
-    let mut state = kv.unsettled.state();
+    let mut state = locked(&kv.unsettled);
     state.writer = written.err().map(|error| (error, kv.acknowledgements()));
-    let asked = kv.healthy_nodes();
+    let asked = kv.store.healthy_nodes();
     state.silent.retain(|it| !asked.contains(it));
     state.silent.extend(silent);
 }
@@ -48,7 +36,7 @@ pub async fn settle(kv: &KvSession) {
 impl KvSession {
     /// Fails if the writer did not work at the last checkpoint, nor since.
     pub(super) fn confirm_writer_worked(&self) -> StepResult {
-        match &self.unsettled.state().writer {
+        match &locked(&self.unsettled).writer {
             Some((error, count)) if *count == self.acknowledgements() => Err(error.clone()),
             _ => Ok(()),
         }
@@ -56,10 +44,10 @@ impl KvSession {
 
     /// A node that did not answer the clients before its fault.
     pub(super) fn unsettled_gap(&self) -> Option<Gap> {
-        let healthy = self.healthy_nodes();
-        let state = self.unsettled.state();
+        let healthy = self.store.healthy_nodes();
+        let state = locked(&self.unsettled);
         let node = state.silent.iter().find(|it| !healthy.contains(it))?;
-        self.recorder.history().set_silent(node.as_str(), true);
+        self.store.history().set_silent(node.as_str(), true);
         Some(Gap::SilentNode(node.to_string()))
     }
 
@@ -71,8 +59,8 @@ impl KvSession {
         let view = self.cluster().timeline().view();
         let since_us = view.last_changed().map_or(0, FaultPeriod::changed_us);
         let silent = || {
-            let mut nodes = self.healthy_nodes();
-            let history = self.recorder.history();
+            let mut nodes = self.store.healthy_nodes();
+            let history = self.store.history();
             let counts = history.counts_since(since_us);
             nodes.retain(|node| {
                 counts
@@ -83,7 +71,7 @@ impl KvSession {
         };
         let answered = async {
             while !silent().is_empty() {
-                self.await_leader().await;
+                self.store.await_leader().await;
             }
         };
         let _ = timeout(Excuses(&view).failover().saturating_mul(2), answered).await;

@@ -1,20 +1,19 @@
 //! One client of a history: it stays with one node, and sends one operation after the other.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use fastrand::Rng;
 use tokio_util::sync::CancellationToken;
 use trellis_clock::sleep;
-use trellis_consistency::{Action, ListAction, OPERATIONS_MAX};
+use trellis_consistency::{ClientKind, OPERATIONS_MAX};
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 
 use super::{
-    KvError, KvSession, Read, ReplicatedKv,
-    work::{Generator, Work},
+    KvError, KvSession, ReplicatedKv,
+    models::{ClientModel, Generator, RETRY_AFTER, generator_of},
+    port::perform,
 };
 use crate::{StepError, StepResult};
-
-/// The pause after an error, so that a node that refuses at once does not fill the history.
-pub(super) const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 pub(super) struct Client {
     pub(super) session: KvSession,
@@ -23,7 +22,8 @@ pub(super) struct Client {
     pub(super) node: NodeName,
     /// Whether it outwaits pauses of its node. Some writes are lost only if their client is still there for the late acknowledgement.
     pub(super) is_patient: bool,
-    pub(super) work: Work,
+    pub(super) kind: ClientKind,
+    pub(super) model: Arc<dyn ClientModel>,
     pub(super) stop: CancellationToken,
 }
 
@@ -40,7 +40,8 @@ impl Client {
     pub(super) async fn run(&self) -> StepResult {
         let own = self.session.port().for_client();
         let port = own.as_deref().unwrap_or(self.session.port());
-        let mut generator = self.work.generator(&self.session, self.number);
+        let mut generator = generator_of(&*self.model, self.number);
+        let mut random = Rng::with_seed(self.number.unwrap_or(0).into());
         if let Ok(node) = self.session.cluster().node(&self.node)
             && node.state.is_running()
         {
@@ -49,22 +50,28 @@ impl Client {
         }
         self.session.clients.connected.send_modify(|it| *it += 1);
         while !self.stop.is_cancelled() {
-            let operated = self.operate(port, &mut *generator).await;
+            let operated = self.operate(port, &mut *generator, &mut random).await;
             operated.map_err(|error| error.within(self.name()))?;
         }
         Ok(())
     }
 
     async fn connect(&self, port: &dyn ReplicatedKv, node: &NodeHandle) -> Result<(), KvError> {
-        let connected = port.connect(node, self.work.kind());
+        let connected = port.connect(node, self.kind);
         self.stop
             .run_until_cancelled(connected)
             .await
             .unwrap_or(Ok(()))
     }
 
-    async fn operate(&self, port: &dyn ReplicatedKv, generator: &mut dyn Generator) -> StepResult {
-        let (recorder, clients) = (&self.session.recorder, &self.session.clients);
+    async fn operate(
+        &self,
+        port: &dyn ReplicatedKv,
+        generator: &mut dyn Generator,
+        random: &mut Rng,
+    ) -> StepResult {
+        let recorder = &self.session.store.recorder;
+        let clients = &self.session.clients;
         if recorder.history().len() >= OPERATIONS_MAX {
             return Err(StepError::mistake(format!(
                 "the history has reached its limit of {OPERATIONS_MAX} operations; use fewer clients or a shorter time"
@@ -83,7 +90,7 @@ impl Client {
         }
         // A start takes time, in which the node may have changed.
         let node = self.session.cluster().node(&self.node)?;
-        let (key, action) = generator.next();
+        let (key, action) = generator.next(&self.session.store, random);
         let pending = recorder.begin(self.number, &node, &key, action.clone());
         let result = if node.state.is_down() {
             // Its address may belong to another program by now.
@@ -145,53 +152,4 @@ impl Client {
         }
         limit
     }
-}
-
-/// Returns `action` with its results; none for a swap that has found another value.
-pub(super) async fn perform(
-    port: &dyn ReplicatedKv,
-    node: &NodeHandle,
-    key: &str,
-    action: &Action,
-) -> Result<Option<Action>, KvError> {
-    let mut done = action.clone();
-    match &mut done {
-        Action::Write { value } => port.put(node, key, value).await?,
-        Action::Read { value } => {
-            *value = port
-                .get(node, key, Read::Linearizable)
-                .await?
-                .map(Into::into);
-        }
-        Action::Cas { old, value } => {
-            let is_swapped = port.swap(node, key, old, value).await?;
-            return Ok(is_swapped.then_some(done));
-        }
-        Action::Transaction { ops } => {
-            let lists = port.transact(node, ops).await?;
-            if lists.len() != ops.len() {
-                let (found, expected) = (lists.len(), ops.len());
-                let text = format!("the port gave {found} results for {expected} operations");
-                return Err(KvError::Client(text));
-            }
-            for (op, list) in ops.iter_mut().zip(lists) {
-                if let ListAction::Read { value, .. } = op {
-                    *value = list.into_iter().map(Into::into).collect();
-                }
-            }
-        }
-        Action::Send { value, offset } => {
-            *offset = port.send_to_log(node, key, value).await?;
-        }
-        Action::Poll { after, messages } => {
-            let polled = port.poll_messages(node, key, after.as_ref()).await?;
-            *messages = polled.into_iter().map(|(at, it)| (at, it.into())).collect();
-        }
-        Action::Enqueue { value } => port.enqueue_message(node, key, value).await?,
-        Action::Dequeue { value } => {
-            *value = port.dequeue_message(node, key).await?.map(Into::into);
-        }
-        _ => unreachable!("no generator makes other actions"),
-    }
-    Ok(Some(done))
 }

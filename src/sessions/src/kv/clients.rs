@@ -2,10 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -13,12 +10,18 @@ use futures::FutureExt as _;
 use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::{Instant, timeout};
-use trellis_consistency::ClientKind;
+use trellis_consistency::{__private::words_of, ClientKind};
 use trellis_domain::{Evidence, NodeName};
-use trellis_runtime::__private::{Excuses, Symptom};
 use trellis_settings::Limit;
 
-use super::{KvError, KvSession, client::Client, findings::too_few_successes, work::Work};
+use super::{
+    KvError, KvSession,
+    client::Client,
+    findings::too_few_successes,
+    locked,
+    models::{ClientModel, Keys, model_of},
+    preflight::preflight,
+};
 use crate::{
     Needs, StepError, StepResult,
     error::{background_failure, fail_in_background},
@@ -32,7 +35,6 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(3);
 pub(super) struct Clients {
     state: Mutex<State>,
     successes: watch::Sender<Successes>,
-    values: AtomicU64,
     /// The number of clients that have connected, or failed to, since the last start.
     pub(super) connected: watch::Sender<usize>,
 }
@@ -59,7 +61,8 @@ struct Layout {
     clients: usize,
     /// The number of nodes that share these clients. Each later one gets clients of its own.
     nodes: usize,
-    work: Work,
+    kind: ClientKind,
+    model: Arc<dyn ClientModel>,
 }
 
 impl Layout {
@@ -82,15 +85,6 @@ impl Layout {
 impl Clients {
     pub(super) fn give_up_after(&self) -> Duration {
         self.state().give_up_after.unwrap_or(GIVE_UP_AFTER)
-    }
-
-    /// A number that no other write has.
-    pub(super) fn next_value(&self) -> String {
-        (self.values.fetch_add(1, Ordering::Relaxed) + 1).to_string()
-    }
-
-    pub(super) fn values_used(&self) -> u64 {
-        self.values.load(Ordering::Relaxed)
     }
 
     /// Counts an answer.
@@ -129,7 +123,7 @@ impl Clients {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.state)
     }
 }
 
@@ -178,28 +172,29 @@ impl KvSession {
         if self.clients.state().running.is_some() {
             return Err(StepError::mistake("clients are running already"));
         }
-        let nodes = self.members().len().max(1);
+        let nodes = self.store.members().len().max(1);
         if clients < nodes {
             return Err(StepError::mistake(format!(
                 "each of the {nodes} nodes needs a client; use at least {nodes} clients"
             )));
         }
-        let work = Work::new(self, kind, keys);
-        self.preflight(&work).await?;
+        let model = model_of(&self.store, kind, keys);
+        self.store.connect(kind).await?;
+        preflight(&self.store, &*model).await?;
         self.clients.state().layout = Some(Layout {
             clients,
             nodes,
-            work,
+            kind,
+            model,
         });
         self.clients.connected.send_replace(0);
         self.resume_clients()?;
         // A fault of the next step must not come before their drivers have started.
-        let (stop, mut connected) = (self.require_running()?, self.clients.connected.subscribe());
+        let stop = self.require_running()?;
+        let mut connected = self.clients.connected.subscribe();
         let all = async { drop(connected.wait_for(|count| *count >= clients + nodes).await) };
-        self.waiter()
-            .interruptible(stop.run_until_cancelled(all))
-            .await?;
-        Ok(())
+        let started = stop.run_until_cancelled(all);
+        self.store.waiter.interruptible(started).await.map(drop)
     }
 
     /// Sets how long clients wait for an answer. The first client of each node, and the one that only writes, wait longer while that node is paused.
@@ -212,22 +207,20 @@ impl KvSession {
         self.clients.state().layout.is_some()
     }
 
-    /// The kind of the clients; that of keys if there were none.
-    pub(super) fn client_kind(&self) -> ClientKind {
-        let state = self.clients.state();
-        let layout = state.layout.as_ref();
-        layout.map_or(ClientKind::Keys, |it| it.work.kind())
+    /// The model of the clients. Without clients, steps can only have written keys.
+    pub(super) fn model(&self) -> Arc<dyn ClientModel> {
+        match &self.clients.state().layout {
+            Some(layout) => Arc::clone(&layout.model),
+            None => Arc::new(Keys::default()),
+        }
     }
 
     /// Fails unless there were clients, and of this kind.
     pub(super) fn require_kind(&self, kind: ClientKind) -> StepResult {
-        let doing = match self.client_kind() {
-            _ if !self.had_clients() => return Err(no_clients()),
-            own if own == kind => return Ok(()),
-            ClientKind::Transactions => "run transactions",
-            ClientKind::Logs => "use logs",
-            ClientKind::Queues => "use queues",
-            _ => "use single keys",
+        let (doing, _) = match &self.clients.state().layout {
+            None => return Err(no_clients()),
+            Some(layout) if layout.kind == kind => return Ok(()),
+            Some(layout) => words_of(layout.kind),
         };
         Err(StepError::mistake(format!(
             "the clients of this cluster {doing}; other clients need a scenario of their own"
@@ -241,8 +234,9 @@ impl KvSession {
         if state.running.is_some() {
             return Ok(());
         }
-        let (stop, tracker) = (CancellationToken::new(), TaskTracker::new());
-        self.recorder.clients_started();
+        let stop = CancellationToken::new();
+        let tracker = TaskTracker::new();
+        self.store.recorder.clients_started();
         let serve = self
             .clone()
             .serve_members(layout, stop.clone(), tracker.clone());
@@ -258,7 +252,7 @@ impl KvSession {
         let mut changes = self.cluster().timeline().watch();
         let mut served = 0;
         loop {
-            for (index, node) in self.members().iter().enumerate().skip(served) {
+            for (index, node) in self.store.members().iter().enumerate().skip(served) {
                 let numbers = layout.numbers(index).into_iter().map(Some);
                 for (number, turn) in numbers.chain([None]).zip(0_usize..) {
                     let client = Client {
@@ -266,7 +260,8 @@ impl KvSession {
                         number,
                         node: node.clone(),
                         is_patient: turn == 0 || number.is_none(),
-                        work: layout.work.clone(),
+                        kind: layout.kind,
+                        model: Arc::clone(&layout.model),
                         stop: stop.clone(),
                     };
                     let name = client.name();
@@ -280,21 +275,12 @@ impl KvSession {
         }
     }
 
-    /// The members that hold keys, in the order in which they joined.
-    fn members(&self) -> Vec<NodeName> {
-        let view = self.cluster().timeline().view();
-        let nodes = view
-            .members()
-            .filter_map(|it| self.cluster().node(&it.name).ok());
-        let replicas = nodes.filter(|it| self.port().is_replica(it));
-        replicas.map(|it| it.name().clone()).collect()
-    }
-
     /// Stops the clients, if any run. Each finishes its operation within its time limit, since a node may log a client that hangs up.
     pub async fn stop_clients(&self) {
-        let running = self.clients.state().running.take();
+        // The recorder learns of it under the lock, so that no start can come between.
+        let note_stop = |_: &_| self.store.recorder.clients_stopped();
+        let running = self.clients.state().running.take().inspect(note_stop);
         if let Some((stop, tracker)) = running {
-            self.recorder.clients_stopped();
             stop.cancel();
             tracker.close();
             tracker.wait().await;
@@ -307,13 +293,12 @@ impl KvSession {
     /// No running clients, a failed scenario, or an interruption.
     pub async fn let_clients_work(&self, duration: Duration) -> StepResult {
         let stop = self.require_running()?;
-        let (goal, seen) = (format!("the end of {duration:?}"), || self.progress());
-        let ended = timeout(duration, stop.cancelled());
-        match self
-            .waiter()
-            .watched(Needs::Nothing, &goal, duration, seen, ended)
-            .await?
-        {
+        let goal = format!("the end of {duration:?}");
+        let seen = || self.progress();
+        let waiter = &self.store.waiter;
+        let stopped = timeout(duration, stop.cancelled());
+        let ended = waiter.watched(Needs::Nothing, &goal, duration, seen, stopped);
+        match ended.await? {
             Ok(()) => {
                 Err(background_failure(self.cluster().journal())
                     .unwrap_or_else(StepError::interrupted))
@@ -328,9 +313,10 @@ impl KvSession {
     /// No running clients, or too few successes in time.
     pub async fn confirm_operations(&self, count: u64, within: Duration) -> StepResult<Evidence> {
         self.require_running()?;
-        let (began, since_us) = (Instant::now(), self.recorder.now_us());
+        let began = Instant::now();
+        let since_us = self.store.recorder.now_us();
         let evidence = || {
-            let history = self.recorder.history();
+            let history = self.store.history();
             let answers = history.answers_since(since_us).into_iter();
             Evidence::of_answers(
                 answers.map(|(node, it)| (node, it.successes())),
@@ -349,15 +335,14 @@ impl KvSession {
                 self.clients.reach(target).await;
             }
         };
-        let (goal, seen) = (format!("{count} more operations to succeed"), || {
+        let goal = format!("{count} more operations to succeed");
+        let seen = || {
             let done = evidence().as_ref().map_or(0, Evidence::samples);
             format!("{done} of them; {}", self.progress())
-        });
-        let (waiter, wait) = (self.waiter(), timeout(within, wait));
-        match waiter
-            .watched(Needs::AnyNode, &goal, within, seen, wait)
-            .await?
-        {
+        };
+        let waiter = &self.store.waiter;
+        let ended = waiter.watched(Needs::AnyNode, &goal, within, seen, timeout(within, wait));
+        match ended.await? {
             Ok(evidence) => Ok(self.cluster().with_left_out(evidence?)),
             Err(_) => Err(too_few_successes(
                 self,
@@ -365,19 +350,6 @@ impl KvSession {
                 format!("waited {within:?} for {goal}; last seen: {}", seen()),
             )),
         }
-    }
-
-    /// The members with clients that have no excuse to fail them.
-    pub(super) fn healthy_nodes(&self) -> Vec<NodeName> {
-        let (mut nodes, view) = (self.members(), self.cluster().timeline().view());
-        nodes.retain(|node| Excuses(&view).of(node, Symptom::Failure).is_none());
-        nodes
-    }
-
-    /// Whether the faults leave a majority of all members, and of those that hold keys.
-    pub(super) fn has_majority(&self) -> bool {
-        let view = self.cluster().timeline().view();
-        Excuses(&view).leave_majority() && Excuses(&view).leave_majority_of(&self.members())
     }
 
     /// The number of successes, and the last error of each node.
@@ -394,15 +366,13 @@ impl KvSession {
 
     /// Returns the token that a client cancels if it cannot go on.
     pub(super) fn require_running(&self) -> StepResult<CancellationToken> {
-        match &*self.clients.state() {
-            State { layout: None, .. } => Err(no_clients()),
-            State { running: None, .. } => Err(StepError::mistake(
+        let state = self.clients.state();
+        match &state.running {
+            Some((stop, _)) => Ok(stop.clone()),
+            None if state.layout.is_none() => Err(no_clients()),
+            None => Err(StepError::mistake(
                 "the clients were stopped by the check of their history; start them again",
             )),
-            State {
-                running: Some((stop, _)),
-                ..
-            } => Ok(stop.clone()),
         }
     }
 }
@@ -433,7 +403,8 @@ mod tests {
         let layout = Layout {
             clients: 3,
             nodes: 2,
-            work: Work::Keys([].into()),
+            kind: ClientKind::Keys,
+            model: Arc::new(Keys::default()),
         };
         let numbers = [0, 1, 2, 3].map(|index| layout.numbers(index));
         assert_eq!(numbers, [vec![1, 3], vec![2], vec![4, 5], vec![6, 7]]);

@@ -1,10 +1,10 @@
 //! Turns what a checker has found into a [`Finding`], and into the error that shows it.
 
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 
 use trellis_apps::__private::{doubt_of_write, unknown_since};
 use trellis_clock::Instant;
-use trellis_consistency::{Action, IsolationReport, Losses, Operation, Outcome, Violation};
+use trellis_consistency::{__private::Found, Action, Losses, Operation, Outcome};
 use trellis_domain::NodeHandle;
 use trellis_report::Finding;
 
@@ -14,53 +14,15 @@ use crate::{StepError, StepResult};
 /// The most lost writes whose times a finding has.
 const MARKED_MAX: usize = 200;
 
-/// What a checker has found.
-pub(super) enum Found {
-    Losses(Losses),
-    Violation(Violation),
-    /// With at least one violation.
-    Isolation(IsolationReport),
-}
-
-impl Found {
-    fn first(&self) -> &Violation {
-        match self {
-            Self::Losses(losses) => &losses.first,
-            Self::Violation(violation) => violation,
-            Self::Isolation(report) => &report.violations[0],
-        }
-    }
-
-    fn text(&self) -> &dyn fmt::Display {
-        match self {
-            Self::Losses(it) => it,
-            Self::Violation(it) => it,
-            Self::Isolation(it) => it,
-        }
-    }
-}
-
 impl KvSession {
-    /// Records what was `found`, and fails with it, if anything was.
-    pub(super) fn refuse(&self, found: impl IntoIterator<Item = Found>) -> StepResult {
-        match &Vec::from_iter(found)[..] {
-            [] => Ok(()),
-            [first, others @ ..] => Err(self.failure(first, others, None)),
-        }
-    }
-
-    /// The error for `first`. Any `losses` that came with it are only counted.
-    pub(super) fn failure(
-        &self,
-        first: &Found,
-        others: &[Found],
-        losses: Option<&Losses>,
-    ) -> StepError {
-        self.recorder.record(first.first());
-        let mut text = format!("{:#}", first.text());
+    /// Records what was `found`, and returns its error. Any further `losses` are only counted.
+    pub(super) fn failure(&self, found: &[Found], losses: Option<&Losses>) -> StepError {
+        let (first, others) = found.split_first().expect("a failure has a finding");
+        self.store.recorder.record(first.first());
+        let mut text = format!("{first:#}");
         for other in others {
-            self.recorder.record(other.first());
-            let _ = write!(text, "\n{}", other.text());
+            self.store.recorder.record(other.first());
+            let _ = write!(text, "\n{other}");
         }
         let (headline, details) = text.split_once('\n').unwrap_or((&text, ""));
         let operations = &first.first().operations;
@@ -112,7 +74,7 @@ impl KvSession {
                 .map(|it| it.answerer().to_owned()),
         );
         finding.operations = operations.iter().map(record_of).collect();
-        finding.leaders = self.recorder.leaders(begin_us, end_us);
+        finding.leaders = self.store.recorder.leaders(begin_us, end_us);
         finding
     }
 
@@ -156,10 +118,10 @@ pub fn wrong_read(
 ) -> StepError {
     let is_write =
         |it: &Operation| it.key == key && it.outcome == Outcome::Ok && !it.action.is_read();
-    let Some(write) = kv.recorder.history().operations().filter(is_write).last() else {
+    let Some(write) = kv.store.history().operations().filter(is_write).last() else {
         return StepError::violation(headline);
     };
-    let now_us = kv.recorder.now_us();
+    let now_us = kv.store.recorder.now_us();
     let read = Operation::new(
         node.name().as_str(),
         key,

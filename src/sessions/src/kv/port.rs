@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use thiserror::Error;
-use trellis_consistency::{ClientKind, ListAction, Offset};
+use trellis_consistency::{Action, ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
 use trellis_runtime::Cluster;
@@ -78,10 +78,11 @@ pub enum KvFeature {
 impl From<ClientKind> for KvFeature {
     fn from(kind: ClientKind) -> Self {
         match kind {
+            ClientKind::Keys => Self::Keys,
             ClientKind::Transactions => Self::Transactions,
             ClientKind::Logs => Self::Logs,
             ClientKind::Queues => Self::Queues,
-            _ => Self::Keys,
+            _ => unreachable!("{kind:?} has no feature"),
         }
     }
 }
@@ -308,6 +309,55 @@ pub trait ReplicatedKv: Send + Sync + 'static {
 
     /// Replaces the voters, through `leader`.
     async fn set_voters(&self, leader: &NodeHandle, voters: &[NodeHandle]) -> Result<(), KvError>;
+}
+
+/// Returns `action` with its results; none for a swap that has found another value.
+pub(super) async fn perform(
+    port: &dyn ReplicatedKv,
+    node: &NodeHandle,
+    key: &str,
+    action: &Action,
+) -> Result<Option<Action>, KvError> {
+    let mut done = action.clone();
+    match &mut done {
+        Action::Write { value } => port.put(node, key, value).await?,
+        Action::Delete => port.delete_key(node, key).await?,
+        Action::Read { value } => {
+            let found = port.get(node, key, Read::Linearizable).await?;
+            *value = found.map(Into::into);
+        }
+        Action::Cas { old, value } => {
+            let is_swapped = port.swap(node, key, old, value).await?;
+            return Ok(is_swapped.then_some(done));
+        }
+        Action::Transaction { ops } => {
+            let lists = port.transact(node, ops).await?;
+            if lists.len() != ops.len() {
+                let found = lists.len();
+                let expected = ops.len();
+                let text = format!("the port gave {found} results for {expected} operations");
+                return Err(KvError::Client(text));
+            }
+            for (op, list) in ops.iter_mut().zip(lists) {
+                if let ListAction::Read { value, .. } = op {
+                    *value = list.into_iter().map(Into::into).collect();
+                }
+            }
+        }
+        Action::Send { value, offset } => {
+            *offset = port.send_to_log(node, key, value).await?;
+        }
+        Action::Poll { after, messages } => {
+            let polled = port.poll_messages(node, key, after.as_ref()).await?;
+            *messages = polled.into_iter().map(|(at, it)| (at, it.into())).collect();
+        }
+        Action::Enqueue { value } => port.enqueue_message(node, key, value).await?,
+        Action::Dequeue { value } => {
+            *value = port.dequeue_message(node, key).await?.map(Into::into);
+        }
+        _ => unreachable!("the port has no method for {action:?}"),
+    }
+    Ok(Some(done))
 }
 
 fn not_implemented(method: &str) -> KvError {

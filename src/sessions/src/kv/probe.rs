@@ -1,15 +1,11 @@
 //! The evidence that a missing key needs. A misspelt read also finds nothing, so the same read must have given a value.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Mutex, time::Duration};
 
 use trellis_clock::timeout;
-use trellis_domain::{NodeHandle, NodeName};
+use trellis_domain::NodeHandle;
 
-use super::{KvSession, Read};
+use super::{ClientKind, KvSession, Read, locked, store::Store};
 use crate::{Needs, StepError, StepResult};
 
 /// It is in no history, so no claim depends on which nodes have it.
@@ -19,56 +15,41 @@ const PROBE_VALUE: &str = "probe";
 const READ_WITHIN: Duration = Duration::from_secs(15);
 const GOAL: &str = "a probe key to be written and read back";
 
-/// The nodes that have given a value, each with whether that read was local.
-#[derive(Default)]
-pub(super) struct WorkingReads(Mutex<BTreeSet<(NodeName, bool)>>);
-
-impl WorkingReads {
-    pub(super) fn insert(&self, node: &NodeHandle, read: Read) {
-        self.all().insert(Self::entry(node, read));
-    }
-
-    fn contains(&self, node: &NodeHandle, read: Read) -> bool {
-        self.all().contains(&Self::entry(node, read))
-    }
-
-    fn entry(node: &NodeHandle, read: Read) -> (NodeName, bool) {
-        (node.name().clone(), read == Read::Local)
-    }
-
-    fn all(&self) -> MutexGuard<'_, BTreeSet<(NodeName, bool)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Gives the nodes the probe key before a fault keeps it from them, for a later claim that a key is missing.
 ///
 /// With `if_all_deleted`, that claim is about all written keys, and needs no probe while one of them has a value.
 pub async fn spread_probe(kv: &KvSession, if_all_deleted: bool) {
+    let store = &kv.store;
     let is_needed = {
-        let history = kv.recorder.history();
+        let history = store.history();
         !if_all_deleted
             || history.acknowledged().next().is_none() && history.changed_keys().next().is_some()
     };
-    if !is_needed || !kv.may_probe() {
+    if !is_needed || !store.may_probe() {
         return;
     }
-    let healthy = kv.healthy_nodes();
-    let mut nodes = kv.running();
+    let healthy = store.healthy_nodes();
+    let mut nodes = store.running();
     nodes.retain(|it| healthy.contains(it.name()));
-    let key = kv.own_name(PROBE_KEY.to_owned());
+    let key = store.own_name(PROBE_KEY.to_owned());
     for node in &nodes {
         // The claim reports a node that cannot read it.
-        if kv.port().get(node, &key, Read::Local).await == Ok(None) {
-            drop(kv.probe(node, Read::Local).await);
+        if store.port.get(node, &key, Read::Local).await == Ok(None) {
+            drop(store.probe(node, Read::Local).await);
         }
     }
 }
 
-impl KvSession {
+impl Store {
+    pub(super) fn note_working_read(&self, node: &NodeHandle, read: Read) {
+        if !self.is_working_read(node, read) {
+            locked(&self.working_reads).push((node.name().clone(), read));
+        }
+    }
+
     /// Fails unless `read` has given a value on `node`, earlier or for a key that is written now.
     pub(super) async fn require_working_read(&self, node: &NodeHandle, read: Read) -> StepResult {
-        if self.working_reads.contains(node, read) {
+        if self.is_working_read(node, read) {
             return Ok(());
         }
         let context = format!(
@@ -76,12 +57,16 @@ impl KvSession {
         );
         let probed = self.probe(node, read).await;
         probed.map_err(|error| error.within(context))?;
-        self.working_reads.insert(node, read);
+        self.note_working_read(node, read);
         Ok(())
     }
 
+    fn is_working_read(&self, node: &NodeHandle, read: Read) -> bool {
+        locked(&self.working_reads).contains(&(node.name().clone(), read))
+    }
+
     fn may_probe(&self) -> bool {
-        !self.has_borrowed_nodes() || self.recorder.history().changed_keys().next().is_some()
+        !self.has_borrowed_nodes() || self.history().changed_keys().next().is_some()
     }
 
     /// Writes a key and reads it, until `node` has it.
@@ -90,32 +75,32 @@ impl KvSession {
             let text = "Trellis writes no key of its own to borrowed nodes";
             return Err(StepError::inconclusive(text));
         }
-        self.connect().await?;
-        let (key, last) = (self.own_name(PROBE_KEY.to_owned()), Mutex::new(None));
-        let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
+        self.connect(ClientKind::Keys).await?;
+        let key = self.own_name(PROBE_KEY.to_owned());
+        let last = Mutex::new("no answer".to_owned());
         let tries = timeout(READ_WITHIN, async {
             // It may have got the key before a fault, during which a write would hang.
-            if let Ok(Some(_)) = self.port().get(node, &key, read).await {
+            if let Ok(Some(_)) = self.port.get(node, &key, read).await {
                 return;
             }
             for turn in 0.. {
                 let written = match self.leader_or(turn) {
-                    Some(node) => self.port().put(&node, &key, PROBE_VALUE).await.err(),
+                    Some(node) => self.port.put(&node, &key, PROBE_VALUE).await.err(),
                     None => None,
                 };
 
-                let problem = match (self.port().get(node, &key, read).await, &written) {
+                let problem = match (self.port.get(node, &key, read).await, &written) {
                     (Ok(Some(_)), _) => return,
                     (Ok(None), None) => format!("{key} reads nothing on {node}"),
                     (Ok(None), Some(error)) => format!("its write failed: {error}"),
                     (Err(error), _) => format!("{node}: {error}"),
                 };
-                *last() = Some(problem);
+                *locked(&last) = problem;
                 self.await_leader().await;
             }
         });
-        let seen = || last().clone().unwrap_or_else(|| "no answer".to_owned());
-        let waiter = self.waiter();
+        let seen = || locked(&last).clone();
+        let waiter = &self.waiter;
         let probed = waiter.supervised(Needs::AnyNode, GOAL, READ_WITHIN, &seen, tries);
         probed.await?.map_err(|_| {
             let seen = seen();

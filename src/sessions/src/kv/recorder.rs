@@ -3,10 +3,11 @@
 use std::{
     fs::File,
     io::{self, BufWriter, Write as _},
+    mem::{Discriminant, discriminant},
     ops::Range,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
@@ -21,7 +22,7 @@ use trellis_runtime::{
     Cluster, FaultKind, Journal, Timeline, TimelineView,
 };
 
-use super::{KvError, ReplicaObserver};
+use super::{KvError, ReplicaObserver, locked};
 
 /// The history of one cluster, with the times of its journal. Cheap to clone; clones share it.
 #[derive(Clone)]
@@ -43,7 +44,10 @@ struct Inner {
 /// An operation that was entered as unknown. If it is dropped, it stays so.
 pub(super) struct Pending<'a> {
     recorder: &'a Recorder,
+    /// Its end takes it, so an operation ends only once.
     ticket: Option<Ticket>,
+    kind: Discriminant<Action>,
+    begin_us: u64,
 }
 
 impl Recorder {
@@ -65,8 +69,7 @@ impl Recorder {
 
     /// The history, with the faults so far.
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
-        let history = self.0.history.lock();
-        let mut history = history.unwrap_or_else(PoisonError::into_inner);
+        let mut history = locked(&self.0.history);
         let view = self.0.timeline.view();
         if self.0.version.swap(view.version(), Ordering::Relaxed) != view.version() {
             history.replace_faults(self.faults(&view));
@@ -75,13 +78,19 @@ impl Recorder {
     }
 
     pub(super) fn clients_started(&self) {
-        self.runs_us().push(self.now_us()..u64::MAX);
+        assert!(!self.has_running_clients(), "clients start twice");
+        locked(&self.0.runs_us).push(self.now_us()..u64::MAX);
     }
 
     pub(super) fn clients_stopped(&self) {
-        if let Some(run) = self.runs_us().last_mut() {
-            run.end = self.now_us();
-        }
+        let mut runs_us = locked(&self.0.runs_us);
+        let open = runs_us.last_mut().filter(|run| run.end == u64::MAX);
+        open.expect("only running clients are stopped").end = self.now_us();
+    }
+
+    pub(super) fn has_running_clients(&self) -> bool {
+        let runs_us = locked(&self.0.runs_us);
+        runs_us.last().is_some_and(|run| run.end == u64::MAX)
     }
 
     pub(super) fn now_us(&self) -> u64 {
@@ -89,12 +98,12 @@ impl Recorder {
     }
 
     pub(super) fn leader_changes(&self) -> usize {
-        self.all_leaders().len().saturating_sub(1)
+        locked(&self.0.leaders).len().saturating_sub(1)
     }
 
     /// The leaders from `begin_us` to `end_us`.
     pub(super) fn leaders(&self, begin_us: u64, end_us: u64) -> Vec<String> {
-        let all = self.all_leaders();
+        let all = locked(&self.0.leaders);
         let [first, last] = [begin_us, end_us].map(|at_us| all.partition_point(|it| it.0 <= at_us));
         all[first.saturating_sub(1)..last]
             .iter()
@@ -118,6 +127,8 @@ impl Recorder {
         // Taken under the lock, so that operations are entered in the order of their begin.
         let operation = Operation::new(node.name().as_str(), key, action, self.now_us());
         Pending {
+            kind: discriminant(&operation.action),
+            begin_us: operation.begin_us,
             ticket: Some(history.push(&operation.by(client))),
             recorder: self,
         }
@@ -153,7 +164,7 @@ impl Recorder {
     }
 
     fn faults(&self, view: &TimelineView) -> Vec<FaultSpan> {
-        let runs_us = self.runs_us();
+        let runs_us = locked(&self.0.runs_us);
         let faults = view.faults().iter().filter(|it| it.kind != FaultKind::Join);
         let spans = faults.map(|it| {
             let mut span = FaultSpan::new(it.to_string(), it.begin_us, it.end_us);
@@ -169,22 +180,10 @@ impl Recorder {
         spans.collect()
     }
 
-    fn runs_us(&self) -> MutexGuard<'_, Vec<Range<u64>>> {
-        let runs_us = self.0.runs_us.lock();
-        runs_us.unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn all_leaders(&self) -> MutexGuard<'_, Vec<(u64, String)>> {
-        self.0
-            .leaders
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn follow_leaders(self, replicas: ObservationHandle<ReplicaObserver>) {
         let mut views = replicas.snapshots();
         while let Some(view) = views.changed().await {
-            let mut all = self.all_leaders();
+            let mut all = locked(&self.0.leaders);
             if let Some(leader) = &view.snapshot.leader
                 && all.last().is_none_or(|it| it.1 != leader.as_str())
             {
@@ -202,18 +201,11 @@ impl Pending<'_> {
         operation: impl Future<Output = T>,
     ) -> T {
         let (result, answerers) = with_answerers(node.name(), operation).await;
-        if let Some((ticket, other)) = self
-            .ticket
-            .as_ref()
-            .zip(answerers.iter().find(|it| *it != node.name()))
+        if let Some(ticket) = &self.ticket
+            && let Some(other) = answerers.iter().find(|it| *it != node.name())
         {
             self.recorder.history().redirect(ticket, other.as_str());
         }
-        result
-    }
-
-    pub(super) fn written(mut self, result: Result<(), KvError>) -> Result<(), KvError> {
-        self.end(outcome(&result), None);
         result
     }
 
@@ -227,7 +219,7 @@ impl Pending<'_> {
         result
     }
 
-    /// Ends it with the result of [`perform`](super::client::perform).
+    /// Ends it with the result of [`perform`](super::port::perform).
     pub(super) fn performed(
         mut self,
         result: Result<Option<Action>, KvError>,
@@ -235,8 +227,7 @@ impl Pending<'_> {
         match &result {
             Ok(Some(done)) => self.end(Outcome::Ok, Some(done)),
             Ok(None) => {
-                let ticket = self.ticket.take().expect("only its end takes it");
-                let end_us = self.recorder.now_us();
+                let (ticket, end_us) = self.close();
                 self.recorder.history().end_as_mismatch(ticket, end_us);
             }
             Err(_) => self.end(outcome(&result), None),
@@ -250,17 +241,28 @@ impl Pending<'_> {
     }
 
     fn end(&mut self, outcome: Outcome, done: Option<&Action>) {
-        if let Some(ticket) = self.ticket.take() {
-            let end_us = self.recorder.now_us();
-            let mut history = self.recorder.history();
-            history.complete(ticket, outcome, done, end_us);
-        }
+        // The history would ignore another kind of result, and so keep a read that has found nothing.
+        let fits = done.map_or(outcome != Outcome::Ok, |it| discriminant(it) == self.kind);
+        assert!(fits, "{done:?} is no result of this operation");
+        let (ticket, end_us) = self.close();
+        let mut history = self.recorder.history();
+        history.complete(ticket, outcome, done, end_us);
+    }
+
+    /// Its ticket, and the time of its end.
+    fn close(&mut self) -> (Ticket, u64) {
+        let ticket = self.ticket.take().expect("an operation ends once");
+        let end_us = self.recorder.now_us();
+        assert!(self.begin_us <= end_us, "it ends before it begins");
+        (ticket, end_us)
     }
 }
 
 impl Drop for Pending<'_> {
     fn drop(&mut self) {
-        self.end(Outcome::Unknown, None);
+        if self.ticket.is_some() {
+            self.end(Outcome::Unknown, None);
+        }
     }
 }
 

@@ -1,26 +1,30 @@
 //! Single operations of steps, on a node that they name.
 
-use trellis_consistency::Action;
+use trellis_consistency::{Action, ClientKind};
 use trellis_domain::NodeHandle;
 
 use super::{KvError, KvSession, Read};
 use crate::StepResult;
 
 impl KvSession {
+    /// Connects to all nodes, which must work for one. The port sets the deadline.
+    ///
+    /// # Errors
+    /// The error of the last node; or an interruption.
+    #[doc(hidden)]
+    pub async fn connect(&self) -> StepResult {
+        self.store.connect(ClientKind::Keys).await
+    }
+
     /// Writes a key once through `node`, as an operation of the history.
     ///
     /// # Errors
     /// As for [`KvSession::put`].
     #[doc(hidden)]
     pub async fn put_on(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
-        let action = Action::Write {
-            value: value.into(),
-        };
-        let pending = self.recorder.begin(None, node, key, action);
-        let result = pending
-            .answer(node, self.port().put(node, key, value))
-            .await;
-        pending.written(result)
+        let value = value.into();
+        let written = self.store.record(node, key, Action::Write { value });
+        written.await.map(drop)
     }
 
     /// Deletes a key once through `node`, as an operation of the history.
@@ -29,11 +33,7 @@ impl KvSession {
     /// As for [`KvSession::put`].
     #[doc(hidden)]
     pub async fn delete_on(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
-        let pending = self.recorder.begin(None, node, key, Action::Delete);
-        let result = pending
-            .answer(node, self.port().delete_key(node, key))
-            .await;
-        pending.written(result)
+        self.store.record(node, key, Action::Delete).await.map(drop)
     }
 
     /// Reads a key from `node`, linearizably. A missing key counts only with evidence that this read works.
@@ -45,8 +45,8 @@ impl KvSession {
         let read = Read::Linearizable;
         let found = self.port().get(node, key, read).await?;
         match found {
-            Some(_) => self.working_reads.insert(node, read),
-            None => self.require_working_read(node, read).await?,
+            Some(_) => self.store.note_working_read(node, read),
+            None => self.store.require_working_read(node, read).await?,
         }
         Ok(found)
     }

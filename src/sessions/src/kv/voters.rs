@@ -48,7 +48,7 @@ impl KvSession {
         let cluster = self.cluster();
         if cluster.declares(AdminRequest::Remove, name) {
             let change = Box::pin(cluster.request_change(request, name));
-            return Ok(self.waiter().interruptible(change).await??);
+            return Ok(self.store.waiter.interruptible(change).await??);
         }
         let (node, votes) = (cluster.node(name)?, request == AdminRequest::Add);
         let goal = format!("{name} to be {} voter", if votes { "a" } else { "no" });
@@ -63,7 +63,7 @@ impl KvSession {
     }
 
     async fn try_set_voter(&self, node: &NodeHandle, votes: bool) -> StepResult {
-        let (leader, mut names) = self.current_voters().await?;
+        let (leader, mut names) = self.store.current_voters().await?;
         if votes {
             self.port().add_learner(&leader, node).await?;
             names.insert(node.name().clone());

@@ -58,7 +58,7 @@ impl KvSession {
         let Some(acknowledged) = self.later_writes(1).filter(|_| !self.may_keep_failing()) else {
             return Ok(());
         };
-        if !self.has_majority() {
+        if !self.store.has_majority() {
             return self.confirm_writer_worked();
         }
         let goal = "a write of the background writer to succeed in the end";
@@ -124,7 +124,7 @@ impl KvSession {
                 continue;
             }
             counts.send_modify(|counts| counts.failed += 1);
-            stop.run_until_cancelled(self.await_leader()).await;
+            stop.run_until_cancelled(self.store.await_leader()).await;
         }
     }
 }

@@ -1,18 +1,16 @@
 //! Reads, writes and swaps of shared keys.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use fastrand::Rng;
 use trellis_consistency::Action;
 
-use super::{Generator, READS_AFTER_ERROR};
-use crate::kv::{KvSession, client::RETRY_AFTER};
+use crate::kv::models::{Generator, READS_AFTER_ERROR, RETRY_AFTER};
+use crate::kv::store::Store;
 
-pub(super) struct KeyGenerator {
-    session: KvSession,
-    keys: Arc<[String]>,
+struct KeyGenerator<'a> {
+    keys: &'a [String],
     number: u32,
-    random: Rng,
     /// The value that it has seen last in each shared key.
     seen: Vec<Option<String>>,
     /// The index of the shared key of the current action.
@@ -20,32 +18,28 @@ pub(super) struct KeyGenerator {
     reads_due: u8,
 }
 
-impl KeyGenerator {
-    pub(super) fn new(session: KvSession, keys: Arc<[String]>, number: u32, random: Rng) -> Self {
-        Self {
-            seen: vec![None; keys.len()],
-            session,
-            keys,
-            number,
-            random,
-            current: None,
-            reads_due: 0,
-        }
+pub(super) fn of(keys: &[String], number: u32) -> impl Generator {
+    KeyGenerator {
+        keys,
+        number,
+        seen: vec![None; keys.len()],
+        current: None,
+        reads_due: 0,
     }
 }
 
-impl Generator for KeyGenerator {
+impl Generator for KeyGenerator<'_> {
     /// One in twenty writes a new key, whose loss no later write can hide.
-    fn next(&mut self) -> (String, Action) {
-        let shared = self.random.usize(..self.keys.len());
-        let value = || format!("c{}-{}", self.number, self.session.clients.next_value()).into();
+    fn next(&mut self, store: &Store, random: &mut Rng) -> (String, Action) {
+        let shared = random.usize(..self.keys.len());
+        let value = || format!("c{}-{}", self.number, store.next_value()).into();
         let is_read_due = self.reads_due > 0;
         self.reads_due = self.reads_due.saturating_sub(1);
         self.current = None;
-        let action = match (self.random.u8(..20), &self.seen[shared]) {
+        let action = match (random.u8(..20), &self.seen[shared]) {
             (lot, _) if lot < 10 || is_read_due => Action::Read { value: None },
-            (10, _) => return (self.session.next_key(), Action::Write { value: value() }),
-            (11..=14, Some(old)) if self.session.port().can_swap() => Action::Cas {
+            (10, _) => return (store.next_key(), Action::Write { value: value() }),
+            (11..=14, Some(old)) if store.port.can_swap() => Action::Cas {
                 old: old.into(),
                 value: value(),
             },

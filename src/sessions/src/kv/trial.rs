@@ -1,12 +1,14 @@
-//! When a run of a search stops waiting for lost writes.
+//! When a run of a search stops waiting for lost keys.
+//!
+//! Lists and logs need no such guess, since a later write takes the place of a lost one. A queue may deliver late by design.
 
-use std::{collections::BTreeMap, env, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use trellis_clock::Instant;
 use trellis_consistency::Outcome;
 use trellis_report::Fact;
 
-use super::KvSession;
+use super::store::Store;
 
 /// Is set for the runs of a search. If it is empty, their claims wait as usual.
 pub const TRIAL: &str = "__TRELLIS_TRIAL";
@@ -21,21 +23,21 @@ const UNCHANGED_FOR: Duration = Duration::from_secs(3);
 
 /// The number of lost writes, and since when it is the same.
 #[derive(Default)]
-pub(super) struct Haste(Option<(usize, Instant)>);
+pub(super) struct LikelyLoss(Option<(usize, Instant)>);
 
-impl Haste {
+impl LikelyLoss {
     /// Whether the only node lacks some writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
-    pub(super) fn is_final(&mut self, session: &KvSession) -> bool {
-        let Ok(phase) = env::var(TRIAL) else {
+    pub(super) fn is_final(&mut self, store: &Store) -> bool {
+        let Some(phase) = &store.trial else {
             return false;
         };
-        let view = session.cluster().timeline().view();
+        let view = store.cluster.timeline().view();
         let healed_us = view.last_changed().and_then(|it| it.end_us);
         let is_alone = view.members().count() == 1;
         let Some(healed_us) = healed_us.filter(|_| is_alone) else {
             return false;
         };
-        let history = session.recorder.history();
+        let history = store.history();
         let mut written_us = BTreeMap::new();
         for it in history.operations() {
             if it.outcome == Outcome::Ok && !it.action.is_read() {
@@ -54,7 +56,7 @@ impl Haste {
             && lost.iter().all(|it| it.operations[0].begin_us < healed_us);
         if is_likely {
             let fact = || vec![Fact::new(LIKELY_LOSS, None, true)];
-            session.cluster().journal().observe(fact);
+            store.cluster.journal().observe(fact);
         }
         is_likely && !phase.is_empty()
     }

@@ -1,15 +1,13 @@
 //! Transactions that append to lists and read them.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use fastrand::Rng;
 use trellis_consistency::{Action, ListAction};
 
-use super::Generator;
-use crate::kv::{KvSession, client::RETRY_AFTER};
+use super::Lists;
+use crate::kv::models::{Generator, RETRY_AFTER};
+use crate::kv::{locked, store::Store};
 
 /// After so many committed appends, a new key replaces the old one. That keeps reads short.
 /// If failed ones counted, no client would read a list from before an outage.
@@ -23,13 +21,8 @@ const FAILURES_BEFORE_PAUSE: u32 = 5;
 /// The most read-only transactions between two attempts to append, on a node that refuses them all.
 const READS_BETWEEN_MAX: u32 = 32;
 
-/// The keys that transactions use now, each with the number of its committed appends.
-pub(in crate::kv) struct ActiveLists(Mutex<Vec<(String, u32)>>);
-
-pub(super) struct TransactionGenerator {
-    session: KvSession,
-    lists: Arc<ActiveLists>,
-    random: Rng,
+struct TransactionGenerator<'a> {
+    lists: &'a Lists,
     /// The last transactions that have failed in a row.
     failures: u32,
     /// The same among those that append.
@@ -37,55 +30,37 @@ pub(super) struct TransactionGenerator {
     reads_due: u32,
 }
 
-impl ActiveLists {
-    pub(super) fn new(keys: impl Iterator<Item = String>) -> Self {
-        Self(Mutex::new(keys.map(|key| (key, 0)).collect()))
-    }
-
-    fn count(&self, committed: &[ListAction]) {
-        let mut lists = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for op in committed.iter().filter(|it| it.appended().is_some()) {
-            if let Some((_, appends)) = lists.iter_mut().find(|(key, _)| key == op.key().as_str()) {
-                *appends += 1;
-            }
-        }
+pub(super) fn of(lists: &Lists) -> impl Generator {
+    TransactionGenerator {
+        lists,
+        failures: 0,
+        failed_appends: 0,
+        reads_due: 0,
     }
 }
 
-impl TransactionGenerator {
-    pub(super) fn new(session: KvSession, lists: Arc<ActiveLists>, random: Rng) -> Self {
-        Self {
-            session,
-            lists,
-            random,
-            failures: 0,
-            failed_appends: 0,
-            reads_due: 0,
-        }
-    }
-}
-
-impl Generator for TransactionGenerator {
+impl Generator for TransactionGenerator<'_> {
     /// A quarter read all keys, without which a long fork is hardly ever seen.
-    fn next(&mut self) -> (String, Action) {
-        let mut lists = self.lists.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (random, count) = (&mut self.random, lists.len());
+    fn next(&mut self, store: &Store, random: &mut Rng) -> (String, Action) {
+        let mut lists = locked(&self.lists.0);
+        let count = lists.len();
         let ops = if self.reads_due > 0 || random.u8(..4) == 0 {
             self.reads_due = self.reads_due.saturating_sub(1);
-            let keys = lists.iter().cycle().skip(random.usize(..count));
-            let keys = keys.take(count.min(READ_KEYS_MAX));
+            let rotated = lists.iter().cycle().skip(random.usize(..count));
+            let keys = rotated.take(count.min(READ_KEYS_MAX));
             keys.map(|(key, _)| ListAction::read(key)).collect()
         } else {
             let parts = (0..random.usize(1..=PARTS_MAX)).map(|_| {
                 let (key, appends) = &mut lists[random.usize(..count)];
                 if *appends >= APPENDS_MAX {
-                    (*key, *appends) = (self.session.next_key(), 0);
+                    *key = store.next_key();
+                    *appends = 0;
                 }
                 if random.bool() {
                     return ListAction::read(key);
                 }
 
-                ListAction::append(key, &self.session.clients.next_value())
+                ListAction::append(key, &store.next_value())
             });
             parts.collect()
         };

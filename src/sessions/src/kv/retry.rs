@@ -1,0 +1,58 @@
+//! For how long the failed operations on one node are repeated.
+
+use std::time::Duration;
+
+use trellis_clock::Instant;
+
+use super::{KvError, final_reads::Purpose, store::Store};
+
+/// After the deadline, failed reads are still repeated until none has succeeded for this long. Otherwise one refusal would decide the last pass.
+const STALLED_AFTER: Duration = Duration::from_secs(2);
+/// A node that refuses so many reads in a row, and for that long, does not merely shed load.
+const REFUSALS_MIN: u32 = 8;
+
+pub(super) struct Retry {
+    /// None for operations that must succeed, whose refusal is an error like any other.
+    pub(super) purpose: Option<Purpose>,
+    pub(super) deadline: Instant,
+    until: Instant,
+    /// The number of the last refusals in a row, and the time of the first.
+    refusals: Option<(u32, Instant)>,
+}
+
+impl Retry {
+    pub(super) fn new(purpose: Option<Purpose>, deadline: Instant) -> Self {
+        Self {
+            purpose,
+            deadline,
+            until: deadline.max(Instant::now() + STALLED_AFTER),
+            refusals: None,
+        }
+    }
+
+    /// Forgets the failures, after a success.
+    pub(super) fn reset(&mut self) {
+        *self = Self::new(self.purpose, self.deadline);
+    }
+
+    /// Returns `error` if there is no further attempt.
+    pub(super) fn count_failure(&mut self, error: KvError) -> Result<(), KvError> {
+        let now = Instant::now();
+        let (count, since) = self.refusals.unwrap_or((0, now));
+        let is_refusal = self.purpose.is_some_and(|it| it.accepts(&error));
+        self.refusals = is_refusal.then_some((count + 1, since));
+        let refuses =
+            self.refusals.is_some() && count >= REFUSALS_MIN && now - since >= STALLED_AFTER;
+        if refuses || now >= self.until || matches!(error, KvError::Client(_)) {
+            return Err(error);
+        }
+        Ok(())
+    }
+
+    /// The same, and waits before the next attempt.
+    pub(super) async fn back_off(&mut self, store: &Store, error: KvError) -> Result<(), KvError> {
+        self.count_failure(error)?;
+        store.await_leader().await;
+        Ok(())
+    }
+}
