@@ -42,9 +42,37 @@ const ORDERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "src/sessions/src",
+        &[
+            "error",
+            "durability",
+            "needs",
+            "tally",
+            "waiter",
+            "probes",
+            "program",
+            "kv",
+            "chain",
+            "app",
+            "registry",
+        ],
+    ),
+    (
         "steps/src",
         &["phrase", "world", "phrases", "check", "harness"],
     ),
+];
+
+/// The files that may import one further folder.
+const EXCEPTIONS: &[(&str, &str)] = &[
+    // `?` gives each error its kind, so the conversion and its test know all types of errors.
+    ("src/sessions/src/error.rs", "kv"),
+    ("src/sessions/src/error/causes.rs", "kv"),
+    ("src/sessions/src/error/causes.rs", "registry"),
+    // Ports of earlier releases still implement the deprecated `observe`.
+    ("src/sessions/src/kv.rs", "legacy"),
+    ("src/sessions/src/kv/port.rs", "legacy"),
+    ("src/sessions/src/kv/session.rs", "legacy"),
 ];
 
 #[test]
@@ -67,7 +95,9 @@ fn a_folder_imports_only_those_before_it() {
                 let name = origins.get(&name).unwrap_or(&name);
                 let is_of_other_crate = name.starts_with("trellis_");
                 let tests_legacy = name == "legacy" && module.ends_with("tests");
-                if !allowed.contains(&name.as_str()) && !is_of_other_crate && !tests_legacy {
+                let is_listed = EXCEPTIONS.contains(&(file.to_str().unwrap(), name));
+                let is_exempt = is_of_other_crate || tests_legacy || is_listed;
+                if !allowed.contains(&name.as_str()) && !is_exempt {
                     let file = file.display();
                     wrong.push(format!("{file} uses crate::{name}; allowed: {allowed:?}"));
                 }
@@ -84,6 +114,13 @@ fn only_the_folder_of_the_world_adds_methods_to_it() {
     let wrong = outside.filter(|file| read(file).contains("impl TrellisWorld"));
     let wrong: Vec<_> = wrong.collect();
     assert!(wrong.is_empty(), "write functions instead: {wrong:?}");
+}
+
+#[test]
+fn the_models_of_clients_do_not_see_the_session() {
+    for file in rust_files(&["src/sessions/src/kv/models"]) {
+        super::assert_absent(&file, &["KvSession"], "use the `Store`");
+    }
 }
 
 #[test]
