@@ -2,6 +2,7 @@
 
 pub(crate) mod administration;
 pub(crate) mod chain;
+pub(crate) mod chain_driver;
 mod check;
 mod inheritance;
 pub(crate) mod keys;
@@ -43,6 +44,7 @@ use crate::{
     file::{
         administration::{FaultRequests, Membership},
         chain::ChainTable,
+        chain_driver::ChainDriverTable,
         keys::KeyAccess,
         phrases::WrittenPhrase,
         ready::Ready,
@@ -110,6 +112,7 @@ pub struct AppFile {
     /// The position of `[client]` in the file.
     pub(crate) client_origin: Option<usize>,
     pub(crate) chain: Option<Arc<ChainTable>>,
+    pub(crate) chain_driver: Option<Arc<ChainDriverTable>>,
     pub(crate) faults: BTreeMap<String, FaultRequests>,
     pub(crate) membership: Option<Membership>,
     pub(crate) node_identity: Option<ValueRef>,

@@ -52,11 +52,16 @@ pub mod __private {
         template::{SEQUENCE, check_functions},
         text::conceal_token,
     };
+    pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
     pub use crate::file::kinds::runs_alike;
     pub use crate::file::lookup::{copied_from, read_beside};
     pub use crate::file::needed_kind;
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},
+        chain::{
+            driver::{ChainDriverError, ChainProgram},
+            transfers::{ChainOutput, ChainTransfer},
+        },
         client::{
             Transport, failure_of_load,
             judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},

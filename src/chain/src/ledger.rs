@@ -85,9 +85,14 @@ impl Ledger {
         let (block, at) = (&entry.block, entry.block_ref());
         let parent = block.parent.and_then(|parent| self.states.get(&parent));
         let mut state = parent.cloned().unwrap_or_default();
-        if at.height == 0 {
+        // A chain may begin above height 0. A bare header only seems to have no parent.
+        if at.height == 0 || block.parent.is_none() && block.transactions.is_some() {
             for output in &self.config.genesis {
                 state.create(output, output.id.clone(), at);
+            }
+            let repeats_config = at.height == 0 && !self.config.genesis.is_empty();
+            if block.transactions.is_some() && !repeats_config {
+                state.apply(block, at, &self.config);
             }
         } else if parent.is_none() {
             state.gap = Some(gap(at, GapReason::BeganLater));

@@ -5,6 +5,7 @@
 mod assertions;
 mod building;
 mod describe;
+pub(crate) mod driver;
 pub(crate) mod epochs;
 mod facts;
 mod feature;

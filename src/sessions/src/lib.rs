@@ -31,6 +31,10 @@ pub mod __private {
     pub use trellis_consistency::__private::{Claim, Found, Judgement, anomalies, judge, words_of};
 
     pub use crate::app::needed_nodes;
+    pub use crate::chain::driver::{
+        Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,
+        Unsigned, driver_lacks,
+    };
     pub use crate::chain::epochs::{ChainClock, TimeUnit};
     pub use crate::chain::finality::settle_finality;
     pub use crate::durability::require_complete_power_losses;

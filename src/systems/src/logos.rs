@@ -4,6 +4,7 @@ mod application;
 mod blend;
 mod check;
 mod costs;
+mod driver;
 mod eras;
 mod generated;
 pub(crate) mod genesis;

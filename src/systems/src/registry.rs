@@ -1,6 +1,6 @@
 //! The registry of the shipped applications and bindings.
 
-use trellis_apps::{AppFile, FileApp};
+use trellis_apps::{__private::ChainProgram, AppFile, FileApp};
 use trellis_bootstrap::Application as _;
 use trellis_sessions::{AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult};
 
@@ -10,7 +10,12 @@ use crate::{bitcoin, devchain, logos, openraft, starter};
 pub fn applications() -> AppRegistry {
     type Bind = fn(ScenarioApp, &FileApp) -> StepResult<ScenarioApp>;
     let bindings: [(_, Bind); 3] = [
-        ("bitcoin", bitcoin::bind),
+        ("bitcoin", |app, file| match ChainProgram::of(file) {
+            Some(_) => Err(StepError::mistake(
+                "this binding takes no [chain_driver]; describe the chain with a [chain] table instead",
+            )),
+            None => bitcoin::bind(app, file),
+        }),
         ("devchain", |app, file| Ok(devchain::bind(app, file))),
         ("logos", |app, file| Ok(logos::bind(app, file))),
     ];

@@ -24,6 +24,10 @@ pub struct ChainTable {
     pub(crate) mine: Option<Request>,
     /// Whether `mine` uses `count`.
     pub(crate) mines_many: bool,
+    /// Whether `mine` uses `owner`.
+    pub(crate) mines_for_owner: bool,
+    pub(crate) mempool: Option<Request>,
+    pub(crate) submit: Option<Request>,
 }
 
 #[derive(Debug, Clone)]
@@ -102,6 +106,18 @@ impl ChainTable {
         self.mine.is_some()
     }
 
+    /// Whether `mine` uses `owner`.
+    #[doc(hidden)]
+    pub fn mines_for_owner(&self) -> bool {
+        self.mines_for_owner
+    }
+
+    /// Whether it has `mempool`.
+    #[doc(hidden)]
+    pub fn has_mempool(&self) -> bool {
+        self.mempool.is_some()
+    }
+
     /// The names of the ports that its requests use.
     pub fn ports(&self) -> impl Iterator<Item = &str> {
         let optional = [
@@ -112,6 +128,8 @@ impl ChainTable {
             &self.epoch,
             &self.peers,
             &self.mine,
+            &self.mempool,
+            &self.submit,
         ];
         let requests = [&self.head, &self.block].into_iter();
         let requests = requests.chain(optional.into_iter().flatten());

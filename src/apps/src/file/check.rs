@@ -2,6 +2,7 @@
 
 mod administration;
 mod chain;
+mod chain_driver;
 mod consoles;
 mod environment;
 mod kinds;
@@ -189,6 +190,7 @@ impl<'a> Checker<'a> {
             client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
             client_origin: raw.client.as_ref().map(|it| it.span().start),
             chain: self.chain(raw)?.map(Arc::new),
+            chain_driver: self.chain_driver(raw)?.map(Arc::new),
             faults: self.faults(raw)?,
             membership: self.membership(raw, &own)?,
             node_identity: self.value(raw.identity.node.as_ref())?,

@@ -123,7 +123,7 @@ impl RawFile {
         replace!(roles, replica, client, identity, after, watch_every, alarms);
         replace!(faults, membership, binding, chain, needs, tls, kinds, error);
         replace!(failover_within, redelivery_within, phrases, values, env);
-        replace!(migrate, logs);
+        replace!(migrate, logs, chain_driver);
         file.inherit_keys(self, own, merged);
         file
     }

@@ -1,6 +1,7 @@
 //! The TOML schema of an application file. Editors show the comments of its fields.
 
 mod administration;
+mod chain_driver;
 mod client;
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
@@ -13,6 +14,7 @@ use trellis_settings::{FileVersion, deserialize_duration};
 
 pub(super) use self::{
     administration::{RawFault, RawMembership},
+    chain_driver::RawChainDriver,
     client::{RawClient, RawDriver, RawLog, RawTransaction},
 };
 pub(super) use super::spanned::Spanned;
@@ -96,6 +98,8 @@ pub(super) struct RawFile {
     pub(super) client: Option<Spanned<RawClient>>,
     /// Requests for the steps about heights, finality and forks.
     pub(super) chain: Option<Spanned<RawChain>>,
+    /// A program that signs transactions and makes the genesis block, for the steps about wallets.
+    pub(super) chain_driver: Option<Spanned<RawChainDriver>>,
     /// Faults that requests or commands cause, by their names in steps.
     pub(super) faults: BTreeMap<String, Spanned<RawFault>>,
     /// Requests that add a node to the running cluster and remove one. They name that `member`; `node` is the one that is asked.
@@ -335,8 +339,12 @@ pub(super) struct RawChain {
     pub(super) epoch: Option<Spanned<RawRequest>>,
     /// Gives the number of peers.
     pub(super) peers: Option<Spanned<RawRequest>>,
-    /// Mines `count` blocks, or one.
+    /// Mines `count` blocks, or one. With a chain driver, `owner` gets the reward.
     pub(super) mine: Option<Spanned<RawRequest>>,
+    /// Gives the ids of the pending transactions.
+    pub(super) mempool: Option<Spanned<RawRequest>>,
+    /// Sends the `transaction` that the chain driver has signed.
+    pub(super) submit: Option<Spanned<RawRequest>>,
 }
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -366,6 +374,8 @@ impl RawChain {
             &self.epoch,
             &self.peers,
             &self.mine,
+            &self.mempool,
+            &self.submit,
         ];
         let requests = optional.into_iter().flatten();
         let requests = requests.chain([&self.head, &self.block]);

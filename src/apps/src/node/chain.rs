@@ -1,5 +1,7 @@
 //! The requests of the `[chain]` table to one node.
 
+pub(crate) mod driver;
+pub(crate) mod transfers;
 mod values;
 
 use std::{
@@ -152,7 +154,13 @@ impl ChainClient {
     /// The block with this id; `None` if the node does not know it.
     pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
         let operands = [("id", hex::encode(id).into())];
-        ChainBlock::read(self.ask(&self.table.block, &operands).await?)
+        let block = ChainBlock::read(self.ask(&self.table.block, &operands).await?)?;
+        if self.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
+            return Err(ChainError::Unexpected(
+                "with a chain driver, it must give `transactions`, each with its `id`, `inputs` and `outputs`".to_owned(),
+            ));
+        }
+        Ok(block)
     }
 
     /// The name or number of its chain; `None` without a request for it.
@@ -236,6 +244,28 @@ impl ChainClient {
         values::number("a number", &self.ask(request, &[]).await?).map(Some)
     }
 
+    /// The ids of the pending transactions; `None` without a request for them.
+    #[doc(hidden)]
+    pub async fn mempool(&self) -> Asked<Option<Vec<String>>> {
+        let Some(request) = &self.table.mempool else {
+            return Ok(None);
+        };
+        let result = self.ask(request, &[]).await?;
+        let ids = serde::Deserialize::deserialize(&result).map(Some);
+        ids.map_err(|_| values::unexpected("a list of ids", &result))
+    }
+
+    /// Sends a signed transaction, and returns the result if that is a text.
+    #[doc(hidden)]
+    pub async fn submit(&self, transaction: &str) -> Asked<Option<String>> {
+        let absent = || ChainError::Unexpected("the [chain] table has no `submit`".to_owned());
+        let request = self.table.submit.as_ref().ok_or_else(absent)?;
+        let operands = [("transaction", transaction.into())];
+        let received = self.send(request, &operands, Duration::ZERO).await?;
+        let result = confirmed(request, received).await?;
+        Ok(result.as_str().map(str::to_owned))
+    }
+
     /// Mines `blocks` blocks.
     pub async fn mine(&self, blocks: u32) -> Asked<()> {
         self.mine_with_answer(blocks).await.map(drop)
@@ -244,6 +274,12 @@ impl ChainClient {
     /// As [`ChainClient::mine`], and returns the beginning of the last answer.
     #[doc(hidden)]
     pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
+        self.mine_for(blocks, "").await
+    }
+
+    /// As [`ChainClient::mine_with_answer`], with a reward for `owner`.
+    #[doc(hidden)]
+    pub async fn mine_for(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
         let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
         let request = self.table.mine.as_ref().ok_or_else(absent)?;
         let (calls, count) = if self.table.mines_many {
@@ -253,13 +289,10 @@ impl ChainClient {
         };
         let mut answer = None;
         for _ in 0..calls {
-            let operands = [("count", count.into())];
+            let operands = [("count", count.into()), ("owner", owner.into())];
             let received = self.send(request, &operands, MINE_EACH * count).await?;
             answer = Some(shown(&received));
-            let refusal = refused(&received);
-            if !request.confirms(&received.read(request, ANSWER_WITHIN).await?) {
-                return Err(refusal);
-            }
+            confirmed(request, received).await?;
         }
         Ok(answer)
     }
@@ -298,7 +331,7 @@ impl ChainClient {
         if let Some(gateway) = &self.gateway {
             gateway.turn().await.map_err(ChainError::RateLimited)?;
         }
-        // Operands are digits, which need no escaping. Without other tags, nothing is left to render.
+        // These operands are digits, which need no escaping. Without other tags, nothing is left to render.
         let operand = |found: &Captures<'_>| {
             let operand = operands.iter().find(|(name, _)| *name == &found[1]);
             operand.map_or_else(|| found[0].to_owned(), |(_, value)| value.to_string())
@@ -353,6 +386,17 @@ impl ChainClient {
         } else {
             result
         })
+    }
+}
+
+/// The result of a request that changes something, unless the node or the filter denies it.
+async fn confirmed(request: &Request, received: Received) -> Asked<Value> {
+    let refusal = refused(&received);
+    let answer = received.read(request, ANSWER_WITHIN).await?;
+    if request.confirms(&answer) {
+        Ok(answer.value)
+    } else {
+        Err(refusal)
     }
 }
 

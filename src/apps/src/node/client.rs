@@ -134,14 +134,6 @@ impl NodeClient {
         }
     }
 
-    /// The program and the arguments of `command` for this node.
-    pub(crate) fn words(&self, command: &Request) -> Result<Vec<String>, String> {
-        let text = command.templates()[0];
-        let rendered = Escape::Argument.render(text, &self.variables(&Variables::new()));
-        let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
-        Ok(escape::words(&rendered.map_err(failed)?))
-    }
-
     /// The form of `request` for the kind of its node.
     fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
         let own = request.for_kind(self.node.kind.as_ref());

@@ -11,16 +11,28 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use trellis_clock::timeout;
 
-use self::process::Launch;
+pub(super) use self::process::Launch;
 pub(crate) use self::{
     pool::{Drivers, Lease},
     process::{First, MARK, Printed, Reply},
 };
 use crate::{
+    data::{
+        escape::{self, Escape},
+        template::{self, Variables},
+    },
     file::keys::{DriverCommand, KeyAccess},
     node::{client::NodeClient, keys::KeyError},
     request::{Request, answer::Received, error::RequestError},
 };
+
+/// The program and the arguments of `command`.
+pub(super) fn words(command: &Request, variables: &Variables) -> Result<Vec<String>, String> {
+    let text = command.templates()[0];
+    let rendered = Escape::Argument.render(text, variables);
+    let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
+    Ok(escape::words(&rendered.map_err(failed)?))
+}
 
 impl NodeClient {
     /// The command of its driver, if the kind of its node has one.
@@ -57,8 +69,9 @@ impl NodeClient {
         within: Duration,
     ) -> Result<Lease, KeyError> {
         let launch = Launch {
-            words: self.words(command).map_err(KeyError::Driver)?,
-            client: self,
+            words: words(command, &self.variables(&Variables::new())).map_err(KeyError::Driver)?,
+            file: &self.file,
+            client: Some(self),
             first,
             start_within,
         };

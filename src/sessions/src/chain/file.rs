@@ -1,5 +1,7 @@
 //! The chain port of an application file, from its `[chain]` table.
 
+mod accounts;
+mod genesis;
 mod headers;
 mod heights;
 mod source;
@@ -7,7 +9,10 @@ mod source;
 use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_apps::{ChainTable, FileApp};
+use trellis_apps::{
+    __private::{ChainProgram, GENESIS_VALUE},
+    ChainTable, FileApp,
+};
 use trellis_bootstrap::Application;
 use trellis_chain::{
     __private::NO_BLOCK,
@@ -16,9 +21,11 @@ use trellis_chain::{
 };
 use trellis_domain::{Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeSighting, Origin};
 
-use self::{heights::CountedHeights, source::FileSource};
+use self::{accounts::FileAccounts, heights::CountedHeights, source::FileSource};
 use super::{
-    ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Pace, port::node_at,
+    ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Pace,
+    driver::{DriverWallets, driver_lacks},
+    port::node_at,
 };
 use crate::{StepError, StepResult};
 
@@ -37,6 +44,9 @@ pub struct FileChain {
     /// The depth of final blocks, if no request gives them.
     depth: Option<u32>,
     heights: CountedHeights,
+    program: Option<ChainProgram>,
+    /// Set in the deployment of a file with a driver.
+    accounts: Option<Arc<FileAccounts>>,
     /// The time limit of a request, unless the file sets one.
     answer_within: Option<Duration>,
 }
@@ -50,8 +60,16 @@ impl FileChain {
             depth: table.final_depth(),
             table,
             heights: CountedHeights::default(),
+            program: ChainProgram::of(app),
+            accounts: None,
             answer_within: None,
         })
+    }
+
+    fn makes_genesis(&self) -> bool {
+        self.program
+            .as_ref()
+            .is_some_and(|it| it.table().makes_genesis)
     }
 
     /// The first option that a file cannot apply.
@@ -59,11 +77,17 @@ impl FileChain {
         let depth = options.security_parameter;
         let settings = [
             (
-                !options.resources.is_empty(),
-                "wallet resources in the genesis block",
+                !options.resources.is_empty() && !self.makes_genesis(),
+                "wallet resources in the genesis block, unless [chain_driver] has `genesis = true`",
             ),
-            (options.sponsor.is_some(), "an account that pays fees"),
-            (options.begins_in.is_some(), "a start time of the chain"),
+            (
+                options.sponsor.is_some() && !self.makes_genesis(),
+                "an account that pays fees, unless [chain_driver] has `genesis = true`",
+            ),
+            (
+                options.begins_in.is_some() && !self.makes_genesis(),
+                "a start time of the chain, unless [chain_driver] has `genesis = true`",
+            ),
             (
                 options.prolonged_bootstrap.is_some(),
                 "a bootstrap period after the download",
@@ -146,8 +170,17 @@ impl ChainApp for FileChain {
         if !options.initial_peers.is_empty() {
             app = app.with_value(INITIAL_PEERS, &options.initial_peers);
         }
+        let accounts = self
+            .program
+            .as_ref()
+            .map(|it| FileAccounts::new(it, options));
+        let accounts = accounts.transpose()?.map(Arc::new);
+        if let Some(genesis) = accounts.as_ref().and_then(|it| it.genesis.as_ref()) {
+            app = app.with_value(GENESIS_VALUE, &genesis.block);
+        }
         Ok(Arc::new(Self {
             app,
+            accounts,
             depth: options.security_parameter.or(self.depth),
             heights: CountedHeights::default(),
             ..self.clone()
@@ -173,6 +206,10 @@ impl ChainApp for FileChain {
             .then_some(Duration::from_mins(1))
     }
 
+    fn genesis_outputs_max(&self, nodes: usize) -> u64 {
+        genesis::OUTPUTS_MAX.saturating_sub(nodes as u64)
+    }
+
     fn lacks(&self, feature: ChainFeature) -> Option<String> {
         let entry = |has: bool, key: &str| {
             (!has).then(|| format!("its [chain] table has no `{key}`; add that to its file"))
@@ -183,10 +220,19 @@ impl ChainApp for FileChain {
             ChainFeature::Epochs => return entry(self.table.has_epoch(), "epoch"),
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
-            ChainFeature::Mempool => "mempools",
+            ChainFeature::Mempool => return entry(self.table.has_mempool(), "mempool"),
+            ChainFeature::NodeFunding => "payments that a node funds",
             ChainFeature::GasPrices => "gas prices",
             ChainFeature::Dialing | ChainFeature::RefusingPeers => "changes of peers",
-            _ => "wallets and transactions",
+            ChainFeature::Wallets
+            | ChainFeature::Inscriptions
+            | ChainFeature::ExactFees
+            | ChainFeature::RisingFees => {
+                let Some(program) = &self.program else {
+                    return Some("a [chain] table does not describe wallets and transactions; add a [chain_driver] that signs them".to_owned());
+                };
+                return driver_lacks(program, feature);
+            }
         };
         Some(format!(
             "a [chain] table does not describe {needs_binding}; use `I send`, or a binding in Rust"
@@ -205,7 +251,11 @@ impl ChainDeployment for FileChain {
     }
 
     fn observer(&self, _: &str) -> ChainObserverConfig {
-        ChainObserverConfig::default()
+        let config = ChainObserverConfig::default();
+        match self.accounts.as_ref().and_then(|it| it.ledger()) {
+            Some(ledger) => config.with_ledger(ledger),
+            None => config,
+        }
     }
 
     fn pace(&self) -> Option<Pace> {
@@ -220,7 +270,13 @@ impl ChainDeployment for FileChain {
     }
 
     fn wallets(&self, _: &str) -> Option<Arc<dyn ChainWallets>> {
-        None
+        let accounts = self.accounts.clone()?;
+        let driver = Arc::clone(&accounts.driver);
+        Some(Arc::new(DriverWallets { accounts, driver }))
+    }
+
+    fn shared_settings(&self, _: &str) -> Option<String> {
+        serde_json::to_string(self.accounts.as_ref()?.genesis.as_ref()?).ok()
     }
 
     async fn mine(&self, node: &NodeHandle, blocks: u32, owner: &Owner) -> StepResult {
@@ -231,9 +287,29 @@ impl ChainDeployment for FileChain {
         &self,
         node: &NodeHandle,
         blocks: u32,
-        _: &Owner,
+        owner: &Owner,
     ) -> StepResult<Option<String>> {
-        Ok(self.source_of(node).mine(blocks).await?)
+        let pays_owner = self.table.mines_for_owner();
+        if !pays_owner
+            && self
+                .accounts
+                .as_ref()
+                .is_some_and(|it| !it.is_wallet_of(node, owner))
+        {
+            return Err(StepError::mistake(
+                "cannot mine for a wallet: `chain.mine` does not use `owner`; write {{ owner }} into it",
+            ));
+        }
+        let source = self.source_of(node);
+        let answer = source.mine(blocks, owner.as_str()).await?;
+        if let Some(accounts) = self.accounts.as_ref().filter(|_| pays_owner && blocks > 0)
+            && !self.table.is_always_steady()
+            && let Some(tip) = source.tip().await?
+            && tip.block.parent.is_some()
+        {
+            accounts.check_reward(&tip.block, owner)?;
+        }
+        Ok(answer)
     }
 
     fn mines_on_request(&self) -> bool {

@@ -122,6 +122,9 @@ impl ChainSession {
         });
         let session = Self(inner, SILENCE_MAX);
         session.guard_finality();
+        if let Some(signer) = &session.0.signer {
+            signer.attach(&session);
+        }
         session
     }
 

@@ -4,7 +4,7 @@ use quick_async_trait::async_trait;
 use trellis_chain::{OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 
-use super::Payload;
+use super::{ChainSession, Payload};
 use crate::{StepError, StepResult};
 
 /// The fee of a transaction, by the number of its inputs.
@@ -94,6 +94,12 @@ pub trait ChainWallets: Send + Sync + 'static {
         to: &Owner,
         defect: Defect,
     ) -> StepResult<BuiltTransaction>;
+
+    /// Called once, when the observation of the chain begins.
+    #[doc(hidden)]
+    fn attach(&self, session: &ChainSession) {
+        let _ = session;
+    }
 
     /// The highest fee of a transaction with this many outputs and inscribed bytes.
     fn fee_max(&self, outputs: usize, bytes: usize) -> u64;

@@ -2,7 +2,7 @@
 
 use std::{error::Error, iter};
 
-use trellis_apps::{RequestError, Unmet};
+use trellis_apps::{__private::ChainDriverError, RequestError, Unmet};
 use trellis_bootstrap::{BootstrapError, LedgerError, PatchError, ProviderError};
 use trellis_chain::{ChainView, IdError, SourceError, SourceErrorKind};
 use trellis_clock::Stalled;
@@ -62,6 +62,7 @@ fn own_kind(error: &Cause) -> Option<VerdictKind> {
         .or(error.downcast_ref().map(Unmet::verdict_kind))
         .or(error.downcast_ref().map(of_key))
         .or(error.downcast_ref().map(of_chain))
+        .or(error.downcast_ref().map(of_chain_driver))
 }
 
 /// One failed operation refutes nothing, since a correct node may refuse it.
@@ -69,6 +70,13 @@ fn of_key(error: &KvError) -> VerdictKind {
     match error {
         KvError::Client(_) => Mistake,
         _ => Inconclusive,
+    }
+}
+
+fn of_chain_driver(error: &ChainDriverError) -> VerdictKind {
+    match error {
+        ChainDriverError::Broken(_) => Mistake,
+        ChainDriverError::Unknown(_) => Inconclusive,
     }
 }
 

@@ -1,18 +1,21 @@
 //! The wallets and the ledger of devchain, for the port of Logos nodes.
 
+use std::{collections::BTreeMap, sync::Arc};
+
 use devchain::{
     Account, FEE, Genesis, Id, NoteId, Notes, Wallet,
     transaction::{Note, Payload, SignedTransaction, note_id},
 };
 use quick_async_trait::async_trait;
+use serde_json::json;
+use trellis_apps::__private::ChainProgram;
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_sessions::{
+    __private::{Accounts, DriverWallets, FUNDS_OF_NODE, ProgramDriver},
     StepResult,
     chain::{self, AccountRef, BuiltTransaction, ChainOptions, ChainWallets, Defect},
 };
-
-use crate::logos::genesis::FUNDS_OF_NODE;
 
 /// The account of the sponsor. Features use small account numbers.
 const SPONSOR: u64 = 1 << 48;
@@ -75,6 +78,23 @@ fn output_id(id: NoteId) -> OutputId {
 pub(crate) struct DevchainWallets(pub(crate) Genesis);
 
 impl DevchainWallets {
+    /// The same accounts, with `program` in place of the built-in format.
+    pub(crate) fn signed_by(self, program: ChainProgram) -> DriverWallets {
+        let wallets = Arc::new(self);
+        let accounts = Arc::clone(&wallets);
+        let driver = ProgramDriver::new(program, move |_, _, inputs| {
+            let keys = inputs.iter().filter_map(|input| {
+                let wallet = wallets.wallet(input.account.as_ref()?);
+                Some((input.owner.as_str(), wallet.secret_key()))
+            });
+            Ok(json!({"keys": keys.collect::<BTreeMap<_, _>>()}))
+        });
+        DriverWallets {
+            accounts,
+            driver: Arc::new(driver),
+        }
+    }
+
     fn wallet(&self, account: &AccountRef) -> Wallet {
         let index = match account {
             AccountRef::Index(index) => *index,
@@ -107,6 +127,13 @@ fn notes(coins: &[(OutputId, u64)]) -> StepResult<Notes> {
 fn note(owner: &Owner, value: u64) -> StepResult<Note> {
     let pk = owner.to_string().parse()?;
     Ok(Note { value, pk })
+}
+
+#[async_trait]
+impl Accounts for DevchainWallets {
+    async fn owner_of(&self, account: &AccountRef, node: &NodeHandle) -> StepResult<Owner> {
+        self.owner(account, node).await
+    }
 }
 
 #[async_trait]

@@ -2,14 +2,15 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use serde_json::{Value, json};
 use trellis_apps::AppFile;
-use trellis_bootstrap::{__private::Document, Address, DynError, NodePort, Placement};
+use trellis_bootstrap::{__private::Document, Address, DynError, NodePort, Placement, Transport};
 use trellis_domain::NodeName;
 
 use super::{
     eras,
     mantle::{Bytes32, Op},
-    release,
+    multiaddress, release,
 };
 
 /// The names of the locked note in a declaration, before and since release 0.3.0.
@@ -52,6 +53,16 @@ impl Provider {
             .ok_or("a Blend provider needs the port `blend`; add it to the application file")?;
         *self.address.lock().unwrap_or_else(PoisonError::into_inner) = port.address.clone();
         Ok(())
+    }
+
+    /// Its entry in the operation `genesis`. It locks the note with the index `output`.
+    pub(super) fn for_driver(&self, output: usize) -> Value {
+        let address = self.address.lock().unwrap_or_else(PoisonError::into_inner);
+        json!({
+            "locator": multiaddress::text(&address, Transport::Udp),
+            "provider_id": hex::encode(self.id),
+            "output": output,
+        })
     }
 
     /// `zk_id` owns the note.

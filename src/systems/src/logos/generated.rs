@@ -15,6 +15,7 @@ use trellis_sessions::{
 use super::{
     blend::{self, Provider},
     costs::Costs,
+    driver::GenesisBlocks,
     genesis::{self, Genesis},
     keys::{self, ChainKeys, Holder, KeyPair, KeySupply, NodeKey},
     mantle::{Bytes32, Note, Prices},
@@ -29,6 +30,8 @@ pub(super) struct Generated {
     pub(super) keys: ChainKeys,
     /// `None` if the deployment file has its own.
     pub(super) genesis: Option<Genesis>,
+    /// Its encodings, if a driver makes them.
+    pub(super) blocks: GenesisBlocks,
     /// The outputs that do not fit into it, by transfer.
     pub(super) paid_later: Vec<Vec<Note>>,
     /// The Ed25519 keys of the nodes derive from it.
@@ -116,6 +119,7 @@ impl Generated {
         });
         Ok(Self {
             genesis: genesis.transpose()?,
+            blocks: GenesisBlocks::default(),
             paid_later,
             keys,
             seed,

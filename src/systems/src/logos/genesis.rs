@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::{
+    __private::FUNDS_OF_NODE,
     StepError, StepResult,
     chain::{AccountRef, ChainOptions},
 };
@@ -18,8 +19,6 @@ use super::{
 
 /// The value by which a template asks for a generated genesis block.
 const OUTPUTS: &str = "genesis_outputs";
-/// The funds of a node's wallet, in one note.
-pub(crate) const FUNDS_OF_NODE: u64 = 1_000_000;
 /// All stakes are this many times all other funds. Every node has the keys of those, and would lead in the same slots.
 const STAKE_FACTOR: u64 = 10;
 /// The most outputs of the genesis block and of the transfers after it.

@@ -192,6 +192,13 @@ impl ChainKeys {
         Ok(held[holder].public.clone())
     }
 
+    /// The secret key that belongs to `public`, if that has a holder.
+    pub(super) fn secret(&self, public: &str) -> Option<String> {
+        let assigned = self.assigned();
+        let pair = assigned.held.values().find(|it| it.public == public)?;
+        Some(pair.secret.clone())
+    }
+
     /// The keys in the configuration of `node`: all but the stakes of others. Its own stake comes first, if it has one.
     pub(super) fn of_node(&self, node: &NodeName) -> Vec<KeyPair> {
         let Assigned { held, spare } = &*self.assigned();

@@ -10,6 +10,7 @@ use std::{
 
 use devchain::{DevchainClient, Genesis};
 use quick_async_trait::async_trait;
+use trellis_apps::__private::ChainProgram;
 use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig,
@@ -17,6 +18,7 @@ use trellis_chain::{
 };
 use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
 use trellis_sessions::{
+    __private::{ChainDriver, DriverWallets, driver_lacks},
     StepError, StepResult,
     chain::{
         ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainSession, ChainWallets, Faucet,
@@ -25,7 +27,7 @@ use trellis_sessions::{
 };
 
 use super::{
-    LogosApp, blend,
+    LogosApp, blend, driver,
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
@@ -70,6 +72,20 @@ impl LogosPort {
 
     fn makes_genesis(&self) -> bool {
         self.keys.is_some() && genesis::is_generated(self.app.file())
+    }
+
+    /// Refuses a driver whose genesis block no node would get.
+    fn check_driver(&self, program: &ChainProgram) -> StepResult {
+        let problem = match program.table().makes_genesis {
+            true if self.is_devchain => {
+                "devchain nodes compute their own genesis block; remove `genesis = true` from [chain_driver]"
+            }
+            true if self.makes_genesis() && !self.app.patches_deployment() => {
+                "the genesis block of a chain driver goes into the deployment file of a release; set values.release_deployment instead of writing deployment.yaml"
+            }
+            _ => return Ok(()),
+        };
+        Err(StepError::mistake(problem))
     }
 
     /// The application for a chain with `options`.
@@ -175,6 +191,8 @@ fn not_used(name: &str) -> StepError {
 #[async_trait]
 impl ChainApp for LogosPort {
     fn deploy(&self, options: &ChainOptions) -> StepResult<Arc<dyn ChainDeployment>> {
+        let program = ChainProgram::of(self.app.file_app());
+        program.iter().try_for_each(|it| self.check_driver(it))?;
         let app = self.configure(options)?;
         // Nodes that already run need no files.
         if !options.nodes.is_empty() || !options.deployment_overrides.is_empty() {
@@ -187,7 +205,11 @@ impl ChainApp for LogosPort {
                 StepError::from(error).within("deployment.yaml is not a genesis of devchain")
             })?;
         }
+        let with_keys = program.zip(app.generated.clone());
         Ok(Arc::new(Logos {
+            driver: with_keys.map(|(program, generated)| {
+                Arc::new(driver::with_keys(program, app.clone(), generated)) as _
+            }),
             app,
             is_devchain,
             reported: ReportedWallets::default(),
@@ -220,6 +242,10 @@ impl ChainApp for LogosPort {
         use ChainFeature::{
             ExactFees, Inscriptions, Mining, NodeFunding, RefusingPeers, RisingFees, Wallets,
         };
+        let program = ChainProgram::of(self.app.file_app());
+        if let Some(why) = program.and_then(|it| driver_lacks(&it, feature)) {
+            return Some(why);
+        }
         let why = match feature {
             Mining => "its nodes make blocks by themselves",
             RisingFees if self.is_devchain => "its fees are fixed",
@@ -282,6 +308,8 @@ struct Logos {
     app: LogosApp,
     is_devchain: bool,
     reported: ReportedWallets,
+    /// Replaces the built-in driver of real nodes.
+    driver: Option<Arc<dyn ChainDriver>>,
 }
 
 impl Logos {
@@ -344,9 +372,17 @@ impl ChainDeployment for Logos {
 
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>> {
         if self.is_devchain {
-            return Some(Arc::new(DevchainWallets(self.genesis(network))));
+            let wallets = DevchainWallets(self.genesis(network));
+            return Some(match ChainProgram::of(self.app.file_app()) {
+                Some(program) => Arc::new(wallets.signed_by(program)),
+                None => Arc::new(wallets),
+            });
         }
-        Some(Arc::new(self.real_wallets()?))
+        let built_in = Arc::new(self.real_wallets()?);
+        Some(Arc::new(DriverWallets {
+            accounts: built_in.clone(),
+            driver: self.driver.clone().unwrap_or(built_in),
+        }))
     }
 
     async fn complete_genesis(&self, chain: &ChainSession) -> StepResult {
@@ -356,7 +392,8 @@ impl ChainDeployment for Logos {
         else {
             return Ok(());
         };
-        wallets.fund(chain).await.map_err(|error| {
+        let driver = self.driver.as_deref().unwrap_or(&wallets);
+        wallets.fund(chain, driver).await.map_err(|error| {
             error.within("cannot pay the outputs that do not fit into the genesis block")
         })
     }

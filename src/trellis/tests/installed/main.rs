@@ -4,6 +4,7 @@ mod administration;
 mod answers;
 mod anvil;
 mod canned_chains;
+mod chain_drivers;
 mod checkpoints;
 mod clusters;
 mod consoles;

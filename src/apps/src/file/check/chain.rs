@@ -52,7 +52,14 @@ impl Checker<'_> {
             RawSteady::Request(raw) => request(&Spanned::new(it.span(), raw.clone()), &[])
                 .map(|it| Steady::Request(it.into())),
         });
-        let mine = optional(&raw.mine, &["count"])?;
+        let mine = match (&file.chain_driver, &raw.submit) {
+            (Some(_), _) => optional(&raw.mine, &["count", "owner"])?,
+            (None, None) => optional(&raw.mine, &["count"])?,
+            (None, Some(submit)) => {
+                let message = "`submit` needs a [chain_driver] that signs the transactions";
+                return Err(self.at(submit.span(), message));
+            }
+        };
         let chain = ChainTable {
             head: request(&raw.head, &[])?,
             block: request(&raw.block, &["id"])?,
@@ -66,7 +73,10 @@ impl Checker<'_> {
             epoch: optional(&raw.epoch, &[])?,
             peers: optional(&raw.peers, &[])?,
             mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
+            mines_for_owner: mine.as_ref().is_some_and(|it| uses(it, &["owner"])),
             mine,
+            mempool: optional(&raw.mempool, &[])?,
+            submit: optional(&raw.submit, &["transaction"])?,
         };
         self.block_keys(&chain, &raw.block)?;
         Ok(Some(chain))
@@ -83,6 +93,8 @@ impl Checker<'_> {
         for name in operands {
             let sample = match *name {
                 "id" => "ab".repeat(32).into(),
+                // Digits are valid JSON with and without quotes.
+                "owner" | "transaction" => "12".into(),
                 "height_hex" => "0x1".into(),
                 _ => 1.into(),
             };
@@ -122,6 +134,11 @@ impl Checker<'_> {
         if !has("parent") || !(has("height") || has("slot")) {
             let message = "`block` must give `parent`, and `height` or `slot`";
             return Err(self.at(raw.span(), message).with_help(BLOCK_EXAMPLE));
+        }
+        if !has("transactions") && chain.submit.is_some() {
+            let message = "with a chain driver, `block` must give `transactions`";
+            let help = "give the `id`, the `inputs` and the `outputs` of each";
+            return Err(self.at(raw.span(), message).with_help(help));
         }
         if !has("height") && chain.has_at_height() {
             let error = self.at(

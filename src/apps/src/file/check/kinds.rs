@@ -21,9 +21,10 @@ use crate::{
 };
 
 /// The keys that concern the whole cluster.
-const NOT_IN_KINDS: [&str; 10] = [
+const NOT_IN_KINDS: [&str; 11] = [
     "binding",
     "chain",
+    "chain_driver",
     "extends",
     "failover_within",
     "redelivery_within",

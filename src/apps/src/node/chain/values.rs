@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
 
-use super::{Asked, ChainError};
+use super::{Asked, ChainError, transfers::ChainTransfer};
 use crate::{data::json, file::chain::BLOCK_KEYS};
 
 /// The result of `chain.block`.
@@ -19,6 +19,9 @@ pub struct ChainBlock {
     pub has_height: bool,
     /// The ids of its transactions, if the filter gives them.
     pub transactions: Option<Vec<String>>,
+    /// Their inputs and outputs, if the filter gives those too.
+    #[doc(hidden)]
+    pub transfers: Option<Vec<ChainTransfer>>,
     /// When it was made, as the time since 1970, if the filter gives that.
     pub time: Option<Duration>,
     /// Whether the result has the key `time`, so that other blocks may have a time even if this one has none.
@@ -54,13 +57,23 @@ impl ChainBlock {
             // A misspelt key must not make each block the first one.
             None => return Err(unexpected(expected, &table.into())),
         };
+        let (transactions, transfers) = match table.remove("transactions") {
+            Some(Value::Array(list)) if list.iter().all(Value::is_object) => {
+                let transfers: Vec<_> =
+                    list.iter().map(ChainTransfer::read).collect::<Asked<_>>()?;
+                let ids = transfers.iter().map(|it| it.id.clone()).collect();
+                (Some(ids), Some(transfers))
+            }
+            other => (other.map(ids).transpose()?, None),
+        };
         Ok(Some(Self {
             parent,
             number,
             has_height,
             has_time_key,
             time: table.get("time").map(time).transpose()?,
-            transactions: table.remove("transactions").map(ids).transpose()?,
+            transactions,
+            transfers,
         }))
     }
 }
@@ -160,7 +173,8 @@ mod tests {
             ),
             (json!({"parent": "ab", "height": -1}), "but it gives -1"),
             (json!({"parent": 5, "height": 7}), "expected an id"),
-            (json!({"height": 0, "transactions": [{}]}), "a list of ids"),
+            (json!({"height": 0, "transactions": [7]}), "a list of ids"),
+            (json!({"height": 0, "transactions": [{}]}), "`inputs`"),
             (json!("ab"), "a table"),
         ] {
             let error = ChainBlock::read(result).unwrap_err().to_string();

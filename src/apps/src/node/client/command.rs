@@ -11,20 +11,28 @@ use trellis_os::Tether;
 use super::{NodeClient, RequestError};
 use crate::{
     data::{self, escape, text::BYTES_MAX},
-    file::program_path,
+    file::{AppFile, program_path},
     request::answer::Received,
 };
 
 impl NodeClient {
+    /// As [`AppFile::process`], for a program that reaches the nodes without a proxy.
+    pub(in crate::node) fn process(&self, program: &str, arguments: &[String]) -> Command {
+        let mut command = self.file.process(program, arguments);
+        command.envs(self.proxy_exceptions());
+        command
+    }
+}
+
+impl AppFile {
     /// The process of a command, a driver or a console. A program with a relative path is beside the application file, or else in the current folder.
     pub(in crate::node) fn process(&self, program: &str, arguments: &[String]) -> Command {
-        let beside = program_path(&self.file.folder, program);
+        let beside = program_path(&self.folder, program);
         let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
         let path = if is_current { program.into() } else { beside };
         let mut command = Command::new(path);
         command
             .args(arguments)
-            .envs(self.proxy_exceptions())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command

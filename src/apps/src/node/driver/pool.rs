@@ -47,7 +47,7 @@ pub(crate) struct Lease {
 
 impl Drivers {
     /// An idle driver, or a new one once that has started. Cancel-safe.
-    pub(super) async fn lease(
+    pub(in crate::node) async fn lease(
         &self,
         launch: &Launch<'_>,
         within: Duration,

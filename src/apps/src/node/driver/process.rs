@@ -17,6 +17,7 @@ use crate::{
         escape,
         text::{BYTES_MAX, shortened},
     },
+    file::AppFile,
     node::{client::NodeClient, keys::KeyError},
 };
 
@@ -25,11 +26,13 @@ const SHOWN_CHARS_MAX: usize = 200;
 pub(crate) const MARK: &str = "trellis_end_of_answer";
 
 /// How a driver is started.
-pub(super) struct Launch<'a> {
-    pub(super) words: Vec<String>,
-    pub(super) client: &'a NodeClient,
-    pub(super) first: First,
-    pub(super) start_within: Duration,
+pub(in crate::node) struct Launch<'a> {
+    pub(in crate::node) words: Vec<String>,
+    pub(in crate::node) file: &'a AppFile,
+    /// `None` before there is a node.
+    pub(in crate::node) client: Option<&'a NodeClient>,
+    pub(in crate::node) first: First,
+    pub(in crate::node) start_within: Duration,
 }
 
 /// The first line for a new process, which changes nothing. Its answer ends the start.
@@ -207,6 +210,10 @@ impl Driver {
         exchanged: io::Result<usize>,
     ) -> Result<Reply, KeyError> {
         if !matches!(exchanged, Ok(1..)) {
+            let operation = match operation.to_string() {
+                whole if whole.len() <= SHOWN_CHARS_MAX => whole,
+                _ => format!("the operation {}", operation["op"]),
+            };
             let errors = self.errors.take_rest().await;
             return Err(KeyError::Driver(format!(
                 "{} ended without an answer to {operation}; it must answer errors with `unknown`, and keep running{errors}",
@@ -231,6 +238,9 @@ fn spawn(launch: &Launch<'_>) -> io::Result<(Child, Tether)> {
         .words
         .split_first()
         .ok_or(io::ErrorKind::InvalidInput)?;
-    let mut command = launch.client.process(program, arguments);
+    let mut command = match launch.client {
+        Some(client) => client.process(program, arguments),
+        None => launch.file.process(program, arguments),
+    };
     Tether::spawn(command.stdin(Stdio::piped()))
 }

@@ -9,9 +9,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{ChainClient, ChainError, RequestError};
+use trellis_apps::{__private::ChainTransfer, ChainClient, ChainError, RequestError};
 use trellis_chain::{
-    __private::Refusal, Block, BlockId, IdError, SourceError, SourceErrorKind, Transaction,
+    __private::Refusal, Block, BlockId, IdError, Output, SourceError, SourceErrorKind, Transaction,
 };
 use trellis_clock::Instant;
 
@@ -100,9 +100,11 @@ impl Headers {
                 outputs: Vec::new(),
             })
         };
-        let transactions = found.transactions.as_ref();
-        let transactions =
-            transactions.map(|ids| ids.iter().map(transaction).collect::<Asked<_>>());
+        let transactions = match (&found.transfers, &found.transactions) {
+            (Some(transfers), _) => Some(transfers.iter().map(|it| self.transfer(it)).collect()),
+            (None, Some(ids)) => Some(ids.iter().map(transaction).collect::<Asked<_>>()),
+            (None, None) => None,
+        };
         let parent = found.parent.as_ref().map(|it| self.parse("block", it));
         let block = Block {
             slot: (!found.has_height).then_some(found.number),
@@ -115,6 +117,20 @@ impl Headers {
             time: found.time,
             has_time_key: found.has_time_key,
         }))
+    }
+
+    fn transfer(&self, found: &ChainTransfer) -> Asked<Transaction> {
+        let outputs = found.outputs.iter().map(|it| Output {
+            id: Some(it.id.as_str().into()),
+            owner: it.owner.as_str().into(),
+            value: it.value,
+            operation: 0,
+        });
+        Ok(Transaction {
+            id: self.parse("block", &found.id)?,
+            inputs: found.inputs.iter().map(|id| id.as_str().into()).collect(),
+            outputs: outputs.collect(),
+        })
     }
 
     /// The chain that ends with `top`, newest first, up to the first header that `is_last`, given the length so far.

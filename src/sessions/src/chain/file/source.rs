@@ -3,6 +3,7 @@
 mod comparing;
 mod first_block;
 mod standing;
+mod wallets;
 
 use std::{
     sync::{
@@ -73,13 +74,13 @@ impl FileSource {
         }
     }
 
-    pub(super) async fn mine(&self, blocks: u32) -> Asked<Option<String>> {
-        let mined = self.headers.client.mine_with_answer(blocks).await;
+    pub(super) async fn mine(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
+        let mined = self.headers.client.mine_for(blocks, owner).await;
         mined.map_err(|error| self.headers.error("mine", error))
     }
 
     /// `None` if the node has no block yet.
-    async fn tip(&self) -> Asked<Option<Arc<Header>>> {
+    pub(super) async fn tip(&self) -> Asked<Option<Arc<Header>>> {
         let headers = &self.headers;
         let mut text = String::new();
         for _ in 0..HEAD_ATTEMPTS {
@@ -348,6 +349,9 @@ impl ChainSource for FileSource {
     }
 
     async fn lowest_block(&self, head: &Head) -> Asked<Option<Entry>> {
+        if self.chain.accounts.is_some() {
+            return self.oldest_block(head).await;
+        }
         let Some(tip) = self.headers.get(head.tip).await? else {
             return Ok(None);
         };
@@ -364,11 +368,11 @@ impl ChainSource for FileSource {
     }
 
     async fn mempool(&self) -> Asked<Vec<TxId>> {
-        self.unsupported("the mempool")
+        self.pending().await
     }
 
-    async fn submit(&self, _: &str) -> Asked<()> {
-        self.unsupported("submitting a transaction")
+    async fn submit(&self, transaction: &str) -> Asked<()> {
+        self.send(transaction).await
     }
 
     async fn slot(&self) -> Asked<u64> {

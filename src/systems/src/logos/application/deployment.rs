@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use trellis_apps::__private::{copied_from, shared_file_of_kind};
+use trellis_apps::__private::{ChainProgram, copied_from, shared_file_of_kind};
 use trellis_bootstrap::DynError;
 use trellis_domain::KindName;
 use trellis_sessions::{StepError, StepResult};
@@ -141,14 +141,39 @@ impl LogosApp {
     /// The deployment file of the release, with the genesis block of the chain on `network`.
     fn release_deployment(&self, network: &str) -> StepResult<String> {
         let whole = self.release().deployment(self.release_file())?;
-        let genesis = self.generated.as_ref().and_then(|it| it.genesis.as_ref());
-        let genesis = genesis.map(|it| it.overrides(network, self.note_field(&whole)));
-        let mut overrides = genesis.transpose()?.unwrap_or_default();
+        let mut overrides = self.genesis_overrides(network, &whole)?;
         overrides.extend(self.release_values.clone());
         let patched = eras::patch(DEPLOYMENT, whole, &overrides).map_err(|error| {
             StepError::from(error).within("expected the deployment file of Logos 0.3.0 or later")
         })?;
         Ok(patched.text)
+    }
+
+    /// The overrides that put the genesis block of the chain on `network` into the `deployment` file of a release.
+    fn genesis_overrides(
+        &self,
+        network: &str,
+        deployment: &str,
+    ) -> StepResult<BTreeMap<String, String>> {
+        let generated = self.generated.as_ref();
+        let Some((generated, genesis)) = generated.and_then(|it| Some((it, it.genesis.as_ref()?)))
+        else {
+            return Ok(BTreeMap::new());
+        };
+        let Some(program) = ChainProgram::of(&self.file).filter(|it| it.table().makes_genesis)
+        else {
+            return genesis.overrides(network, self.note_field(deployment));
+        };
+        let settings = || {
+            let mut plain = self.for_kind(None);
+            plain.generated = None;
+            plain
+                .deployment_overrides
+                .retain(|path, _| !path.contains("genesis_block"));
+            Ok(plain.deployment(network)?)
+        };
+        let block = generated.blocks.get(&program, genesis, network, settings)?;
+        Ok([("cryptarchia.genesis_block".to_owned(), block)].into())
     }
 
     /// The name of the locked note in a declaration: that in the release's own `deployment` file, or else one that its program accepts.

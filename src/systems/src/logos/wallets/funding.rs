@@ -1,14 +1,22 @@
 //! Pays out the funds for which the genesis block has no room.
 
 use trellis_chain::{ChainSource as _, ChainView, Owner, Submitted};
-use trellis_sessions::{StepError, StepResult, chain::ChainSession};
+use trellis_sessions::{
+    __private::{ChainDriver, Input, Unsigned},
+    StepError, StepResult,
+    chain::ChainSession,
+};
 
-use super::{LogosWallets, Unsigned};
+use super::LogosWallets;
 use crate::logos::keys::Holder;
 
 impl LogosWallets {
     /// Returns when all running nodes have the outputs.
-    pub(in crate::logos) async fn fund(&self, chain: &ChainSession) -> StepResult {
+    pub(in crate::logos) async fn fund(
+        &self,
+        chain: &ChainSession,
+        driver: &dyn ChainDriver,
+    ) -> StepResult {
         let nodes = chain.cluster().running();
         let signer = nodes
             .iter()
@@ -17,20 +25,25 @@ impl LogosWallets {
         let (source, mut ids) = (self.app.source(signer)?, Vec::new());
         for (index, outputs) in self.generated.paid_later.iter().enumerate() {
             let key = self.generated.keys.public(&Holder::reserve(index))?;
-            let notes = source
-                .outputs(&Owner::from(key.clone()), source.info().await?.tip)
-                .await?;
-            let inputs = notes.into_iter().map(|(id, _)| (id, key.clone())).collect();
-            let built = self
-                .complete(
-                    signer,
-                    Unsigned {
-                        inputs,
-                        outputs: outputs.clone(),
-                        ..Unsigned::default()
-                    },
-                )
-                .await?;
+            let owner = Owner::from(key);
+            let notes = source.outputs(&owner, source.info().await?.tip).await?;
+            let worth: u64 = notes.iter().map(|(_, value)| value).sum();
+            let inputs = notes.into_iter().map(|(id, value)| Input {
+                id,
+                value,
+                owner: owner.clone(),
+                account: None,
+            });
+            let transfer = Unsigned {
+                inputs: inputs.collect(),
+                outputs: outputs
+                    .iter()
+                    .map(|it| (it.pk.as_str().into(), it.value))
+                    .collect(),
+                inscription: None,
+                fee: worth.saturating_sub(outputs.iter().map(|it| it.value).sum()),
+            };
+            let built = driver.sign(signer, transfer).await?;
             // The nodes may not be connected yet, or at all.
             for node in nodes.iter().filter(|it| it.is_managed()) {
                 chain.source(node)?.submit(&built.signed).await?;

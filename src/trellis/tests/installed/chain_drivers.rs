@@ -1,0 +1,306 @@
+//! Chain drivers: with a binding, with only a `[chain]` table, and with bugs.
+
+use std::{fs, path::Path};
+
+use test_support::{machine::has, trellis_command::TrellisCommand};
+
+use crate::{assert_steps, trellis, with_file};
+
+const WALLETS: &str = "Given the genesis block has the following wallet resources:
+    | account_index | token_count | token_amount |
+    | 1             | 4           | 1000         |
+    And I start nodes with wallet resources:
+    | node_name | account_index | wallet_name | connected_to |
+    | NODE_1    | 1             | ALICE       |              |
+    | NODE_1    | 2             | BOB         |              |";
+const PAYS: &str = r#"When I submit funded transfer transaction "rent" of 2500 LGO from wallet "ALICE" to wallet "BOB"
+    Then transaction "rent" is included on node "NODE_1" in 60 seconds
+    And wallet "BOB" has exactly 2500 LGO in 60 seconds"#;
+const FORGES: &str = r#"When I submit invalid transfer transaction "forged" to node "NODE_1"
+    Then transaction "forged" is rejected during preverification"#;
+const TINY: &str = r#"program = "python3"
+args = ["{{ app.dir }}/tiny.py", "{{ node.http.listen_ip }}", "{{ node.http.port }}", "{{ node.files }}/genesis.json"]
+ports = { http = 8080 }
+values = { genesis = "" }
+files = { "genesis.json" = "{{ values.genesis }}" }
+chain_driver = { command = "run python3 {{ app.dir }}/tiny.py", genesis = true }
+[chain]
+head = "GET /head | .id"
+block = "GET /blocks/{{ id }}"
+submit = { request = "POST /transactions", body = "{{ transaction }}" }
+"#;
+
+fn has_python() -> bool {
+    has(&["python3", "--version"], "apt-get install python3")
+}
+
+/// A file of the repository.
+fn read(path: &str) -> String {
+    fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../..")
+            .join(path),
+    )
+    .unwrap()
+}
+
+/// devchain with these keys in `[chain_driver]`.
+fn devchain(keys: &str) -> TrellisCommand {
+    let file = read("src/systems/apps/devchain.toml");
+    with_file(&format!("{file}\n[chain_driver]\n{keys}"))
+}
+
+/// devchain with a driver that runs this shell command for `sign` and `forge`.
+fn signing_by(command: &str, keys: &str) -> TrellisCommand {
+    let trellis = devchain(&format!(
+        "command = 'run sh {{{{ app.dir }}}}/driver.sh'\n{keys}"
+    ));
+    let script = format!(
+        r#"while read -r line; do case $line in *'"inputs"'*) {command};; *) echo '{{"ok": 10}}';; esac; done"#
+    );
+    trellis.write("apps/driver.sh", &script);
+    trellis
+}
+
+/// The Logos rehearsal with a format that the built-in driver does not know.
+fn forked(driver: &str) -> TrellisCommand {
+    let program = env!("CARGO_BIN_EXE_trellis");
+    let program =
+        format!("{program:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain', DEVCHAIN_FORK = 'next' }}");
+    let file = read("src/systems/apps/logos.toml")
+        .replace("\"logos-blockchain-node\"", &program)
+        .replace("\"3000/udp\"", "3000");
+    let trellis = with_file(&format!("{file}\n{driver}"));
+    trellis.write(
+        "apps/logos-deployment.yaml",
+        &read("src/systems/src/logos/rehearsal.yaml"),
+    );
+    trellis
+}
+
+/// Runs `steps` with funded wallets, and expects a failure of this kind that blames no node.
+#[track_caller]
+fn assert_fails(trellis: &TrellisCommand, steps: &str, kind: &str, why: &str) {
+    trellis.write(
+        "my.feature",
+        &format!("Feature: F\nScenario: S\n{WALLETS}\n{steps}\n"),
+    );
+    let printed = trellis.call(&["test", "my.feature"]);
+    printed.assert(1, &[kind, why]);
+    let text = printed.out + &printed.err;
+    assert!(
+        !text.contains("violation") && !text.contains("suspect"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_driver_that_crashes_or_answers_nonsense_is_a_mistake() {
+    for (command, why) in [
+        ("echo out of keys >&2; exit 3", "out of keys"),
+        ("echo signing", "answered \"signing\"; expected one line"),
+        (r#"echo '{"ok": {"id": "ab"}}'"#, "64 HEXADECIMAL DIGITS"),
+        (
+            r#"echo '{"failed": "no key"}'"#,
+            "failed at the operation \"sign\": no key",
+        ),
+    ] {
+        assert_fails(&signing_by(command, ""), PAYS, "mistake", why);
+    }
+}
+
+#[test]
+fn a_driver_that_hangs_is_a_mistake_also_in_a_workload() {
+    let trellis = signing_by("sleep 1000", "answer_within = '200ms'");
+    let steps = "And the wallets keep sending 4 transfers of 1 LGO a second
+        Then 1 more transaction is final within 60 seconds";
+    assert_fails(&trellis, steps, "mistake", "did not answer the operation");
+}
+
+#[test]
+fn a_forgery_must_differ_from_the_valid_transaction() {
+    let same = format!(
+        r#"echo '{{"ok": {{"id": "{}", "transaction": "a"}}}}'"#,
+        "1".repeat(64)
+    );
+    assert_fails(
+        &signing_by(&same, ""),
+        FORGES,
+        "mistake",
+        "must sign with another key",
+    );
+}
+
+#[test]
+fn the_check_refuses_what_a_driver_cannot_do() {
+    let inscribes = format!(
+        "{WALLETS}\nWhen I submit inscription transaction \"a\" of 1 KiB from wallet \"ALICE\""
+    );
+    let bitcoin = read("src/systems/apps/litecoin.toml") + "[chain_driver]\ncommand = 'run true'";
+    for (trellis, steps, why) in [
+        (
+            devchain("command = 'run true'"),
+            &*inscribes,
+            "`inscriptions = true`",
+        ),
+        (
+            devchain("command = 'run true'\ngenesis = true"),
+            WALLETS,
+            "their own genesis block",
+        ),
+        (with_file(&bitcoin), WALLETS, "takes no [chain_driver]"),
+        (
+            forked("[chain_driver]\ncommand = 'run true'\ngenesis = true"),
+            WALLETS,
+            "the driver `true` ended",
+        ),
+        (forked(""), WALLETS, "the node refuses its files"),
+    ] {
+        assert_steps(&trellis, steps, 2, &[why]);
+    }
+}
+
+#[test]
+fn in_python_a_wrong_id_or_payment_is_not_blamed_on_the_node() {
+    if !has_python() {
+        return;
+    }
+    let with_bug = |bug: &str| {
+        let trellis = devchain(&format!(
+            "command = 'run python3 {{{{ app.dir }}}}/driver.py {bug}'"
+        ));
+        trellis.write("apps/driver.py", include_str!("chain_drivers/devchain.py"));
+        trellis
+    };
+    assert_steps(
+        &with_bug("none"),
+        &format!("{WALLETS}\n{PAYS}"),
+        0,
+        &["1 passed"],
+    );
+    assert_fails(
+        &with_bug("wrong-id"),
+        PAYS,
+        "mistake",
+        "but the nodes call it",
+    );
+    assert_fails(
+        &with_bug("wrong-owner"),
+        PAYS,
+        "inconclusive",
+        "instead of 2500 to",
+    );
+}
+
+#[test]
+fn in_python_an_unknown_format_passes_the_wallet_features() {
+    if !has_python() {
+        return;
+    }
+    let trellis = forked(
+        "[chain_driver]
+        command = 'run python3 {{ app.dir }}/driver.py next'
+        genesis = true
+        inscriptions = true
+        exact_fees = true",
+    );
+    trellis.write("apps/driver.py", include_str!("chain_drivers/forked.py"));
+    // These outputs do not fit into the genesis block, so the driver also signs their transfers.
+    let many = WALLETS.replace("| 4   ", "| 300 ");
+    let steps = format!(
+        "Given the first 1 nodes are declared as blend providers\n{many}
+        Then wallet \"ALICE\" has exactly 300 outputs in 60 seconds"
+    );
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+    for name in ["funding", "mempool", "transactions", "workloads"] {
+        let text = read(&format!("features/chain/{name}.feature"));
+        trellis.write(
+            &format!("features/{name}.feature"),
+            &text.replace("\"devchain\"", "\"mine\""),
+        );
+    }
+    trellis
+        .call(&["test", "--tags", "@wallets"])
+        .assert(0, &["17 passed"]);
+}
+
+#[test]
+fn in_python_a_table_gets_its_genesis_block_from_the_driver() {
+    if !has_python() {
+        return;
+    }
+    let changed = |old: &str, new: &str| {
+        let trellis = with_file(&TINY.replace(old, new));
+        trellis.write(
+            "apps/tiny.py",
+            &include_str!("chain_drivers/tiny.py").replace(old, new),
+        );
+        trellis
+    };
+    let trellis = changed("", "");
+    let keeps = |value| {
+        format!(
+            "{WALLETS}\n{PAYS}\n{FORGES}\nAnd wallet \"ALICE\" has exactly {value} LGO in 5 seconds"
+        )
+    };
+    assert_steps(&trellis, &keeps(1484), 0, &["1 passed"]);
+    assert_steps(&trellis, &keeps(1500), 1, &["violation", "1484 LGO"]);
+    let sponsor = "Given we have a sponsored genesis fee account with 1 tokens of 99 value each";
+    assert_steps(
+        &trellis,
+        &format!("{sponsor}\n{}", keeps(1500)),
+        0,
+        &["1 passed"],
+    );
+
+    let misspelt = changed("POST /transactions", "POST /transaction");
+    assert_steps(
+        &misspelt,
+        &format!("{WALLETS}\n{FORGES}"),
+        1,
+        &["mistake", "chain.submit"],
+    );
+    let one_owner = changed("return op[\"account\"].upper()", "return 'ACCOUNT-1'");
+    assert_fails(&one_owner, PAYS, "mistake", "the same owner");
+    let one_id = changed("first-{index}", "first");
+    assert_steps(&one_id, WALLETS, 2, &["1 different ids; expected 5"]);
+}
+
+#[test]
+fn in_python_the_driver_of_the_manual_passes_the_payments_of_litecoind() {
+    if !has_python() || !has(&["litecoind", "-version"], "apt-get install litecoind") {
+        return;
+    }
+    let changed = |old: &str, new: &str| {
+        let trellis = trellis();
+        let page = read("docs/src/how-to/chain-driver.md").replace(old, new);
+        for part in page.split("<!-- file: ").skip(1) {
+            let (path, rest) = part.split_once(" -->\n```").unwrap();
+            let (_language, rest) = rest.split_once('\n').unwrap();
+            trellis.write(path, rest.split_once("```").unwrap().0);
+        }
+        trellis
+    };
+    let feature = read("features/chain/litecoin.feature");
+    let (_, payments) = feature.split_once("Rule: Payments").unwrap();
+    // A table cannot make nodes refuse their peers.
+    let (payments, _) = payments.split_once("Scenario: A fork").unwrap();
+    let trellis = changed("", "");
+    trellis.write("features/shipped.feature", &format!("Feature: F{payments}"));
+    trellis.call(&["test"]).assert(0, &["3 passed"]);
+    for (old, new, why) in [
+        (
+            "sha256d(raw)[::-1]",
+            "sha256d(raw)",
+            "but the nodes call it",
+        ),
+        (
+            ".scriptPubKey.hex",
+            ".scriptPubKey.asm",
+            "must spell owners",
+        ),
+        ("raw({{ owner }})", "raw(51)", "does not use `owner`"),
+    ] {
+        changed(old, new).call(&["test"]).assert(1, &[why]);
+    }
+}
