@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use readable::__private::joined;
 use regex::Captures;
 use serde_json::Value;
 use trellis_apps::{
@@ -104,8 +105,7 @@ impl ValueState {
     fn with_placeholders(&self, text: &str, is_template: bool) -> StepResult<String> {
         for name in in_text(text) {
             if !(self.recorded.contains_key(&name) || is_template && name == SEQUENCE) {
-                let known: Vec<&str> = self.recorded.keys().map(String::as_str).collect();
-                let known = known.join(", ");
+                let known = known_names(self.recorded.keys());
                 return Err(StepError::mistake(format!(
                     "unknown recorded value {name:?}; known: {known}"
                 )));
@@ -113,6 +113,12 @@ impl ValueState {
         }
         insert_recorded(text, &self.recorded, is_template).map_err(StepError::mistake)
     }
+}
+
+/// The names that an error offers in place of an unknown one.
+pub(crate) fn known_names(names: impl IntoIterator<Item: ToString>) -> String {
+    let listed = Some(joined(names, ", ")).filter(|it| !it.is_empty());
+    listed.unwrap_or_else(|| "none".to_owned())
 }
 
 #[cfg(test)]

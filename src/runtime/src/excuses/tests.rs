@@ -98,6 +98,9 @@ fn a_cut_spares_a_majority_that_stays_connected() {
             .map(NodeName::as_str)
             .collect();
         assert_eq!(spared, expected, "{fault}");
+        let excused = Excuses(&view).excused_by(&view.faults()[0]);
+        let excused: String = excused.map(NodeName::as_str).collect();
+        assert_eq!(excused, "ABC".replace(expected, ""), "{fault}");
     }
 }
 

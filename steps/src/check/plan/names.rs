@@ -7,7 +7,7 @@ use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
 use super::Planner;
-use crate::phrase::Recorded;
+use crate::{phrase::Recorded, world::names::known_names};
 
 /// The names that the steps of a scenario have given so far.
 #[derive(Default)]
@@ -62,12 +62,7 @@ impl Planner<'_> {
         if self.uncertain || known.is_some_and(|known| known.contains(name)) {
             return;
         }
-        let known: Vec<&str> = known.into_iter().flatten().map(String::as_str).collect();
-        let known = if known.is_empty() {
-            "none".to_owned()
-        } else {
-            known.join(", ")
-        };
+        let known = known_names(known.into_iter().flatten());
         let message = format!("unknown {kind} {name:?}; known: {known}");
         self.problem(step, message, None);
     }

@@ -85,6 +85,10 @@ impl Planner<'_> {
         }
         self.mention(node, step);
         let Some(name) = node.name() else {
+            if Impact::of(operation).takes_down() {
+                // Any node may have the role, so only the run can tell whether all are down.
+                self.down.clone_from(&self.managed);
+            }
             let refused = self.refused_for_all(operation, node);
             if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
             {

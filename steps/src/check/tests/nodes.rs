@@ -118,6 +118,11 @@ fn a_stopped_cluster_can_be_replaced() {
         )
     };
     assert_eq!(problems(&steps("When I stop all nodes")), "");
+    let by_role = "When I stop NODE_1\nAnd I stop NODE_2\nAnd I stop the leader";
+    assert_eq!(problems(&steps(by_role)), "");
+    let patched =
+        "When I stop all nodes\nAnd I restart NODE_1 with user config override \"a\" as \"1\"";
+    assert!(problems(&steps(patched)).contains("already running"));
     let text = problems(&steps("When I stop NODE_1"));
     assert!(
         text.contains("stop all its nodes before another one is declared"),

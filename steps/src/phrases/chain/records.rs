@@ -12,7 +12,7 @@ use trellis_sessions::{StepError, StepResult, chain::BuiltTransaction};
 
 use crate::{
     phrase::CHAIN,
-    world::{Extension, TrellisWorld},
+    world::{Extension, TrellisWorld, names::known_names},
 };
 
 /// Values by name. They belong to one cluster.
@@ -90,12 +90,7 @@ pub(super) fn recorded_transaction(
 /// An unknown name, with the known ones.
 fn recorded<T: Clone>(known: &BTreeMap<String, T>, kind: &str, label: &str) -> StepResult<T> {
     known.get(label).cloned().ok_or_else(|| {
-        let known: Vec<&str> = known.keys().map(String::as_str).collect();
-        let known = if known.is_empty() {
-            "none".to_owned()
-        } else {
-            known.join(", ")
-        };
+        let known = known_names(known.keys());
         StepError::mistake(format!(
             "no {kind} is called {label:?}; known names: {known}"
         ))
