@@ -3,11 +3,11 @@
 //! A transaction is included only if one of these blocks is on the given chain. Mempools and
 //! transaction states that nodes report prove nothing.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use crate::{
     graph::{BlockRef, Entry, Graph},
-    id::{IdMap, TxId},
+    id::{BlockId, IdMap, TxId},
 };
 
 /// The number of final transactions of pruned blocks at which they are forgotten.
@@ -68,33 +68,87 @@ pub(crate) struct Inclusions {
     floor: u64,
     /// The number of transactions in settled blocks.
     settled: usize,
+    /// The transactions of blocks that came into the graph without them.
+    fetched_later: IdMap<BlockId, Vec<TxId>>,
+    /// The highest block below the graph whose transactions are unknown. Those of its ancestors may be unknown too.
+    pub(crate) unread: Option<BlockRef>,
+    /// Why the search for transactions made no progress in the last cycle.
+    pub(crate) search_failure: Option<Arc<str>>,
 }
 
 impl Inclusions {
     pub(crate) fn add(&mut self, entry: &Entry) {
-        let block = entry.block_ref();
         for transaction in entry.block.transactions.iter().flatten() {
-            let blocks = [self.all_with(&transaction.id), &[block]].concat();
-            self.blocks.insert_mut(transaction.id, blocks);
+            self.insert(transaction.id, entry.block_ref());
         }
+    }
+
+    /// Adds the transactions of a block that came into the graph without them.
+    pub(crate) fn add_later(&mut self, block: BlockRef, transactions: Vec<TxId>) {
+        for transaction in &transactions {
+            self.insert(*transaction, block);
+        }
+        self.fetched_later.insert_mut(block.id, transactions);
+    }
+
+    /// Adds the transactions of a block below the graph.
+    pub(crate) fn add_settled(&mut self, block: BlockRef, transactions: &[TxId]) {
+        for transaction in transactions {
+            self.insert(*transaction, block);
+        }
+        self.settled += transactions.len();
+        self.floor = self.floor.max(block.height.saturating_add(1));
+    }
+
+    /// Notes that the ancestors of `entry` have not been read.
+    pub(crate) fn set_unread_below(&mut self, entry: &Entry) {
+        let height = entry.height.saturating_sub(1);
+        self.unread = entry.block.parent.map(|id| BlockRef { height, id });
+    }
+
+    /// Whether the transactions of this block of the graph are known.
+    pub(crate) fn has_read(&self, entry: &Entry) -> bool {
+        entry.block.transactions.is_some() || self.fetched_later.contains_key(&entry.block.id)
+    }
+
+    /// Whether a block on any branch has the transaction.
+    pub(crate) fn has_seen(&self, transaction: &TxId) -> bool {
+        self.blocks.contains_key(transaction)
+    }
+
+    /// Whether it has no room for more settled transactions.
+    pub(crate) fn is_full(&self) -> bool {
+        self.settled >= SETTLED_MAX
     }
 
     /// Settles or removes a block that was pruned from the graph. Lower blocks come first.
     pub(crate) fn prune(&mut self, entry: &Entry, is_final: bool) {
-        if self.settled >= SETTLED_MAX && self.floor <= entry.height {
+        if self.is_full() && self.floor <= entry.height {
             self.forget_settled();
+            self.set_unread_below(entry);
         }
         self.floor = entry.height.saturating_add(1);
-        let transactions = entry.block.transactions.as_deref().unwrap_or_default();
+        let later = self.fetched_later.get(&entry.block.id).cloned();
+        self.fetched_later.remove_mut(&entry.block.id);
+        let transactions = entry.block.transaction_ids().or(later);
         if is_final {
-            self.settled += transactions.len();
+            match transactions {
+                Some(transactions) => self.settled += transactions.len(),
+                None if entry.height > 0 => self.unread = Some(entry.block_ref()),
+                None => {}
+            }
             return;
         }
-        for transaction in transactions {
-            let mut blocks = self.all_with(&transaction.id).to_vec();
+        for transaction in transactions.into_iter().flatten() {
+            let mut blocks = self.all_with(&transaction).to_vec();
             blocks.retain(|block| *block != entry.block_ref());
-            self.set(transaction.id, blocks);
+            self.set(transaction, blocks);
         }
+    }
+
+    fn insert(&mut self, transaction: TxId, block: BlockRef) {
+        let blocks = [self.all_with(&transaction), &[block]].concat();
+        self.blocks.insert_mut(transaction, blocks);
     }
 
     fn forget_settled(&mut self) {

@@ -89,5 +89,8 @@ pub use crate::{
 pub mod __private {
     pub use node_http::__private::Refusal;
 
-    pub use crate::{freshness::mean_block_time, model::NO_BLOCK, optional_call::OptionalCall};
+    pub use crate::{
+        freshness::mean_block_time, model::NO_BLOCK, observer::TransactionSearch,
+        optional_call::OptionalCall,
+    };
 }

@@ -30,6 +30,11 @@ impl Block {
             unlisted: Vec::new(),
         }
     }
+
+    /// The ids of its transactions, if those are known.
+    pub fn transaction_ids(&self) -> Option<Vec<TxId>> {
+        Some(self.transactions.as_ref()?.iter().map(|it| it.id).collect())
+    }
 }
 
 /// The value that a transaction moves.

@@ -4,7 +4,8 @@
 //! 1. requests the head of every node,
 //! 2. fetches the blocks between new heads and the graph,
 //! 3. updates the nodes' positions in the graph, and detects reorgs,
-//! 4. checks that each node still has the blocks that it reported as final.
+//! 4. checks that each node still has the blocks that it reported as final,
+//! 5. reads more blocks if a named transaction may be in them.
 //!
 //! A node that fails, hangs or reports a false height delays the others at most once: nodes that
 //! did not serve their blocks are tried last in the next cycle.
@@ -18,6 +19,7 @@ mod pace;
 mod pruned;
 mod reorgs;
 mod reported;
+mod search;
 mod state;
 
 use std::{slice, sync::Arc, time::Duration};
@@ -35,6 +37,7 @@ pub use self::{
     event::{ChainEvent, Reorg},
     finality::ReplacedFinal,
     reported::ReportedWallets,
+    search::TransactionSearch,
     state::ChainState,
 };
 use self::{fetch::Source, pace::Paces};
@@ -133,6 +136,7 @@ impl Observer for ChainObserver {
         let reorgs = state.update_nodes().into_iter().map(ChainEvent::Reorg);
         finality::check(&self.config, sources, state).await;
         state.prune();
+        self.config.search.advance(sources, state).await;
         if let Some(wallets) = &self.config.reported {
             wallets.refresh(sources, state).await;
         }

@@ -57,6 +57,23 @@ pub trait ChainSource: Send + Sync + 'static {
         }))
     }
 
+    /// The ids of the transactions in `block`; `None` if the node cannot serve them.
+    ///
+    /// It is called only during the search for a named transaction, so [`block`](ChainSource::block) may leave out transactions that are costly to fetch.
+    async fn transaction_ids(&self, block: BlockId) -> Result<Option<Vec<TxId>>, SourceError> {
+        Ok(self
+            .block(block)
+            .await?
+            .as_ref()
+            .and_then(Block::transaction_ids))
+    }
+
+    /// The block as the node serves it, with all of its operations; `None` if the node cannot serve it.
+    async fn block_json(&self, id: BlockId) -> Result<Option<String>, SourceError> {
+        let _ = id;
+        Err(unsupported(self.name(), "a block as JSON"))
+    }
+
     /// The ids of the pending transactions.
     async fn mempool(&self) -> Result<Vec<TxId>, SourceError>;
 

@@ -11,7 +11,7 @@ use crate::{
     agreement::{agreed, majority_of},
     audit::LedgerViolation,
     finals::Finals,
-    graph::{BlockRef, Graph},
+    graph::{BlockRef, Entry, Graph},
     id::{BlockId, Owner, TxId},
     inclusion::{Inclusion, Inclusions},
     ledger::{Gap, Ledger},
@@ -151,6 +151,12 @@ impl ChainView {
         self.fetch_failures.get(name).map(AsRef::as_ref)
     }
 
+    /// The observed blocks on the chain of the node with this name, newest first. There are none if its head is unknown.
+    pub fn blocks_of(&self, node: &str) -> Vec<&Entry> {
+        let head = self.node(node).and_then(NodeView::current_head);
+        head.map_or_else(Vec::new, |head| self.graph.chain(&head.id).collect())
+    }
+
     /// The highest head of a running node.
     pub fn best_head(&self) -> Option<BlockRef> {
         self.running().filter_map(|node| node.head).max()
@@ -208,7 +214,7 @@ impl ChainView {
         let lowest = self.graph.lowest().map(|entry| entry.height);
         node.current_head().is_some_and(|head| {
             let mut chain = self.graph.chain(&head.id);
-            chain.all(|entry| entry.block.transactions.is_some() || Some(entry.height) == lowest)
+            chain.all(|entry| self.inclusions.has_read(entry) || Some(entry.height) == lowest)
         })
     }
 

@@ -3,6 +3,7 @@
 //! How a chain is observed is in `trellis-chain`.
 
 mod assertions;
+mod blocks;
 mod building;
 mod describe;
 pub(crate) mod driver;
@@ -17,6 +18,8 @@ mod options;
 mod pace;
 mod peers;
 mod port;
+mod reservation;
+pub(crate) mod search;
 mod session;
 mod signing;
 mod stalls;
@@ -35,6 +38,7 @@ pub use options::{ChainOptions, FeeSponsor, WalletResource};
 pub use pace::Pace;
 pub use peers::{PeersObserver, PeersView, describe_peers};
 pub use port::{ChainApp, ChainDeployment, Faucet};
+pub use reservation::Reservation;
 pub use session::ChainSession;
 pub use signing::{AccountRef, BuiltTransaction, ChainWallets, Defect, FeeByInputs};
 pub use stalls::{BlockStall, PaymentStall};

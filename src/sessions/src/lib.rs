@@ -28,6 +28,7 @@ pub use waiter::Waiter;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::chain::search::Sought;
     pub use trellis_consistency::__private::{Claim, Found, Judgement, anomalies, judge, words_of};
 
     pub use crate::app::needed_nodes;

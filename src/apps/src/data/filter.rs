@@ -1,5 +1,6 @@
 //! jq filters, which transform answers. They run in a worker process.
 
+mod bytes;
 mod interpreter;
 mod keys;
 mod selection;
@@ -200,6 +201,10 @@ mod tests {
                 r#""0x10000000000000001" | tonumber"#,
                 "18446744073709551617",
             ),
+            (r#""/wA=" | @base64d | tohex"#, r#""ff00""#),
+            (r#""0xFF00" | fromhex | @base64"#, r#""/wA=""#),
+            (r#""abc" | sha256[:8]"#, r#""ba7816bf""#),
+            (r#""616263" | fromhex | blake2b256[:8]"#, r#""bddd813c""#),
             ("[1 / 0, 0 / 0]", "[+Inf,NaN]"),
         ] {
             assert_eq!(
@@ -264,6 +269,8 @@ mod tests {
             ("repeat(1)", "several results"),
             (r#"["1 2" | tonumber]"#, "as a number"),
             (r#""0x1g" | tonumber"#, "as a number"),
+            (r#""0x1g" | fromhex"#, "hexadecimal digits"),
+            (".leader | sha256", "expected a string"),
             ("halt", "halt"),
             ("\"stop\" | halt_error", "halt"),
             ("def deeper: [deeper]; deeper", "too deeply"),

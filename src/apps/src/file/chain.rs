@@ -12,6 +12,7 @@ pub(crate) const BLOCK_KEYS: [&str; 5] = ["parent", "height", "slot", "time", "t
 pub struct ChainTable {
     pub(crate) head: Request,
     pub(crate) block: Request,
+    pub(crate) transactions: Option<Request>,
     pub(crate) finalized: Option<Finalized>,
     pub(crate) at_height: Option<Request>,
     pub(crate) chain_id: Option<Request>,
@@ -87,6 +88,14 @@ impl ChainTable {
         self.epoch.is_some()
     }
 
+    /// Whether it can give the transactions of a block. Only a run shows that for a `block` whose filter computes its result.
+    pub fn may_list_transactions(&self) -> bool {
+        let filter = self.block.filter.as_ref();
+        let keys = filter.and_then(|it| it.selection.as_ref()?.keys.as_ref());
+        self.transactions.is_some()
+            || keys.is_none_or(|keys| keys.iter().any(|it| it == "transactions"))
+    }
+
     /// Whether it has `peers`.
     pub fn has_peers(&self) -> bool {
         self.peers.is_some()
@@ -121,6 +130,7 @@ impl ChainTable {
     /// The names of the ports that its requests use.
     pub fn ports(&self) -> impl Iterator<Item = &str> {
         let optional = [
+            &self.transactions,
             &self.at_height,
             &self.chain_id,
             &self.syncing,

@@ -28,7 +28,7 @@ pub(super) enum RawPhrase {
 }
 
 /// A phrase that an application file defines as a list of steps.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct WrittenPhrase {
     /// Its expression, with the names of its parameters.

@@ -319,6 +319,8 @@ pub(super) struct RawChain {
     pub(super) head: Spanned<RawRequest>,
     /// Gives `parent`, `height` or `slot`, and optionally `time` and `transactions` of the block `id`.
     pub(super) block: Spanned<RawRequest>,
+    /// Gives the list of the transaction ids of the block `id`, if `block` gives only a header.
+    pub(super) transactions: Option<Spanned<RawRequest>>,
     /// Gives the id of the last final block; or the depth at which blocks are final.
     pub(super) finalized: Option<Spanned<RawFinalized>>,
     /// Gives the id of the block at `height` or `height_hex`.
@@ -367,6 +369,7 @@ pub(super) enum RawFinalized {
 impl RawChain {
     pub(super) fn requests(&self) -> impl Iterator<Item = (&RawRequest, Range<usize>)> {
         let optional = [
+            &self.transactions,
             &self.at_height,
             &self.chain_id,
             &self.syncing,

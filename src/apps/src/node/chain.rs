@@ -1,5 +1,6 @@
 //! The requests of the `[chain]` table to one node.
 
+mod bodies;
 pub(crate) mod driver;
 pub(crate) mod transfers;
 mod values;

@@ -11,7 +11,7 @@ use std::{
 };
 
 use quick_async_trait::async_trait;
-use serde_json::json;
+use serde_json::{json, value::RawValue};
 
 use super::{
     client::{BitcoinRpc, code, unless},
@@ -165,6 +165,13 @@ impl ChainSource for BitcoinSource {
             }
         }
         self.large_block(id).await
+    }
+
+    async fn block_json(&self, id: BlockId) -> Result<Option<String>, SourceError> {
+        let block = self
+            .rpc
+            .call::<Box<RawValue>>("getblock", json!([id.to_string(), 2]));
+        Ok(unless(code::NOT_FOUND, block.await)?.map(|it| it.get().to_owned()))
     }
 
     async fn blocks_after(&self, after: &Entry) -> Result<Vec<Block>, SourceError> {

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use serde_json::{Value, json, value::RawValue};
 
 use super::{block::RawBlock, info::LogosInfo};
 use crate::{
@@ -83,6 +83,27 @@ impl LogosSource {
         let ids = self.ancestors(info.tip, None).await?;
         let is_whole = ids.len() as u64 == info.height.saturating_add(1);
         Ok(ids.last().copied().filter(|_| is_whole))
+    }
+
+    /// `None` if the node does not know the block.
+    async fn served_block<T: DeserializeOwned>(
+        &self,
+        id: BlockId,
+    ) -> Result<Option<T>, SourceError> {
+        let path = format!("/cryptarchia/blocks/{id}");
+        let found = match if_supported(self.send(&path, None).await) {
+            // Nodes before 0.2.1 have another call, which answers null for unknown blocks.
+            Ok(None) => {
+                self.send("/storage/block", Some(format!("\"{id}\"")))
+                    .await?
+            }
+            Ok(Some(found)) => found,
+            Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
+                return Ok(None);
+            }
+            Err(error) => return Err(error),
+        };
+        decode(&found).map_err(|kind| self.http.error(format!("GET {path}"), kind))
     }
 
     /// The final blocks in these slots, both included, oldest first.
@@ -166,22 +187,17 @@ impl ChainSource for LogosSource {
     }
 
     async fn block(&self, id: BlockId) -> Result<Option<Block>, SourceError> {
-        let path = format!("/cryptarchia/blocks/{id}");
-        let found = match if_supported(self.send(&path, None).await) {
-            // Nodes before 0.2.1 have another call, which answers null for unknown blocks.
-            Ok(None) => {
-                self.send("/storage/block", Some(format!("\"{id}\"")))
-                    .await?
-            }
-            Ok(Some(found)) => found,
-            Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
-                return Ok(None);
-            }
-            Err(error) => return Err(error),
-        };
-        let block = decode::<Option<RawBlock>>(&found);
-        let block = block.and_then(|block| block.map(|block| block.read(id)).transpose());
-        block.map_err(|kind| self.http.error(format!("GET {path}"), kind))
+        let block = self.served_block::<RawBlock>(id).await?;
+        let block = block.map(|block| block.read(id)).transpose();
+        block.map_err(|kind| {
+            self.http
+                .error(format!("GET /cryptarchia/blocks/{id}"), kind)
+        })
+    }
+
+    async fn block_json(&self, id: BlockId) -> Result<Option<String>, SourceError> {
+        let block = self.served_block::<Box<RawValue>>(id).await?;
+        Ok(block.map(|it| it.get().to_owned()))
     }
 
     async fn blocks_after(&self, after: &Entry) -> Result<Vec<Block>, SourceError> {

@@ -29,6 +29,7 @@ pub struct ChainObserverConfig {
     pub(super) ledger: Option<LedgerConfig>,
     pub(super) reported: Option<ReportedWallets>,
     pub(super) mempools: bool,
+    pub(super) search: super::TransactionSearch,
     pub(super) restores: Option<Restores>,
 }
 

@@ -49,7 +49,8 @@ pub struct ChainState {
     /// On a chain with wallets.
     pub(super) audit: Option<Audit>,
     finals: Finals,
-    inclusions: Inclusions,
+    pub(super) inclusions: Inclusions,
+    pub(super) search: super::search::Progress,
     pub(super) reports: Option<Arc<super::Reports>>,
 }
 
@@ -77,6 +78,7 @@ impl ChainState {
             finals: Finals::default(),
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
+            search: super::search::Progress::default(),
             reports: None,
         }
     }
@@ -168,6 +170,7 @@ impl ChainState {
         self.graph = graph;
         if let Some(first) = self.graph.lowest().cloned() {
             self.added(&first);
+            self.inclusions.set_unread_below(&first);
         }
     }
 

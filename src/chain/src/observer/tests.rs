@@ -419,4 +419,5 @@ async fn each_new_block_is_in_one_event() {
 
 mod finality;
 mod rough;
+mod search;
 mod silence;

@@ -239,7 +239,7 @@ impl ChainSession {
     }
 
     /// Unspent coins of a wallet that are worth what is `needed` with that many coins, once there are enough.
-    async fn coins(
+    pub(super) async fn coins(
         &self,
         wallet: &WalletView,
         needed: &(dyn Fn(usize) -> u128 + Sync),

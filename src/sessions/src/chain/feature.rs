@@ -28,6 +28,8 @@ pub enum ChainFeature {
     Mining,
     /// The prices of gas at a block.
     GasPrices,
+    /// Blocks that list the ids of their transactions. A chain with wallets always has them.
+    Transactions,
     /// The current slot of a node.
     Slots,
     /// The current epoch of a node.

@@ -33,6 +33,9 @@ use crate::{StepError, StepResult};
 const INITIAL_PEERS: &str = "initial_peers";
 /// The depth of final blocks that waits assume if a request gives those: three epochs of Ethereum.
 const UNKNOWN_DEPTH: u32 = 96;
+/// The advice for a table without transactions.
+const LIST_TRANSACTIONS: &str =
+    "let the filter of `block` give their ids as `transactions`, or add a request `transactions`";
 /// The port of peers.
 const P2P: &str = "p2p";
 
@@ -218,6 +221,11 @@ impl ChainApp for FileChain {
             ChainFeature::Finality => return entry(self.table.has_finalized(), "finalized"),
             ChainFeature::Slots => return entry(self.table.has_slot(), "slot"),
             ChainFeature::Epochs => return entry(self.table.has_epoch(), "epoch"),
+            ChainFeature::Transactions => {
+                let problem = "its [chain] table does not list the transactions of a block";
+                let is_lacking = !self.table.may_list_transactions();
+                return is_lacking.then(|| format!("{problem}; {LIST_TRANSACTIONS}"));
+            }
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
             ChainFeature::Mempool => return entry(self.table.has_mempool(), "mempool"),

@@ -62,9 +62,10 @@ impl ChainSession {
     ) -> StepResult<Evidence> {
         let mut guard = Guard::begin(self, invariant, &is_known, &mut breach)?;
         let mut first = None;
+        let mut is_complete = true;
         let mut is_over = |view: &ChainView| {
             // The highest node may be missing in an incomplete view, and its return would count as new blocks.
-            let is_complete = guard.check(view) == Sighting::True;
+            is_complete = guard.check(view) == Sighting::True;
             let best = view.running().filter_map(NodeView::height).max();
             let best = best.filter(|_| is_complete);
             let grown = best.map(|best| best.saturating_sub(*first.get_or_insert(best)));
@@ -73,7 +74,11 @@ impl ChainSession {
         let goal = format!("{blocks} more blocks, to check {invariant}");
         let mut no_stall = |_: &ChainView| None;
         let reached = self.reach(&mut no_stall, Needs::AnyNode, &goal, within, &mut is_over);
-        let last = reached.await?;
+        // Blocks are not counted in an incomplete view, so they may have come.
+        let last = reached.await.map_err(|error| match error.kind() {
+            Some(VerdictKind::Violation) => error.with_kind(VerdictKind::of_unmet(is_complete)),
+            _ => error,
+        })?;
         guard.conclude(&last)
     }
 }

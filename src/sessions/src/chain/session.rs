@@ -8,7 +8,8 @@ use std::{
 
 use opaque::Opaque;
 use trellis_chain::{
-    ChainEvent, ChainObserver, ChainSource, ChainView, NodeView, Owner, Reorg, Submitted,
+    __private::TransactionSearch, ChainEvent, ChainObserver, ChainSource, ChainView, NodeView,
+    Owner, Reorg, Submitted,
 };
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};
@@ -53,6 +54,7 @@ struct Inner {
     /// The position of the first event of the chain.
     begun: Cursor,
     finality: FinalityGuard,
+    search: TransactionSearch,
     peers: OnceLock<ObservationHandle<PeersObserver>>,
     slots: OnceLock<ObservationHandle<TimeUnit>>,
     epochs: OnceLock<ObservationHandle<TimeUnit>>,
@@ -95,7 +97,9 @@ impl ChainSession {
             let starts = node.filter(|it| it.is_managed()).map(|it| it.incarnation);
             (starts, last_restore(&journal, name))
         };
-        let observer = ChainObserver::new(config.with_restores(history));
+        let mut config = config.with_restores(history);
+        let search = TransactionSearch::add_to(&mut config);
+        let observer = ChainObserver::new(config);
         let sources = Arc::new(sources(&cluster, &deployment));
         let chain = cluster.observe(observer, client(&sources), observation("chain"));
         cluster.record(&chain, facts);
@@ -111,6 +115,7 @@ impl ChainSession {
             finality: FinalityGuard::new(cluster.journal().clone()),
             cluster,
             options,
+            search,
             begun: chain.cursor(),
             chain,
             peers: OnceLock::new(),
@@ -159,6 +164,10 @@ impl ChainSession {
 
     pub(super) fn waiter(&self) -> &Waiter {
         &self.0.waiter
+    }
+
+    pub(super) fn search(&self) -> &TransactionSearch {
+        &self.0.search
     }
 
     pub(super) fn finality(&self) -> &FinalityGuard {

@@ -107,7 +107,8 @@ pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String
         }));
     let functions = jaq_core::funs()
         .chain(jaq_std::funs())
-        .chain(jaq_json::funs());
+        .chain(jaq_json::funs())
+        .chain(super::bytes::functions());
     let arena = Arena::default();
     let invalid = || format!("{code:?} is not a jq filter");
     let modules = Loader::new(definitions)

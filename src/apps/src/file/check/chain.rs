@@ -63,6 +63,7 @@ impl Checker<'_> {
         let chain = ChainTable {
             head: request(&raw.head, &[])?,
             block: request(&raw.block, &["id"])?,
+            transactions: optional(&raw.transactions, &["id"])?,
             finalized: finalized.transpose()?,
             at_height: optional(&raw.at_height, &["height", "height_hex"])?,
             chain_id: optional(&raw.chain_id, &[])?,

@@ -23,7 +23,7 @@ use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
 
 use super::{
-    FileChain,
+    FileChain, LIST_TRANSACTIONS,
     headers::{Asked, Header, Headers},
 };
 
@@ -312,6 +312,30 @@ impl ChainSource for FileSource {
 
     async fn block(&self, id: BlockId) -> Asked<Option<Block>> {
         Ok(self.headers.get(id).await?.map(|it| it.block.clone()))
+    }
+
+    async fn transaction_ids(&self, block: BlockId) -> Asked<Option<Vec<TxId>>> {
+        let headers = &self.headers;
+        let listed = headers.client.transaction_ids(block.as_bytes()).await;
+        if let Some(ids) = listed.map_err(|error| headers.error("transactions", error))? {
+            let ids = ids.iter().map(|it| headers.parse("transactions", it));
+            return ids.collect::<Asked<_>>().map(Some);
+        }
+        let unlisted = || {
+            headers.invalid(
+                "block",
+                format!("it lists no transactions; {LIST_TRANSACTIONS}"),
+            )
+        };
+        let header = headers.fetch(block).await?;
+        header
+            .map(|it| it.block.transaction_ids().ok_or_else(unlisted))
+            .transpose()
+    }
+
+    async fn block_json(&self, id: BlockId) -> Asked<Option<String>> {
+        let response = self.headers.client.block_response(id.as_bytes()).await;
+        response.map_err(|error| self.headers.error("block", error))
     }
 
     async fn blocks_after(&self, after: &Entry) -> Asked<Vec<Block>> {

@@ -1,0 +1,206 @@
+//! The search for transactions that Trellis knows only by their ids.
+//!
+//! Such a transaction may be older than the observation, and some nodes list transactions only in a second request.
+//! Both cost requests, so nothing is read until a step has named an id.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use futures::future::join_all;
+use trellis_clock::{Instant, timeout};
+
+use super::{ChainObserverConfig, ChainState, fetch::Source};
+use crate::{BlockRef, ChainSource, ChainView, Entry, NodeView, SourceError, TxId};
+
+/// After this time, a cycle begins no further request. The next cycle continues.
+const SEARCH_FOR: Duration = Duration::from_millis(500);
+/// The deadline for one response.
+const SERVE_WITHIN: Duration = Duration::from_secs(3);
+/// The number of concurrent requests to a node.
+const CONCURRENT_MAX: usize = 4;
+/// The most blocks below the graph that are read.
+const OLD_BLOCKS_MAX: usize = 20_000;
+
+/// The transactions that an observer searches for. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct TransactionSearch(Arc<Mutex<BTreeSet<TxId>>>);
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    cycles: usize,
+    old_blocks: usize,
+}
+
+impl TransactionSearch {
+    /// A new search, which the observer with this configuration carries out.
+    pub fn add_to(config: &mut ChainObserverConfig) -> Self {
+        config.search = Self::default();
+        config.search.clone()
+    }
+
+    /// Searches for this transaction from the next cycle on.
+    pub fn add(&self, transaction: TxId) {
+        self.wanted().insert(transaction);
+    }
+
+    /// Whether the transaction was added.
+    pub fn contains(&self, transaction: &TxId) -> bool {
+        self.wanted().contains(transaction)
+    }
+
+    /// Why `transaction` may be on the chain of `node` even if `view` does not show it there.
+    pub fn gap(&self, view: &ChainView, node: &NodeView, transaction: &TxId) -> Option<String> {
+        if node.current_head().is_none() {
+            return Some(format!("the chain of {} is unknown", node.name));
+        }
+        // A transaction that Trellis has built is younger than the observation.
+        if !self.contains(transaction) && view.has_all_transactions(node) {
+            return None;
+        }
+        let block = next_unread(view, node, transaction)?;
+        let why = view.inclusions.search_failure.as_ref();
+        let why = why.map(|it| format!(": {it}")).unwrap_or_default();
+        Some(format!(
+            "the transactions of block {block} have not been read{why}"
+        ))
+    }
+
+    /// Whether the next cycle will read more blocks that may have `transaction`.
+    pub fn is_under_way(&self, view: &ChainView, transaction: &TxId) -> bool {
+        self.contains(transaction)
+            && view.inclusions.search_failure.is_none()
+            && view
+                .running()
+                .any(|node| next_unread(view, node, transaction).is_some())
+    }
+
+    pub(super) async fn advance(&self, sources: &[Source], state: &mut ChainState) {
+        let wanted = self.wanted().clone();
+        if wanted.is_empty() {
+            return;
+        }
+        let view = state.view();
+        let until = Instant::now() + SEARCH_FOR;
+        state.inclusions.search_failure = None;
+        // Nodes take turns to be first, so that one that hangs cannot use up the time of every cycle.
+        state.search.cycles += 1;
+        let first = state.search.cycles % sources.len().max(1);
+        for node in sources[first..].iter().chain(&sources[..first]) {
+            let chain = view.blocks_of(&node.name);
+            if chain.is_empty() {
+                continue;
+            }
+            let reader = Reader {
+                source: &*node.source,
+                until,
+            };
+            let mut read = reader.read_observed(&chain, state).await;
+            if read.is_ok() {
+                read = reader.read_old(&wanted, state).await;
+            }
+            if let Err(why) = read {
+                state.inclusions.search_failure = Some(why.into());
+            }
+        }
+    }
+
+    fn wanted(&self) -> MutexGuard<'_, BTreeSet<TxId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The highest unread block of `node` that may have `transaction`.
+fn next_unread(view: &ChainView, node: &NodeView, transaction: &TxId) -> Option<BlockRef> {
+    let index = &view.inclusions;
+    let head = node.current_head()?;
+    let mut chain = view.graph.chain(&head.id);
+    let observed = chain.find(|it| it.height > 0 && !index.has_read(it));
+    // All branches share the old blocks, so a transaction of any branch is not in those.
+    let old = index.unread.filter(|_| !index.has_seen(transaction));
+    observed.map(Entry::block_ref).or(old)
+}
+
+/// Reads transactions from one node during one cycle.
+struct Reader<'a> {
+    source: &'a dyn ChainSource,
+    until: Instant,
+}
+
+impl Reader<'_> {
+    /// Reads the blocks of `chain` that came without their transactions.
+    async fn read_observed(&self, chain: &[&Entry], state: &mut ChainState) -> Result<(), String> {
+        let unread: Vec<BlockRef> = chain
+            .iter()
+            .filter(|it| it.height > 0 && !state.inclusions.has_read(it))
+            .map(|it| it.block_ref())
+            .collect();
+        for blocks in unread.chunks(CONCURRENT_MAX) {
+            if Instant::now() >= self.until {
+                break;
+            }
+            let lists = blocks
+                .iter()
+                .map(|it| self.ask(self.source.transaction_ids(it.id)));
+            for (block, list) in blocks.iter().zip(join_all(lists).await) {
+                state.inclusions.add_later(*block, list?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the blocks below the graph, from the highest one down, until all `wanted` transactions are found.
+    async fn read_old(
+        &self,
+        wanted: &BTreeSet<TxId>,
+        state: &mut ChainState,
+    ) -> Result<(), String> {
+        let index = &mut state.inclusions;
+        while let Some(next) = index.unread
+            && Instant::now() < self.until
+            && !wanted.iter().all(|it| index.has_seen(it))
+        {
+            let count = state.search.old_blocks;
+            if count >= OLD_BLOCKS_MAX || index.is_full() {
+                return Err(format!(
+                    "the search has reached its limit after {count} old blocks"
+                ));
+            }
+            let block = match self.ask(self.source.block(next.id)).await {
+                // Some nodes do not serve their genesis block, and nobody has sent its transactions.
+                Err(_) if next.height == 0 => {
+                    index.unread = None;
+                    break;
+                }
+                block => block?,
+            };
+            let transactions = match block.transaction_ids() {
+                Some(listed) => listed,
+                None if next.height == 0 => Vec::new(),
+                None => self.ask(self.source.transaction_ids(next.id)).await?,
+            };
+            index.add_settled(next, &transactions);
+            index.set_unread_below(&Entry {
+                height: next.height,
+                block,
+            });
+            state.search.old_blocks += 1;
+        }
+        Ok(())
+    }
+
+    async fn ask<T>(
+        &self,
+        call: impl Future<Output = Result<Option<T>, SourceError>>,
+    ) -> Result<T, String> {
+        let node = self.source.name();
+        match timeout(SERVE_WITHIN, call).await {
+            Ok(Ok(Some(served))) => Ok(served),
+            Ok(Ok(None)) => Err(format!("{node} does not serve them")),
+            Ok(Err(error)) => Err(readable::in_one_line(&error)),
+            Err(_elapsed) => Err(format!("{node} did not send them within {SERVE_WITHIN:?}")),
+        }
+    }
+}

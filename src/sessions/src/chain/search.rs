@@ -1,0 +1,122 @@
+//! Whether Trellis would have seen a transaction. Only then does its absence prove or refute a claim.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures::future::join_all;
+use trellis_chain::{BlockId, ChainView, Inclusion, NodeView, TxId};
+use trellis_clock::Instant;
+
+use super::ChainSession;
+use crate::{Needs, StepResult};
+
+/// How long a claim of absence waits for old blocks to be read.
+const SEARCH_FOR: Duration = Duration::from_mins(1);
+/// The number of recent blocks whose JSON is searched for an id.
+const INSPECTED_MAX: usize = 256;
+/// The number of these that are requested at a time.
+const CONCURRENT_MAX: usize = 8;
+
+/// One transaction on the observed chain.
+#[derive(Clone, Copy)]
+pub struct Sought<'a> {
+    chain: &'a ChainSession,
+    id: TxId,
+}
+
+impl<'a> Sought<'a> {
+    /// The transaction with this id.
+    pub fn new(chain: &'a ChainSession, id: TxId) -> Self {
+        Self { chain, id }
+    }
+
+    /// Lets the observer read all blocks that may have it. A transaction that Trellis has built does not need that.
+    pub fn begin_search(self) {
+        self.chain.search().add(self.id);
+    }
+
+    /// Whether all blocks of the running nodes that may have it were read.
+    pub fn is_search_complete(self, view: &ChainView) -> bool {
+        view.running().all(|node| self.gap(view, node).is_none())
+    }
+
+    /// Why it may be on the chain of `node` even if `view` does not show it there.
+    pub fn gap(self, view: &ChainView, node: &NodeView) -> Option<String> {
+        self.chain.search().gap(view, node, &self.id)
+    }
+
+    /// Waits while old blocks are being read, so that an invariant does not count that time as silence.
+    ///
+    /// # Errors
+    /// An interruption, or an observation that has stalled.
+    pub async fn await_search(self) -> StepResult {
+        let search = self.chain.search();
+        if !search.contains(&self.id) {
+            return Ok(());
+        }
+        let begun = Instant::now();
+        let is_over =
+            |view: &ChainView| !search.is_under_way(view, &self.id) || begun.elapsed() > SEARCH_FOR;
+        let goal = "the transactions of earlier blocks";
+        self.chain
+            .wait_for(Needs::Nothing, goal, 2 * SEARCH_FOR, is_over)
+            .await
+    }
+
+    /// A sign that its id is not the one by which blocks list it. Such an id would be absent from every chain.
+    pub async fn doubt(self, view: &ChainView) -> Option<String> {
+        if !self.chain.search().contains(&self.id) || is_seen(view, &self.id) {
+            return None;
+        }
+        let mut bytes = *self.id.as_bytes();
+        if let Some(block) = view.graph.block_ref(&BlockId::from_bytes(bytes)) {
+            return Some(format!(
+                "that is the id of block {block}; record the id of the transaction instead"
+            ));
+        }
+        bytes.reverse();
+        if is_seen(view, &TxId::from_bytes(bytes)) {
+            let advice = "record it with the filter `[scan(\"[0-9a-fA-F]{2}\")] | reverse | add`";
+            return Some(format!(
+                "the nodes list that id with its bytes in reverse order; {advice}"
+            ));
+        }
+        self.mention(view).await
+    }
+
+    /// Looks for the id in the other fields of recent blocks.
+    async fn mention(self, view: &ChainView) -> Option<String> {
+        let mut blocks = BTreeMap::new();
+        for node in self.chain.cluster().running() {
+            let source = self.chain.source(&node).ok()?;
+            for entry in view.blocks_of(node.name().as_str()) {
+                blocks.insert(entry.block_ref(), source.clone());
+            }
+        }
+        let recent: Vec<_> = blocks.into_iter().rev().take(INSPECTED_MAX).collect();
+        for blocks in recent.chunks(CONCURRENT_MAX) {
+            let responses = join_all(
+                blocks
+                    .iter()
+                    .map(|(block, source)| source.block_json(block.id)),
+            )
+            .await;
+            for ((block, _), response) in blocks.iter().zip(responses) {
+                let json = response.ok()?.unwrap_or_default();
+                let mut words = json.split(|it: char| !it.is_ascii_alphanumeric());
+                if words.any(|it| it.len() >= 64 && it.parse() == Ok(self.id)) {
+                    return Some(format!(
+                        "block {block} has that id, but not in its list of transactions; check which value was recorded, and what a [chain] table gives as `transactions`"
+                    ));
+                }
+            }
+        }
+        None
+    }
+}
+
+fn is_seen(view: &ChainView, id: &TxId) -> bool {
+    let mut states = view
+        .running()
+        .filter_map(|node| view.inclusion(id, &[&node.name]));
+    states.any(|it| it != Inclusion::Unseen)
+}
