@@ -46,4 +46,5 @@ pub mod __private {
         play::play,
         transcript::{FAILED_INNER_STEP, FAILED_START},
     };
+    pub use crate::phrase::Composite;
 }

@@ -2,6 +2,7 @@
 
 mod amount;
 mod arguments;
+mod composite;
 mod convert;
 mod declaration;
 mod effect;
@@ -20,6 +21,7 @@ mod value_parameters;
 
 pub(crate) use amount::Amount;
 pub(crate) use arguments::{arguments, groups, phrase};
+pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
 pub(crate) use declaration::{
     Companion, Declaration, Declarations, OwnEffectFn, Position, Reach, declare,

@@ -15,6 +15,7 @@ mod marks;
 pub(crate) mod names;
 mod nodes;
 mod ports;
+pub(crate) mod records;
 mod registration;
 mod release;
 mod roles;

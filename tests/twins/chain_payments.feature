@@ -39,6 +39,11 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
     Scenario: One of the transactions is not final
       Then all transactions with prefix "ke" are finalized on NODE_1 in 1 seconds
 
+    # fails with: waited 1s for "kept" to be final on NODE_1
+    @false
+    Scenario: The transaction is not final
+      Then transaction "kept" is finalized on NODE_1 in 1 seconds
+
     # fails with: NODE_1 accepted "paid"
     @false
     Scenario: The node has refused only another transaction
@@ -113,6 +118,7 @@ Feature: Claims about wallets and transactions fail when they are false or unkno
         | wallet "ALICE" has all submitted transactions settled in 2 seconds  |
         | wallet "ALICE" has all submitted transactions finalized in 2 s      |
         | transaction "paid" is included on NODE_1 in 2 seconds               |
+        | transaction "paid" is finalized on NODE_1 in 2 seconds              |
         | tracked wallet fees equal sponsored fee account spent fees          |
         | all transactions with prefix "paid" are finalized on NODE_1 in 2 s  |
         | NODE_1 alone reaches height 1 in 2 seconds                          |

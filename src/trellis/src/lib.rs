@@ -84,6 +84,6 @@ pub use trellis_static::StaticProvider;
 pub use trellis_steps::CfgsyncCommands;
 pub use trellis_steps::{
     Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError, StepResult, Subject,
-    SuiteApp, TrellisWorld, Verdict, Within, effects,
+    SuiteApp, TrellisWorld, Verdict, Within, effects, expands,
 };
 pub use trellis_systems::applications;

@@ -45,8 +45,9 @@ pub mod chain {
     mod __private {}
     pub use trellis_chain::{
         Block, BlockId, BlockRef, ChainEvent, ChainIdentity, ChainObserver, ChainObserverConfig,
-        ChainSource, ChainView, Entry, Graph, Head, Mode, NodeView, Output, OutputId, Owner, Peers,
-        SourceError, SourceErrorKind, StartAt, Transaction, TxId,
+        ChainSource, ChainView, Entry, Graph, Head, IdError, Inclusion, Mode, NodeView, Output,
+        OutputId, Owner, Peers, SourceError, SourceErrorKind, StartAt, Submitted, Transaction,
+        TxId, Wallet, WalletUnknown,
     };
 }
 
@@ -142,8 +143,8 @@ pub mod scenario {
         pub use trellis_scenario::chain::*;
         pub use trellis_scenario::chain::{
             AccountRef, BuiltTransaction, ChainApp, ChainDeployment, ChainFeature, ChainOptions,
-            ChainSession, ChainWallets, Defect, Faucet, FeeByInputs, FeeSponsor, Payload,
-            WalletResource,
+            ChainSession, ChainWallets, Defect, Faucet, FeeByInputs, FeeSponsor, NamedWallet,
+            Payload, Reservation, WalletResource, WalletView, Witnesses,
         };
     }
 }
@@ -160,9 +161,9 @@ pub mod steps {
     #[doc(hidden)]
     pub use trellis_steps::*;
     pub use trellis_steps::{
-        Count, Effect, Evidence, Extension, Harness, Needs, NodeRef, Passed, Port, Program,
-        StepArguments, StepError, StepResult, Subject, SuiteApp, TrellisWorld, Verdict, Within,
-        effects,
+        Count, Effect, Ending, Evidence, Extension, Harness, Needs, NodeRef, Passed, Port, Program,
+        Recorded, StepArguments, StepError, StepResult, Subject, SuiteApp, TrellisWorld, Verdict,
+        Within, effects, expands, rows_of,
     };
 
     #[allow(hidden_glob_reexports)]

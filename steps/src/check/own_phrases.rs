@@ -1,8 +1,9 @@
-//! The phrases that an application file defines: their mistakes, and the steps that they stand for.
+//! The phrases that an application file or `expands!` defines: their mistakes, and the steps that they stand for.
 
 mod arguments;
 mod call;
 mod columns;
+mod composites;
 mod trie;
 
 use std::{
@@ -15,6 +16,7 @@ use readable::__private::joined;
 use regex::Regex;
 use trellis_apps::{AppFile, WrittenPhrase};
 
+pub(super) use self::composites::composite_phrase;
 use self::{
     arguments::{ARGUMENTS_MAX, Parameter, parameters_of, stray},
     call::{Call, has_data},
@@ -52,6 +54,8 @@ pub(crate) struct OwnPhrase {
     steps: Vec<Step>,
     columns: Vec<Column>,
     each_row: Vec<Step>,
+    /// The step definition in Rust that runs after those steps.
+    function: Option<&'static Definition>,
 }
 
 /// The texts of steps whose phrases had no mistake, each with the number of steps that it stands for.
@@ -68,7 +72,7 @@ impl OwnPhrases {
         let mut phrases = Self::default();
         let mut unread = Vec::new();
         for written in file.phrases() {
-            match OwnPhrase::read(written) {
+            match OwnPhrase::read(written, None) {
                 Ok(phrase) => {
                     phrases.trie.add(&phrase.expression, phrases.all.len());
                     phrases.all.push(phrase);
@@ -126,7 +130,10 @@ impl OwnPhrases {
     /// A step without a phrase, a loop, or a `Then` that asserts nothing.
     pub(crate) fn expand(&self, phrase: &OwnPhrase, step: &Step) -> Result<Expansion, String> {
         let steps = self.steps_of(phrase, step, None)?;
-        if step.ty == StepType::Then && !steps.iter().any(|(it, _)| it.is_assertion) {
+        if step.ty == StepType::Then
+            && phrase.function.is_none()
+            && !steps.iter().any(|(it, _)| it.is_assertion)
+        {
             return Err("asserts nothing, so it cannot follow `Then`; write `When`, or add a step that asserts".to_owned());
         }
         Ok(Expansion {
@@ -169,7 +176,21 @@ impl OwnPhrases {
                     tried.insert(call.step.value.clone(), count - call.begin);
                 }
                 open.remove(&call.phrase.written.expression);
+                let function = call
+                    .phrase
+                    .function
+                    .map(|it| (it, placed(call.step.clone())));
                 calls.pop();
+                steps.extend(function.map(|(definition, step)| {
+                    let inner = InnerStep {
+                        shown: step.value.clone(),
+                        step,
+                        arguments: Vec::new(),
+                        row: calls.iter().find_map(|it| it.row),
+                        is_outer: calls.is_empty(),
+                    };
+                    (definition, inner)
+                }));
                 continue;
             };
             let inline = call.inline(template);
@@ -182,10 +203,7 @@ impl OwnPhrases {
             let named = call.with_most_named(template);
             let (definition, step, arguments) = if let Some(named) = named {
                 named
-            } else if let Some(inner) = self
-                .find(&shown)
-                .map_err(|it| format!("is ambiguous: {it}"))?
-            {
+            } else if let Some(inner) = self.inner_phrase(&shown)? {
                 let name = &inner.written.expression;
                 if !open.insert(name) {
                     let outer = calls.iter().map(|it| &it.phrase.written.expression);
@@ -204,10 +222,21 @@ impl OwnPhrases {
                     arguments,
                     shown,
                     row: calls.iter().find_map(|it| it.row),
+                    is_outer: false,
                 },
             ));
         }
         Ok(steps)
+    }
+
+    fn inner_phrase(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
+        match self
+            .find(text)
+            .map_err(|it| format!("is ambiguous: {it}"))?
+        {
+            None => composite_phrase(text).map_err(|it| format!("cannot run: {it}")),
+            found => Ok(found),
+        }
     }
 
     fn definition_of(&self, text: &str) -> Result<&'static Definition, String> {
@@ -253,9 +282,13 @@ impl OwnPhrases {
 }
 
 impl OwnPhrase {
-    fn read(written: &WrittenPhrase) -> Result<Self, String> {
+    fn read(
+        written: &WrittenPhrase,
+        function: Option<&'static Definition>,
+    ) -> Result<Self, String> {
         let (expression, parameters) = parameters_of(&written.expression)?;
-        let regex = compile(&expression).ok_or(
+        let regex = function.map(|it| it.regex().clone());
+        let regex = regex.or_else(|| compile(&expression)).ok_or(
             "is not a valid expression; its parameters must be those of the step reference, such as {count}, {node} or {string}, and `(`, `{` and `/` need a backslash",
         )?;
         let phrase = Self {
@@ -270,6 +303,7 @@ impl OwnPhrase {
                 .map(|it| Column::read(it))
                 .collect::<Result<_, _>>()?,
             each_row: parsed(&written.each_row)?,
+            function,
         };
         phrase.check_parameters()?;
         phrase.check_columns()?;
@@ -298,11 +332,11 @@ impl OwnPhrase {
             ));
         }
         match self.parameters.iter().find(|it| !it.is_in(&texts)) {
-            Some(unused) => Err(format!(
+            Some(unused) if self.function.is_none() => Err(format!(
                 "does not use {{{}}} in any of its steps",
                 unused.name
             )),
-            None => Ok(()),
+            _ => Ok(()),
         }
     }
 

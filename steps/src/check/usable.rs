@@ -1,5 +1,7 @@
 //! Whether an application can use a phrase at all, whatever its arguments.
 
+use trellis_sessions::chain::ChainFeature;
+
 use crate::world::{Definition, SuiteApp};
 
 impl Definition {
@@ -17,7 +19,14 @@ impl Definition {
         let declaration = self.declaration?;
         app.lacking_kv_for(declaration).or_else(|| {
             let (chain, name) = (app.chain()?, app.name());
-            let mut features = declaration.chain_features.iter();
+            // A binding of an earlier release may refuse every feature that it does not know.
+            let is_implied = |it| {
+                it == ChainFeature::Transactions && chain.lacks(ChainFeature::Wallets).is_none()
+            };
+            let mut features = declaration
+                .chain_features
+                .iter()
+                .filter(|it| !is_implied(**it));
             let why = features.find_map(|feature| chain.lacks(*feature))?;
             Some(format!(
                 "the application {name} cannot run this step: {why}"

@@ -29,7 +29,9 @@ impl StepMatcher {
     ) {
         let mut steps = Vec::new();
         for (number, (_, step)) in (1..).zip(scenario.steps()) {
-            if let Some(own) = plan.and_then(|it| it.expansions.get(&number)) {
+            if let Some(own) = plan.and_then(|it| it.expansions.get(&number))
+                && !own.steps.iter().any(|it| it.is_outer)
+            {
                 steps.push(Some(self.matched(
                     recorded_own(own),
                     &own.regex,

@@ -11,7 +11,6 @@ mod mining;
 mod network;
 mod nodes;
 mod public;
-mod records;
 mod starting;
 mod transactions;
 mod wallets;
@@ -19,7 +18,7 @@ mod workloads;
 
 use trellis_sessions::{StepResult, chain::ChainSession};
 
-use crate::world::TrellisWorld;
+use crate::world::{TrellisWorld, records};
 
 pub(crate) use declared::Declared;
 pub(crate) use public::rough::read as read_roughness;

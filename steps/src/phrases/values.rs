@@ -32,6 +32,7 @@ mod waits;
 mod watched;
 
 pub(crate) use effects::{recalls, visible};
+pub(super) use recording::{reads_value, required_value};
 
 /// Records `value` as `name`. A text gets the recorded values that it uses.
 pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {

@@ -39,6 +39,8 @@ pub(crate) struct Attempt {
     pub(super) earlier_clusters: usize,
     /// Whether it has its own ledger, and the node budget does not apply.
     pub(super) is_foreign: bool,
+    /// Whether code of the user may send transactions that Trellis does not know of.
+    pub(crate) has_other_senders: bool,
     /// Its share of the node budget.
     pub(super) budget: Option<OwnedSemaphorePermit>,
     pub(super) serial: Option<SerialGuard>,
@@ -81,6 +83,7 @@ impl Attempt {
             ledger,
             earlier_clusters: 0,
             is_foreign: false,
+            has_other_senders: false,
             budget: None,
             serial: None,
         }

@@ -17,7 +17,7 @@ use regex::Regex;
 
 use super::TrellisWorld;
 use crate::phrase::{
-    Declaration, Declarations, Decompiler, Effect, EffectsFn, OwnEffect, StepArguments,
+    Composite, Declaration, Declarations, Decompiler, Effect, EffectsFn, OwnEffect, StepArguments,
     StepEffects, Subject, arguments, compile, groups, phrase, required_words,
 };
 
@@ -38,6 +38,14 @@ pub(crate) struct Definition {
     effects: Option<EffectsFn>,
     /// Its properties, if it is shipped.
     pub(crate) declaration: Option<&'static Declaration>,
+    /// The steps that run before its function.
+    pub(crate) composite: Option<&'static Composite>,
+}
+
+impl std::fmt::Debug for Definition {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        std::fmt::Debug::fmt(&self.expression, f)
+    }
 }
 
 /// The definitions that match a step.
@@ -104,13 +112,22 @@ impl Definitions {
                 regex: compiled.map(OnceLock::from).unwrap_or_default(),
                 effects: None,
                 declaration: None,
+                composite: None,
             }
         };
         let mut all: Vec<Definition> = phrases().into_iter().map(definition).collect();
+        // A step of the user may have the very expression of a shipped one, and must not get its declaration.
+        let own_folder = file!().replace("world/definitions.rs", "phrases/");
+        all.sort_by_key(|it| !it.location.path.starts_with(&own_folder));
         for (expression, declaration) in inventory::iter::<Declarations>().flat_map(|it| it.0) {
             let declared = declared(expression, &mut all);
             declared.effects = declaration.effects;
             declared.declaration = Some(declaration);
+        }
+        // From here on, the step of the user must be found first.
+        all.sort_by_key(Definition::is_shipped);
+        for composite in inventory::iter::<Composite>() {
+            declared(&composite.plain_expression(), &mut all).composite = Some(composite);
         }
         for (expression, effects) in inventory::iter::<StepEffects>().flat_map(|it| it.0) {
             declared(expression, &mut all).effects = Some(*effects);
@@ -199,7 +216,7 @@ impl Definitions {
 /// The definition that a declaration names. It gets the written form of its expression.
 fn declared<'a>(expression: &str, all: &'a mut [Definition]) -> &'a mut Definition {
     let index = position_of(expression, all);
-    let index = index.unwrap_or_else(|| panic!("effects without a step: {expression:?}"));
+    let index = index.unwrap_or_else(|| panic!("`effects!` or `expands!` names {expression:?}, but no step definition has that expression"));
     expression.clone_into(&mut all[index].expression);
     &mut all[index]
 }

@@ -122,6 +122,10 @@ impl TrellisWorld {
     pub async fn run(&mut self, steps: &str) -> StepResult {
         for step in parsed_steps(steps)? {
             let (definition, _) = definition_of(&step)?;
+            if definition.composite.is_some() {
+                let text = "`world.run` cannot run a step that has `expands!`; list it in the `expands!` of the calling step";
+                return Err(StepError::mistake(text).within(&step.value));
+            }
             // The check before the run has not seen this step.
             if let Some(message) = self
                 .app()
@@ -152,6 +156,7 @@ impl TrellisWorld {
                 .cloned()
                 .map(UndeclaredFaults::watch);
         }
+        self.attempt.has_other_senders |= !definition.is_shipped();
         let focus = self.focus_on(definition.focus(values));
         let run = (definition.function)(self, definition.context(step.clone()));
         let run = UndeclaredFaults::of_step(is_declared, run);

@@ -1,4 +1,4 @@
-//! What a step with a phrase of an application file stands for.
+//! What a step stands for, if an application file defines its phrase or `expands!` declares it.
 
 use cucumber::gherkin::Step;
 use regex::Regex;
@@ -27,6 +27,8 @@ pub(crate) struct InnerStep {
     pub(crate) shown: String,
     /// The index of the row of the data table for which it runs.
     pub(crate) row: Option<usize>,
+    /// Whether it is the step of the feature itself, whose function in Rust runs last.
+    pub(crate) is_outer: bool,
 }
 
 impl InnerStep {
@@ -38,6 +40,9 @@ impl InnerStep {
 
     /// Its `error` as that of the `outer` step. Overviews show only the first line, so that line has the words of the feature.
     pub(crate) fn failure(&self, outer: &Step, error: &StepError) -> StepError {
+        if self.is_outer {
+            return error.with_text(error.to_string());
+        }
         let phrase = outer.value.trim_end_matches(':');
         error.with_text(format!("{phrase}: {error}\n{}", self.origin()))
     }

@@ -1,5 +1,7 @@
 //! An Ethereum node that only its application file describes.
 
+mod transactions;
+
 use std::{
     env, fs,
     io::{BufRead as _, BufReader, Read as _, Write as _},

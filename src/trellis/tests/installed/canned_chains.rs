@@ -2,6 +2,7 @@
 
 mod ages;
 mod files;
+mod transactions;
 
 use std::{
     io::{self, BufRead as _, BufReader, Read as _, Write as _},

@@ -39,7 +39,8 @@ impl<'a> Call<'a> {
         is_sample: bool,
     ) -> Result<Self, String> {
         let rows = if phrase.columns.is_empty() {
-            if has_data(&step) && !phrase.steps.iter().any(lacks_data) {
+            if has_data(&step) && phrase.function.is_none() && !phrase.steps.iter().any(lacks_data)
+            {
                 return Err("takes no table or doc string".to_owned());
             }
             Vec::new()
@@ -145,5 +146,5 @@ fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definiti
         .ok()?;
     let recalls =
         |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
-    named.iter().all(recalls).then_some(definition)
+    (definition.composite.is_none() && named.iter().all(recalls)).then_some(definition)
 }

@@ -1,4 +1,4 @@
-//! Phrases of the application file in a plan: each is checked as the steps that it stands for.
+//! Phrases of the application file and of `expands!` in a plan: each is checked as the steps that it stands for.
 
 use std::sync::Arc;
 
@@ -6,24 +6,27 @@ use cucumber::gherkin::Step;
 
 use super::{Lookup, Planner};
 use crate::{
-    check::undefined::Vocabulary,
+    check::{own_phrases::composite_phrase, undefined::Vocabulary},
     phrase::{CHAIN, Recorded, SnapshotEffect},
     phrases::values::recalls,
     world::{Definition, Expansion},
 };
 
 impl Planner<'_> {
-    /// Applies the steps that `step` stands for, and returns them. `None` if its phrase is not from the file of the application.
+    /// Applies the steps that `step` stands for, and returns them. `None` if its phrase stands for no other steps.
     pub(super) fn plan_own_phrase(
         &mut self,
         step: &Step,
         lookup: &mut Lookup,
     ) -> Option<Vec<(&'static Definition, Step)>> {
-        let own = lookup.own.get(&self.app_facts()?.name)?;
+        let own = self.app_facts().and_then(|app| lookup.own.get(&app.name));
+        let own = own.cloned().unwrap_or_default();
         if self.loaded.unfilled.contains(&step.position.line) {
             return None;
         }
-        let expansion = own.find(&step.value).transpose()?.and_then(|phrase| {
+        let found = own.find(&step.value).transpose();
+        let found = found.or_else(|| composite_phrase(&step.value).transpose())?;
+        let expansion = found.and_then(|phrase| {
             let failed = |it| format!("the phrase {:?} {it}", phrase.written.expression);
             own.expand(phrase, step).map_err(failed)
         });
@@ -45,7 +48,7 @@ impl Planner<'_> {
     ) -> Vec<(&'static Definition, Step)> {
         let ((file, line), mut defined) = (&expansion.place, Vec::new());
         for inner in &expansion.steps {
-            self.origin = Some(format!("{} ({file}:{line})", inner.origin()));
+            self.origin = (!inner.is_outer).then(|| format!("{} ({file}:{line})", inner.origin()));
             for (name, value) in &inner.arguments {
                 for effect in value.as_str().into_iter().flat_map(recalls) {
                     self.effect(effect, &inner.step);

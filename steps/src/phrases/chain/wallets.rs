@@ -323,11 +323,10 @@ async fn await_wallets(
     predicate: &(dyn Fn(&Wallet) -> bool + Sync),
 ) -> Verdict {
     let chain = world.chain()?;
-    // A faucet may still pay.
-    let mut stall = match world.extension::<FaucetEndpoint>() {
-        Some(_) => None,
-        None => PaymentStall::detect(chain),
-    };
+    // A faucet, or a background task of the user, may still pay.
+    let may_be_paid =
+        world.extension::<FaucetEndpoint>().is_some() || world.attempt.has_other_senders;
+    let mut stall = PaymentStall::detect(chain).filter(|_| !may_be_paid);
     let stall = |view: &ChainView| stall.as_mut()?.reason(wallets, view);
     let reached = chain.confirm_wallets(stall, goal, within, wallets, predicate);
     world.passed(reached.await?)

@@ -28,9 +28,14 @@ declare! {
 }
 
 fn records_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    Ok([reads_value(step)?, records(step, 1)?].concat())
+}
+
+/// The effects of a phrase whose first parameter is a value of the last response.
+pub(crate) fn reads_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let text: String = step.get(0)?;
     names::sampled(&text).parse::<ValueRef>()?;
-    Ok(recalls(&text).chain(records(step, 1)?).collect())
+    Ok(recalls(&text).collect())
 }
 
 /// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
@@ -60,6 +65,20 @@ async fn record(
     name: String,
     is_secret: bool,
 ) -> StepResult {
+    let found = required_value(world, value, is_secret).await?;
+    world
+        .extension_mut::<ValueState>()
+        .recorded
+        .insert(name, found);
+    Ok(())
+}
+
+/// A value that the last response must have.
+pub(crate) async fn required_value(
+    world: &mut TrellisWorld,
+    value: &str,
+    is_secret: bool,
+) -> StepResult<Value> {
     let value = world.extension_mut::<ValueState>().fill_condition(value)?;
     let value: ValueRef = value.parse().map_err(StepError::mistake)?;
     let section = Section::of(&value).unwrap_or(Section::Body);
@@ -86,9 +105,5 @@ async fn record(
         }
         _ => {}
     }
-    world
-        .extension_mut::<ValueState>()
-        .recorded
-        .insert(name, found);
-    Ok(())
+    Ok(found)
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use cucumber::{gherkin::Step, when};
 use futures::future::join_all;
-use trellis_chain::{ChainView, Owner, SourceError, Transaction, TxId};
+use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::{
     Needs, StepError, StepResult,
-    chain::{BuiltTransaction, ChainFeature, Payload, WalletView, funding_wallet},
+    chain::{ChainFeature, Payload, WalletView, funding_wallet},
 };
 use trellis_settings::Dialect;
 
@@ -17,7 +17,7 @@ use super::{build, builds, record, submit};
 use crate::{
     phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
     phrases::chain::wallets::{Wallets, wallet},
-    world::TrellisWorld,
+    world::{TrellisWorld, records::known_by_id},
 };
 
 const TRANSFERS: [&str; 5] = [
@@ -121,16 +121,7 @@ impl Transfer {
         let id = answer.map_err(|error| {
             StepError::from(error).within(format!("{} did not fund {:?}", self.node, self.alias))
         })?;
-        let (inputs, outputs) = (Vec::new(), Vec::new());
-        let built = BuiltTransaction {
-            signed: String::new(),
-            effect: Transaction {
-                id,
-                inputs,
-                outputs,
-            },
-            fee: 0,
-        };
+        let built = known_by_id(id);
         world.chain()?.record_sent(&self.funding[0], &built);
         record(world, self.alias, &built, None)
     }

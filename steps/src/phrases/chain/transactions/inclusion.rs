@@ -2,46 +2,57 @@
 
 use std::collections::BTreeSet;
 
-use cucumber::{gherkin::Step, then};
-use trellis_chain::{ChainView, Inclusion, TxId};
-use trellis_domain::{Evidence, NodeName};
+use cucumber::{gherkin::Step, then, when};
+use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
+    __private::Sought,
     StepError, StepResult,
     chain::{ChainFeature, Witnesses},
 };
 
 use super::{NODE_NAMES, node_names, recalls};
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, Topic, Within, declare},
+    phrase::{Effect, NodeRef, OwnEffect, Recorded, Topic, ValueText, Within, declare},
     phrases::{
         chain::{
             chain_for_invariant,
             records::{chain_records, recorded_transaction},
         },
-        values::invariants::INVARIANT,
+        values::{invariants::INVARIANT, reads_value, required_value},
     },
     world::{TrellisWorld, Verdict},
 };
 
 declare! {
     Topic::Chains.phrase();
+    "I record {value} of the answer as transaction {string}" =>
+        passive()
+        .effects(|step| {
+            Ok([reads_value(step)?, vec![Effect::Records(Recorded::Transaction, step.get(1)?)]].concat())
+        }),
     "transaction {string} is included on {node} in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets])
+        needs_chain(&[ChainFeature::Transactions])
+        .effects(|step| {
+            Ok([recalls(step)?, vec![Effect::Mentions(step.get(1)?)]].concat())
+        }),
+    "transaction {string} is finalized on {node} in {duration}" =>
+        needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality])
         .effects(|step| {
             Ok([recalls(step)?, vec![Effect::Mentions(step.get(1)?)]].concat())
         }),
     "all transactions with prefix {string} are finalized on {node} in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
+        needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality])
         .effects(|step| {
             Ok(vec![Effect::Mentions(step.get(1)?)])
         })
         .also(|step| step.get(0).map(OwnEffect::RecallsPrefix)),
-    "transaction {string} is not included in {duration}" => needs_chain(&[ChainFeature::Wallets]).counts_as(&[INVARIANT]).effects(recalls),
+    "transaction {string} is not included in {duration}" => needs_chain(&[ChainFeature::Transactions]).counts_as(&[INVARIANT]).effects(recalls),
     "transaction {string} is not included for {int} blocks in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets]).counts_as(&[INVARIANT])
+        needs_chain(&[ChainFeature::Transactions]).counts_as(&[INVARIANT])
         .effects(recalls),
     "transaction {string} is pending in mempool of nodes in {duration}:" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Mempool])
+        needs_chain(&[ChainFeature::Mempool])
         .effects(|step| {
             let nodes = node_names(step)?;
             let mentions = |node| Effect::Mentions(NodeRef::Named(node));
@@ -49,11 +60,39 @@ declare! {
         })
         .example(NODE_NAMES),
     "transaction {string} is not pending in mempool of all nodes in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Mempool])
+        needs_chain(&[ChainFeature::Mempool])
         .effects(recalls),
     "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Mempool]).counts_as(&[INVARIANT])
+        needs_chain(&[ChainFeature::Mempool]).counts_as(&[INVARIANT])
         .effects(recalls),
+}
+
+/// Names a transaction by the id, or hash, in the last response or in the output of the last command.
+/// The id must be 64 hexadecimal digits, in either case and with or without `0x`.
+/// Write `/` if the id is the whole response.
+/// See [transactions that your own tools send](../how-to/chains.md#transactions-that-your-own-tools-send).
+///
+/// ```gherkin
+/// When I run "./pay {{ node.http.address }}" on NODE_1
+/// And I record /hash of the answer as transaction "payment"
+/// Then transaction "payment" is included on NODE_1 in 30 seconds
+/// ```
+#[when(expr = "I record {value} of the answer as transaction {string}")]
+async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) -> StepResult {
+    let found = required_value(world, &value.to_string(), false).await?;
+    let id = found
+        .as_str()
+        .and_then(|it| it.trim().to_ascii_lowercase().parse::<TxId>().ok());
+    // Some nodes respond with zeros if they have no id yet.
+    let Some(id) = id.filter(|it| *it.as_bytes() != [0; 32]) else {
+        return Err(StepError::mistake(format!(
+            "{value} of the answer is not a transaction id: {}\n\
+             expected 64 hexadecimal digits; select them with a pointer such as /hash, \
+             or with a filter such as `scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
+            trellis_apps::shown(&found)
+        )));
+    };
+    world.name_transaction(&alias, id)
 }
 
 /// Waits until the transaction is in a block on the chain of the node. A mempool, or a block of another branch, does not count.
@@ -65,12 +104,35 @@ async fn included(
     within: Within,
 ) -> Verdict {
     let name = world.resolve(&node).await?;
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let goal = format!("{alias:?} to be in a block on the chain of {name}");
     let is_included = |view: &ChainView| is_included(view, &id, name.as_str());
     let chain = world.chain()?;
     let waited = chain.confirm(Witnesses::node(&name), &goal, *within, is_included);
-    with_inclusion(world, &alias, &id, waited.await)
+    verdict(world, &alias, id, Claim::OnChainOf(&name), waited.await).await
+}
+
+/// Waits until the transaction is in a final block of the node.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "rent" of 10 LGO from wallet "ALICE" to wallet "BOB"
+/// Then transaction "rent" is finalized on NODE_1 in 60 seconds
+/// ```
+#[then(expr = "transaction {string} is finalized on {node} in {duration}")]
+async fn one_finalized(
+    world: &mut TrellisWorld,
+    alias: String,
+    node: NodeRef,
+    within: Within,
+) -> Verdict {
+    let name = world.resolve(&node).await?;
+    let id = world.transaction_id(&alias)?;
+    let goal = format!("{alias:?} to be final on {name}");
+    let is_final = |view: &ChainView| is_final(view, &id, name.as_str());
+    let waited = world
+        .chain()?
+        .confirm(Witnesses::node(&name), &goal, *within, is_final);
+    verdict(world, &alias, id, Claim::OnChainOf(&name), waited.await).await
 }
 
 /// Waits until all transactions whose names begin with this text are in final blocks of the node. Two names for one transaction fail the step.
@@ -106,7 +168,7 @@ async fn finalized(
         .confirm(Witnesses::node(&name), &goal, *within, are_final)
         .await;
     match open.first() {
-        Some((alias, id)) => with_inclusion(world, alias, id, waited),
+        Some((alias, id)) => verdict(world, alias, *id, Claim::OnChainOf(&name), waited).await,
         None => world.passed(waited?),
     }
 }
@@ -114,12 +176,15 @@ async fn finalized(
 /// Checks for this long that the transaction is in no block on the chain of any running node. It is an [invariant](../explanation/evidence.md#invariants): a node may be silent for 10 seconds, or as `nodes may be silent for` says.
 #[then(expr = "transaction {string} is not included in {duration}")]
 async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let what = format!("{alias:?} staying out of all chains");
     let breach = |view: &ChainView| included_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;
-    let checked = chain.confirm_never(&what, *within, all_blocks_known, breach);
-    with_inclusion(world, &alias, &id, checked.await)
+    let sought = Sought::new(&chain, id);
+    sought.await_search().await?;
+    let is_known = |view: &ChainView| sought.is_search_complete(view);
+    let checked = chain.confirm_never(&what, *within, is_known, breach);
+    verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
 /// Checks, until the best chain is this many blocks higher, that the transaction is in no block on the chain of any running node. The blocks must come within the time.
@@ -130,19 +195,22 @@ async fn not_included_for(
     blocks: u64,
     within: Within,
 ) -> Verdict {
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let what = format!("{alias:?} staying out of all chains");
     let breach = |view: &ChainView| included_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;
-    let checked = chain.confirm_never_for_blocks(&what, blocks, *within, all_blocks_known, breach);
-    with_inclusion(world, &alias, &id, checked.await)
+    let sought = Sought::new(&chain, id);
+    sought.await_search().await?;
+    let is_known = |view: &ChainView| sought.is_search_complete(view);
+    let checked = chain.confirm_never_for_blocks(&what, blocks, *within, is_known, breach);
+    verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
 /// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time. If the step before submitted it, the mempool that a node listed right after that counts too. Fails as soon as the transaction is final.
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
 async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
     let nodes = node_names(step).map_err(StepError::mistake)?;
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let goal = format!("{alias:?} to be in the mempools");
     let (submitted_in, mut listed) = recorded_transaction(world, &alias)?.listed;
     listed.retain(|_| submitted_in + 1 == world.attempt.steps.begun);
@@ -165,18 +233,18 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     let waited = chain
         .confirm_unless(is_over, each, &goal, *within, is_pending)
         .await;
-    with_inclusion(world, &alias, &id, waited)
+    verdict(world, &alias, id, Claim::Pending, waited).await
 }
 
 /// Waits until the transaction is in the mempool of no running node.
 #[then(expr = "transaction {string} is not pending in mempool of all nodes in {duration}")]
 async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let goal = format!("{alias:?} to be in no mempool");
     let is_gone = |view: &ChainView| all_mempools_known(view) && !pending_anywhere(view, &id);
     let chain = world.chain()?;
     let waited = chain.confirm(Witnesses::All, &goal, *within, is_gone).await;
-    with_inclusion(world, &alias, &id, waited)
+    verdict(world, &alias, id, Claim::Absent, waited).await
 }
 
 /// Checks, until the best chain is this many blocks higher, that the transaction is in the mempool of no running node. The blocks must come within the time.
@@ -189,17 +257,13 @@ async fn remains_not_pending(
     blocks: u64,
     within: Within,
 ) -> Verdict {
-    let id = id_of(world, &alias)?;
+    let id = world.transaction_id(&alias)?;
     let what = format!("{alias:?} staying out of all mempools");
     let breach = |view: &ChainView| pending_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;
     let checked =
         chain.confirm_never_for_blocks(&what, blocks, *within, all_mempools_known, breach);
-    with_inclusion(world, &alias, &id, checked.await)
-}
-
-fn id_of(world: &TrellisWorld, alias: &str) -> StepResult<TxId> {
-    Ok(recorded_transaction(world, alias)?.built.effect.id)
+    verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
 fn is_included(view: &ChainView, id: &TxId, node: &str) -> bool {
@@ -221,11 +285,6 @@ fn included_anywhere(view: &ChainView, id: &TxId) -> bool {
     running.any(|node| is_included(view, id, &node.name))
 }
 
-fn all_blocks_known(view: &ChainView) -> bool {
-    let mut running = view.running();
-    running.all(|node| view.has_all_transactions(node))
-}
-
 fn pending_anywhere(view: &ChainView, id: &TxId) -> bool {
     let mut running = view.running();
     running.any(|node| node.has_pending(id))
@@ -236,21 +295,64 @@ fn all_mempools_known(view: &ChainView) -> bool {
     running.all(|node| node.mempool.is_some())
 }
 
-/// The verdict for `result`; an error gets the state of the transaction on each node.
-fn with_inclusion(
+/// What a step says about a transaction.
+#[derive(Clone, Copy)]
+enum Claim<'a> {
+    OnChainOf(&'a NodeName),
+    Pending,
+    Absent,
+}
+
+/// The verdict for `result`. It is inconclusive if it rests on an absence, and Trellis may have missed the transaction.
+async fn verdict(
     world: &TrellisWorld,
     alias: &str,
-    id: &TxId,
-    result: StepResult<Evidence>,
+    id: TxId,
+    claim: Claim<'_>,
+    mut result: StepResult<Evidence>,
 ) -> Verdict {
+    let chain = world.chain()?;
+    let Some(seen) = chain.chain().latest() else {
+        return world.passed(result?);
+    };
+    let view = &seen.snapshot;
+    let sought = Sought::new(chain, id);
+    let gap = |node: &NodeView| {
+        sought
+            .gap(view, node)
+            .filter(|_| !is_included(view, &id, &node.name))
+    };
+    let rests_on_absence = match claim {
+        Claim::Absent => result.is_ok(),
+        _ => matches!(&result, Err(error) if error.kind() == Some(VerdictKind::Violation)),
+    };
+    if rests_on_absence {
+        let unread = match claim {
+            Claim::OnChainOf(name) => view.node(name.as_str()).and_then(gap),
+            _ => None,
+        };
+        let doubt = match unread {
+            None => world.interruptible(Box::pin(sought.doubt(view))).await?,
+            unread => unread,
+        };
+        if let Some(doubt) = doubt {
+            let unmet = result.err().map(|it| format!("\n{it}")).unwrap_or_default();
+            result = Err(StepError::inconclusive(format!(
+                "cannot tell where {alias:?} is: {doubt}{unmet}"
+            )));
+        }
+    }
     let evidence = result.map_err(|error| {
-        let seen = world.chain().ok().and_then(|chain| chain.chain().latest());
-        let Some(seen) = seen else { return error };
-        let view = &seen.snapshot;
         let lines = view.running().map(|node| {
-            let inclusion = view.inclusion(id, &[&*node.name]);
-            let inclusion = inclusion.map_or_else(|| "unknown".to_owned(), |it| it.to_string());
-            format!("\n  on {}: {inclusion}", node.name)
+            let state = match (view.inclusion(&id, &[&*node.name]), gap(node)) {
+                (Some(Inclusion::Unseen), Some(gap)) => format!("unknown, since {gap}"),
+                (Some(Inclusion::Unseen), None) if node.mempool.is_none() => {
+                    "in no block".to_owned()
+                }
+                (Some(inclusion), _) => inclusion.to_string(),
+                (None, _) => "unknown".to_owned(),
+            };
+            format!("\n  on {}: {state}", node.name)
         });
         let lines: String = lines.collect();
         error.with_text(format!("{error}\n{alias:?} ({id}):{lines}"))

@@ -5,16 +5,12 @@ use std::collections::BTreeSet;
 use trellis_chain::SourceError;
 use trellis_domain::NodeName;
 use trellis_sessions::{
-    StepError, StepResult,
+    StepResult,
     chain::{BuiltTransaction, WalletView},
 };
 
-use crate::{
-    phrases::chain::records::{
-        NamedTransaction, chain_records, named_transaction, recorded_transaction,
-    },
-    world::TrellisWorld,
-};
+pub(super) use crate::world::records::record_transaction as record;
+use crate::world::{TrellisWorld, records::named_transaction};
 
 /// Submits the transaction `alias` to `node`, and keeps the answer.
 pub(super) async fn submit_to(
@@ -22,11 +18,7 @@ pub(super) async fn submit_to(
     node: &NodeName,
     alias: &str,
 ) -> StepResult<Result<(), SourceError>> {
-    let signed = recorded_transaction(world, alias)?.built.signed;
-    if signed.is_empty() {
-        let text = format!("cannot submit {alias:?}: only the node that funded it has it");
-        return Err(StepError::mistake(text));
-    }
+    let signed = world.built_transaction(alias)?.signed;
     let chain = world.chain()?;
     let source = chain.source(&chain.cluster().node(node)?)?;
     let answer = world.interruptible(source.submit(&signed)).await?;
@@ -70,27 +62,4 @@ pub(super) async fn submit(
     let gateway = chain.gateway(from)?;
     world.interruptible(chain.submit(from, built)).await??;
     keep_answer(world, gateway.name(), alias, Ok(())).await
-}
-
-/// Gives a transaction its name.
-pub(super) fn record(
-    world: &mut TrellisWorld,
-    alias: String,
-    built: &BuiltTransaction,
-    wallet: Option<String>,
-) -> StepResult {
-    let known = &mut chain_records(world)?.transactions;
-    if known.contains_key(&alias) {
-        let text = format!("{alias:?} is already the name of a transaction");
-        return Err(StepError::mistake(text));
-    }
-    let named = NamedTransaction {
-        built: built.clone(),
-        wallet,
-        answer: None,
-        listed: (0, BTreeSet::new()),
-        debits: None,
-    };
-    known.insert(alias, named);
-    Ok(())
 }

@@ -2,3 +2,4 @@
 
 mod builder;
 mod step_crate;
+mod zones;

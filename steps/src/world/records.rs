@@ -1,0 +1,171 @@
+//! Records: the heights, blocks and transactions to which steps gave a name, and the starts that they began.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
+
+use tokio::sync::oneshot;
+use trellis_chain::{BlockRef, Owner, SourceError, Transaction, TxId};
+use trellis_domain::NodeName;
+use trellis_sessions::{__private::Sought, StepError, StepResult, chain::BuiltTransaction};
+
+use crate::{
+    phrase::CHAIN,
+    world::{Extension, TrellisWorld, names::known_names},
+};
+
+/// Values by name. They belong to one cluster.
+#[derive(Default)]
+pub(crate) struct ChainRecords {
+    pub(crate) heights: BTreeMap<String, u64>,
+    pub(crate) blocks: BTreeMap<String, BlockRef>,
+    pub(crate) transactions: BTreeMap<String, NamedTransaction>,
+    /// The starts in the background that no step has waited for. A channel closes without a message if its start fails.
+    pub(crate) starts: Vec<(NodeName, oneshot::Receiver<()>)>,
+}
+
+impl Extension for ChainRecords {}
+
+/// The records of a cluster before its first one.
+static NONE: LazyLock<ChainRecords> = LazyLock::new(ChainRecords::default);
+
+/// A transaction with a name.
+#[derive(Debug, Clone)]
+pub(crate) struct NamedTransaction {
+    pub(crate) built: BuiltTransaction,
+    /// The name of the wallet that built it; `None` if submitting it does not count for a wallet.
+    pub(crate) wallet: Option<String>,
+    /// The node to which it was submitted last, and its answer.
+    pub(crate) answer: Option<(NodeName, Result<(), SourceError>)>,
+    /// The step that submitted it last, and the nodes that listed it in their mempools then.
+    pub(crate) listed: (u64, BTreeSet<NodeName>),
+    /// For a self-transfer: the owner, and its balance before.
+    pub(crate) debits: Option<(Owner, u128)>,
+}
+
+impl TrellisWorld {
+    /// Names a transaction that other code has sent, for steps such as `transaction {string} is included on {node} in {duration}`. It may be in a block already.
+    ///
+    /// Declare [`Effect::Records`](crate::phrase::Effect::Records) for the step, or the check refuses the name in later steps.
+    ///
+    /// # Errors
+    /// No chain yet, or a name that is taken.
+    pub fn name_transaction(&mut self, name: &str, id: TxId) -> StepResult {
+        record_transaction(self, name.to_owned(), &known_by_id(id), None)?;
+        Sought::new(self.chain()?, id).begin_search();
+        self.attempt.has_other_senders = true;
+        self.journal().note(format!("transaction {name:?} is {id}"));
+        Ok(())
+    }
+
+    /// The id of the transaction with this name, whichever step has named it.
+    ///
+    /// # Errors
+    /// An unknown name, with the known ones.
+    pub fn transaction_id(&self, name: &str) -> StepResult<TxId> {
+        Ok(recorded_transaction(self, name)?.built.effect.id)
+    }
+
+    /// The signed bytes, inputs, outputs and fee of a transaction that a shipped step has built, such as `I prepare transfer transaction`.
+    ///
+    /// # Errors
+    /// An unknown name, or a transaction that is known only by its id.
+    pub fn built_transaction(&self, name: &str) -> StepResult<BuiltTransaction> {
+        let built = recorded_transaction(self, name)?.built;
+        if built.signed.is_empty() {
+            let text = format!("{name:?} was not built by Trellis, which knows only its id");
+            return Err(StepError::mistake(text));
+        }
+        Ok(built)
+    }
+}
+
+/// Stands for a transaction that a node or another program has built.
+pub(crate) fn known_by_id(id: TxId) -> BuiltTransaction {
+    BuiltTransaction {
+        signed: String::new(),
+        effect: Transaction {
+            id,
+            inputs: Vec::new(),
+            outputs: Vec::new(),
+        },
+        fee: 0,
+    }
+}
+
+/// Gives a transaction its name.
+pub(crate) fn record_transaction(
+    world: &mut TrellisWorld,
+    alias: String,
+    built: &BuiltTransaction,
+    wallet: Option<String>,
+) -> StepResult {
+    let known = &mut chain_records(world)?.transactions;
+    if known.contains_key(&alias) {
+        let text = format!("{alias:?} is already the name of a transaction");
+        return Err(StepError::mistake(text));
+    }
+    let named = NamedTransaction {
+        built: built.clone(),
+        wallet,
+        answer: None,
+        listed: (0, BTreeSet::new()),
+        debits: None,
+    };
+    known.insert(alias, named);
+    Ok(())
+}
+
+pub(crate) fn chain_records(world: &mut TrellisWorld) -> StepResult<&mut ChainRecords> {
+    world.chain()?;
+    if world.session::<ChainRecords>(CHAIN).is_err() {
+        world.add_session(ChainRecords::default());
+    }
+    world.session_mut(CHAIN)
+}
+
+fn known(world: &TrellisWorld) -> StepResult<&ChainRecords> {
+    world.chain()?;
+    Ok(world.session(CHAIN).unwrap_or(&NONE))
+}
+
+/// The transaction called `label`, to change its record.
+pub(crate) fn named_transaction<'a>(
+    world: &'a mut TrellisWorld,
+    label: &str,
+) -> StepResult<&'a mut NamedTransaction> {
+    let named = chain_records(world)?.transactions.get_mut(label);
+    named.ok_or_else(|| StepError::mistake(format!("no transaction is called {label:?}")))
+}
+
+/// The height that was recorded as `label`.
+pub(crate) fn recorded_height(world: &TrellisWorld, label: &str) -> StepResult<u64> {
+    recorded(&known(world)?.heights, "height", label)
+}
+
+/// The block that was recorded as `label`.
+pub(crate) fn recorded_block(world: &TrellisWorld, label: &str) -> StepResult<BlockRef> {
+    recorded(&known(world)?.blocks, "block", label)
+}
+
+/// The transaction called `label`.
+pub(crate) fn recorded_transaction(
+    world: &TrellisWorld,
+    label: &str,
+) -> StepResult<NamedTransaction> {
+    recorded(&known(world)?.transactions, "transaction", label)
+}
+
+/// The value called `label`.
+///
+/// # Errors
+/// An unknown name, with the known ones.
+fn recorded<T: Clone>(known: &BTreeMap<String, T>, kind: &str, label: &str) -> StepResult<T> {
+    known.get(label).cloned().ok_or_else(|| {
+        let known = known_names(known.keys());
+        StepError::mistake(format!(
+            "no {kind} is called {label:?}; known names: {known}"
+        ))
+    })
+}
