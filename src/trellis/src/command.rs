@@ -45,14 +45,6 @@ use crate::backends::{DEPLOYERS, DynMake, MakeDeployer};
 /// The default folder for the folders of runs.
 const OUT: &str = "target/trellis";
 
-/// The commands that are not in the list of `--help`.
-const MORE: &str = "\
-During or after a run: history, check-history
-With a cluster that is up: status, logs, start, stop, restart, network, down
-With nodes of a public chain: sync-check
-For editors and shells: schema, completions
-`trellis help COMMAND` explains each of them.";
-
 /// Tests clusters of real nodes with Gherkin features.
 ///
 /// Exit code: 0 done, 1 failed, 2 invalid arguments or file, 3 no such cluster is up or there is no such run, 130 interrupted.
@@ -63,7 +55,7 @@ For editors and shells: schema, completions
     arg_required_else_help = true,
     disable_help_subcommand = true,
     verbatim_doc_comment,
-    after_help = MORE
+    after_help = "`trellis help COMMAND` explains a command and its options."
 )]
 struct Arguments {
     #[command(flatten)]
@@ -79,35 +71,24 @@ enum Command {
     Test(test::Arguments),
     Explore(explore::Arguments),
     Run(run::Arguments),
-    #[command(hide = true)]
     CheckHistory(check_history::Arguments),
-    #[command(hide = true)]
     History(history::Arguments),
     Up(up::Arguments),
     Clean(clean::Arguments),
-    #[command(hide = true)]
     Status(cluster::StatusArguments),
-    #[command(hide = true)]
     Logs(node::LogsArguments),
-    /// Starts a stopped node on its data, and waits until it is ready.
-    #[command(hide = true)]
+    /// Starts a stopped node with its data, and waits until it is ready.
     Start(node::NodeArguments),
-    #[command(hide = true)]
     Stop(node::StopArguments),
-    #[command(hide = true)]
     Restart(node::RestartArguments),
-    #[command(hide = true)]
     Network(network::Arguments),
-    /// Ends a cluster: stops the nodes that it started, and removes their files. Borrowed nodes are not affected.
+    /// Ends a cluster, and removes its nodes and their files.
     ///
+    /// Borrowed nodes are not affected.
     /// If the supervisor of the cluster was killed, this removes its leftovers.
-    #[command(hide = true)]
     Down(ClusterArguments),
-    #[command(hide = true)]
     SyncCheck(sync_check::Arguments),
-    #[command(hide = true)]
     Schema(schema::Arguments),
-    #[command(hide = true)]
     Completions(help::CompletionsArguments),
     Help(help::Arguments),
 }
@@ -208,7 +189,7 @@ impl Trellis {
         explore::end_with_search();
         raise_open_files();
         console::mask_panics();
-        let matches = ignore_empty_variables(Arguments::command()).get_matches();
+        let matches = ignore_empty_variables(help::with_groups(Arguments::command())).get_matches();
         let arguments = Arguments::from_arg_matches(&matches);
         let Arguments { state, command } = arguments.unwrap_or_else(|error| error.exit());
         let done = match command {
@@ -307,18 +288,5 @@ mod tests {
     #[test]
     fn the_definition_of_the_arguments_is_consistent() {
         Arguments::command().debug_assert();
-    }
-
-    #[test]
-    fn help_lists_the_main_commands_in_the_order_of_their_use() {
-        let command = Arguments::command();
-        let shown = command.get_subcommands().filter(|it| !it.is_hide_set());
-        let names: Vec<&str> = shown.map(clap::Command::get_name).collect();
-        assert_eq!(
-            names,
-            [
-                "init", "steps", "test", "explore", "run", "up", "clean", "help"
-            ]
-        );
     }
 }

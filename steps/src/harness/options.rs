@@ -36,6 +36,23 @@ const SCENARIOS_PER_CORE: usize = 2;
 const SCENARIOS_MAX: usize = 16;
 /// The most runs of each scenario with `--repeat`.
 const REPEAT_MAX: i64 = 10_000;
+/// The options that `-h` shows, so that it fits on two screens. `--help` shows all.
+const COMMON_OPTIONS: [&str; 14] = [
+    "positional",
+    "tags",
+    "last_failed",
+    "list",
+    "dry_run",
+    "repeat",
+    "seed",
+    "verbose",
+    "pause_on_failure",
+    "keep_data",
+    "concurrency",
+    "fail_fast",
+    "app",
+    "on",
+];
 
 /// Runs features on real clusters.
 ///
@@ -46,8 +63,10 @@ const REPEAT_MAX: i64 = 10_000;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "cucumber", disable_version_flag = true, verbatim_doc_comment)]
 #[command(next_help_heading = "Selection", args_override_self = true)]
+#[command(mut_args = hide_if_rare, after_long_help = "")]
+#[command(after_help = "These are the common options. --help shows all of them.")]
 pub(crate) struct HarnessOptions {
-    /// Feature files, folders or globs, a file also with lines (`a.feature:12:30`); any other text is a part of scenario names
+    /// Feature files, folders, globs or lines (`a.feature:12:30`); any other text selects scenarios by name
     #[arg(value_name = "FEATURES|FILTER")]
     positional: Vec<String>,
     /// Feature files, a folder or a glob; may be repeated
@@ -79,7 +98,7 @@ pub(crate) struct HarnessOptions {
     pub(crate) shard: Option<Shard>,
     /// Runs each scenario N times and shows its failure rate; one failure fails it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=REPEAT_MAX))]
-    #[arg(conflicts_with_all = ["retry", "retry_tag_filter"])]
+    #[arg(conflicts_with_all = ["retry", "retry_tag_filter"], help_heading = "Running")]
     pub(crate) repeat: Option<u16>,
     /// Succeeds if no scenario matches, or all are skipped; by default that is an error, except for the FILTER that `cargo test` passes to all test programs
     #[arg(long)]
@@ -90,35 +109,45 @@ pub(crate) struct HarnessOptions {
     /// Lists the phrases that the applications can use, or searches them for WORD, and runs nothing
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     pub(crate) steps: Option<String>,
-    /// Lists the scenarios and runs none; for programs with --format json
+    /// Lists the scenarios and runs none; add --format json for JSON
     #[arg(long)]
     pub(crate) list: bool,
     /// Checks the scenarios and runs none
-    #[arg(long)]
+    #[arg(long, help_heading = "Running")]
     pub(crate) dry_run: bool,
     /// Tag expression for scenarios that --retry repeats [default: all]
-    #[arg(long, value_name = "EXPRESSION")]
+    #[arg(long, value_name = "EXPRESSION", help_heading = "Running")]
     pub(crate) retry_tag_filter: Option<TagFilter>,
     /// Scenarios whose application lacks a program on this machine [default: fail if CI is set, else skip]
-    #[arg(long, value_enum, value_name = "ACTION")]
+    #[arg(long, value_enum, value_name = "ACTION", help_heading = "Running")]
     missing: Option<Missing>,
     /// Runs the harness itself in the cluster of --on, and fetches its results
-    #[arg(long)]
+    #[arg(long, help_heading = "Running")]
     pub(crate) inside: bool,
     /// Prints the manifest for --inside and runs nothing
-    #[arg(long, requires = "inside")]
+    #[arg(long, requires = "inside", help_heading = "Running")]
     pub(crate) print: bool,
     /// Seed of random faults; a failed scenario shows it [default: random]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Running")]
     pub(crate) seed: Option<u64>,
     /// Folder that stores snapshots, and has those of earlier runs [default: they end with their scenario]
-    #[arg(long, env = "TRELLIS_SNAPSHOTS", value_name = "FOLDER")]
+    #[arg(
+        long,
+        env = "TRELLIS_SNAPSHOTS",
+        value_name = "FOLDER",
+        help_heading = "Running"
+    )]
     pub(crate) snapshots: Option<PathBuf>,
     /// Shows the evidence of each assertion; twice for doc strings too
-    #[arg(short, action = ArgAction::Count)]
+    #[arg(short, action = ArgAction::Count, help_heading = "Running")]
     pub(crate) verbose: u8,
     /// Settings file [default: the nearest trellis.toml above the features]
-    #[arg(long, env = "TRELLIS_CONFIG", value_name = "FILE")]
+    #[arg(
+        long,
+        env = "TRELLIS_CONFIG",
+        value_name = "FILE",
+        help_heading = "Running"
+    )]
     pub(crate) config: Option<PathBuf>,
     /// Keeps the cluster of a failed scenario running until Enter; needs a terminal, and runs one scenario at a time
     #[arg(long, help_heading = "Debugging", conflicts_with = "inside")]
@@ -298,6 +327,11 @@ impl HarnessOptions {
         };
         self.run.nodes.map_or_else(default, NonZeroUsize::get)
     }
+}
+
+fn hide_if_rare(option: clap::Arg) -> clap::Arg {
+    let is_common = COMMON_OPTIONS.contains(&option.get_id().as_str());
+    option.hide_short_help(!is_common)
 }
 
 /// Adds the variable to the error for a wrong value, because clap names only the option.

@@ -17,7 +17,9 @@ use super::{
     exit::{FAILED, Failure},
 };
 
-/// Shows the clusters that are up, their nodes, and the last log lines of nodes that ended by themselves.
+/// Shows the clusters that are up, and their nodes.
+///
+/// For a node that ended by itself, it also shows the last log lines.
 #[derive(Debug, Args)]
 pub(crate) struct StatusArguments {
     /// Only this cluster

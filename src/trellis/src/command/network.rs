@@ -9,8 +9,9 @@ use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 
 use super::{ClusterArguments, StateArguments, block_on, console::print_result, exit::Failure};
 
-/// Cuts, delays or limits links of a cluster that was started with `trellis up --network-faults`.
+/// Cuts, delays or limits the links between nodes.
 ///
+/// The cluster must have been started with `trellis up --network-faults`.
 /// Faults last until they are healed; of two delays, losses or limits on one link, the stronger applies. Without a command, it shows them and the packets of each link.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {

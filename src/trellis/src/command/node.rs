@@ -23,7 +23,7 @@ const READ_EVERY: Duration = Duration::from_millis(200);
 /// How much of the end of a log is searched for its last lines.
 const TAIL_BYTES_MAX: u64 = 4 << 20;
 
-/// Stops a node; it stays in the cluster and can be started again.
+/// Stops a node, which can be started again later.
 #[derive(Debug, Args)]
 pub(crate) struct StopArguments {
     #[command(flatten)]
@@ -33,7 +33,9 @@ pub(crate) struct StopArguments {
     kill: bool,
 }
 
-/// Stops a node if it runs, starts it on its data, and waits until it is ready.
+/// Restarts a node with its data, and waits until it is ready.
+///
+/// A node that is down is only started.
 #[derive(Debug, Args)]
 pub(crate) struct RestartArguments {
     #[command(flatten)]

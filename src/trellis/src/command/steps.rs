@@ -4,10 +4,12 @@ use clap::Args;
 
 use super::test;
 
-/// Lists the phrases that the applications of this project can use, each with an example.
+/// Lists or searches the phrases that your features can use.
+///
+/// The list has an example of each phrase that the applications of this project support. A search also explains each phrase.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// Text in the phrase, or else in its heading, such as `leader`
+    /// Words to search for, such as `leader` or `packet loss`
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Lists the phrases for this application only
