@@ -4,40 +4,23 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
     fs,
     path::{Path, PathBuf},
 };
 
 #[path = "catalogue/parts.rs"]
 mod parts;
+#[path = "catalogue/render.rs"]
+mod render;
 #[path = "catalogue/sources.rs"]
 mod sources;
 
-use parts::{PARTS, PROJECTION, Part};
-use sources::{Module, current_modules, modules, parameters, step_files};
+use parts::{PARTS, PROJECTION};
+use sources::{current_modules, modules, parameters, step_files};
 
-const CATALOGUE: &str = "docs/src/reference/steps.md";
-const PROJECTION_CATALOGUE: &str = "fixtures/projection-cluster/STEPS.md";
+const REFERENCE: &str = "docs/src/reference";
+const OVERVIEW: &str = "steps.md";
 const RENEW: &str = "UPDATE_EXPECT=1 cargo test -p tests --test catalogue";
-const PREAMBLE: &str = "\
-Every phrase that a feature can use; `trellis steps [WORD]` lists those for your applications.
-A phrase means the same after `Given`, `When`, `Then`, `And` and `But`.
-
-In a phrase, `(s)` is optional and `is/are` is a choice.
-Words in braces are parameters, explained [at the end](#parameters).
-A phrase that ends in a colon takes the table or the doc string below it.
-";
-/// Parameter types that are built into cucumber.
-const FOREIGN_PARAMETERS: &[(&str, &str)] = &[
-    ("float", "A number, with or without a fraction."),
-    ("int", "A whole number, in digits."),
-    (
-        "string",
-        "A text in double or single quotes, which do not belong to it.",
-    ),
-    ("word", "A text without blanks. Quotes belong to it."),
-];
 
 /// The folders in which paths of the book begin.
 const OUR_FOLDERS: &[&str] = &[
@@ -123,8 +106,8 @@ fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
         "tests/catalogue/parts.rs must list the title of each step module once"
     );
     let mut seen = BTreeSet::new();
-    for anchor in anchors(&render(&modules, &[])) {
-        assert!(seen.insert(anchor.clone()), "{anchor} is a heading twice");
+    for title in found {
+        assert!(seen.insert(title), "{title} is a heading twice");
     }
 }
 
@@ -149,10 +132,21 @@ fn each_shipped_phrase_is_in_the_part_of_its_topic() {
 #[test]
 fn the_catalogue_matches_the_step_sources() {
     let modules = current_modules();
-    assert_generated(CATALOGUE, &render(&modules, &parameters()));
-    let mut projection = "# Steps\n".to_owned();
-    render_part(&mut projection, &PROJECTION, &modules);
-    assert_generated(PROJECTION_CATALOGUE, &projection);
+    let parameters = parameters();
+    assert_generated(
+        &format!("{REFERENCE}/{OVERVIEW}"),
+        &render::overview(&parameters),
+    );
+    for part in PARTS {
+        let page = render::topic(part, &modules, &parameters, OVERVIEW);
+        assert_generated(&format!("{REFERENCE}/{}", part.file), &page);
+    }
+    let overview = format!("../../{REFERENCE}/{OVERVIEW}");
+    let page = render::topic(&PROJECTION, &modules, &parameters, &overview);
+    assert_generated(
+        &format!("fixtures/projection-cluster/{}", PROJECTION.file),
+        &page,
+    );
 }
 
 fn assert_generated(file: &str, text: &str) {
@@ -300,64 +294,15 @@ fn links(text: &str) -> impl Iterator<Item = String> {
 /// The anchors of headings.
 fn anchors(text: &str) -> impl Iterator<Item = String> {
     let headings = text.lines().filter(|line| line.starts_with('#'));
-    headings.map(|line| {
-        let title = line.trim_start_matches('#').trim().to_lowercase();
-        let kept = title
-            .chars()
-            .filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
-        kept.map(|c| if c == ' ' { '-' } else { c }).collect()
-    })
+    headings.map(|line| anchor(line.trim_start_matches('#').trim()))
 }
 
-fn render(modules: &[Module], parameters: &[(String, String)]) -> String {
-    let mut page = format!("# Steps\n\n{PREAMBLE}");
-    for part in PARTS {
-        render_part(&mut page, part, modules);
-    }
-    page.push_str("\n## Parameters\n\n| parameter | meaning |\n| --- | --- |\n");
-    let foreign = FOREIGN_PARAMETERS.iter().map(|(name, text)| (*name, *text));
-    let ours = parameters
-        .iter()
-        .map(|(name, text)| (name.as_str(), text.as_str()));
-    for (name, text) in ours.chain(foreign) {
-        writeln!(page, "| `{{{name}}}` | {} |", cell(text)).expect("a String takes any text");
-    }
-    page
-}
-
-fn render_part(page: &mut String, part: &Part, modules: &[Module]) {
-    write!(page, "\n## {}\n", part.title).expect("a String takes any text");
-    if let Some(note) = part.note {
-        write!(page, "\n{note}\n").expect("a String takes any text");
-    }
-    for title in part.modules {
-        for module in modules.iter().filter(|module| module.title == *title) {
-            render_module(page, module);
-        }
-    }
-}
-
-fn render_module(page: &mut String, module: &Module) {
-    let summary = capitalised(&module.summary);
-    write!(page, "\n### {}\n\n{summary}\n\n", module.title).expect("a String takes any text");
-    page.push_str("| phrase | meaning |\n| --- | --- |\n");
-    for step in &module.steps {
-        let phrase = step.expressions.first().map_or("", String::as_str);
-        writeln!(page, "| `{}` | {} |", cell(phrase), cell(&step.doc))
-            .expect("a String takes any text");
-    }
-}
-
-fn cell(text: &str) -> String {
-    text.replace('|', "\\|")
-}
-
-fn capitalised(text: &str) -> String {
-    let mut chars = text.chars();
-    chars
-        .next()
-        .map(|first| first.to_uppercase().chain(chars).collect())
-        .unwrap_or_default()
+fn anchor(title: &str) -> String {
+    let title = title.to_lowercase();
+    let kept = title
+        .chars()
+        .filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.map(|c| if c == ' ' { '-' } else { c }).collect()
 }
 
 fn collect(folder: &Path, extension: &str, files: &mut Vec<PathBuf>) {

@@ -2,6 +2,7 @@
 
 mod amount;
 mod arguments;
+mod catalogue;
 mod composite;
 mod convert;
 mod declaration;
@@ -21,6 +22,7 @@ mod value_parameters;
 
 pub(crate) use amount::Amount;
 pub(crate) use arguments::{arguments, groups, phrase};
+pub(crate) use catalogue::PhraseDoc;
 pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
 pub(crate) use declaration::{
@@ -31,7 +33,7 @@ pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
-pub(crate) use index::{Index, meaning};
+pub(crate) use index::Index;
 pub(crate) use media_type::media_type_of;
 pub(crate) use own_effect::{
     Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,

@@ -1,8 +1,25 @@
 //! Reads the phrases and parameter types from the step sources, as text.
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use super::{collect, read, root};
+
+/// Parameter types that are built into cucumber.
+const FOREIGN_PARAMETERS: [(&str, &str); 4] = [
+    (
+        "float",
+        "A number with or without a fraction, such as `5` or `0.5`.",
+    ),
+    ("int", "A whole number in digits, such as `200`."),
+    (
+        "string",
+        "A text in double or single quotes, such as `\"ready\"`.\nThe quotes are not part of the text.",
+    ),
+    (
+        "word",
+        "A single word, such as `compaction`.\nDo not put it in quotes, because they would be part of the word.",
+    ),
+];
 
 /// The function of a phrase.
 pub(super) struct StepFunction {
@@ -52,11 +69,9 @@ fn modules_of(files: &[PathBuf]) -> Vec<Module> {
 }
 
 fn module(text: &str) -> Module {
-    let first = text.lines().next().unwrap_or_default();
-    let (title, summary) = first
-        .trim_start_matches("//! ")
-        .split_once(": ")
-        .unwrap_or((first, ""));
+    let header = text.lines().map_while(|line| line.strip_prefix("//!"));
+    let header = header.map(str::trim).collect::<Vec<_>>().join("\n");
+    let (title, summary) = header.split_once(": ").unwrap_or((&header, ""));
     let mut steps = Vec::new();
     let mut doc: Vec<&str> = Vec::new();
     let mut expressions = Vec::new();
@@ -65,7 +80,7 @@ fn module(text: &str) -> Module {
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
         if let Some(comment) = line.strip_prefix("///") {
-            doc.push(comment.trim());
+            doc.push(comment.strip_prefix(' ').unwrap_or(comment));
         } else if let Some(expression) = expression(line) {
             expressions.push(expression);
             asserts = line.starts_with("#[then(");
@@ -78,7 +93,7 @@ fn module(text: &str) -> Module {
                     returns_verdict: end.is_some_and(|end| end.ends_with("-> Verdict {")),
                     name: function_name(line),
                     expressions: std::mem::take(&mut expressions),
-                    doc: doc.join(" "),
+                    doc: doc.join("\n"),
                 });
             }
             doc.clear();
@@ -125,20 +140,18 @@ fn function_name(line: &str) -> String {
     rest.split('(').next().unwrap_or_default().to_owned()
 }
 
-/// Our parameter types with their descriptions: `name`, text.
-pub(super) fn parameters() -> Vec<(String, String)> {
-    let mut parameters = Vec::new();
+/// The description of each parameter type, by its name.
+pub(super) fn parameters() -> BTreeMap<String, String> {
+    let foreign = FOREIGN_PARAMETERS.map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let mut parameters = BTreeMap::from(foreign);
     for file in step_files() {
-        let text = read(&file);
-        let with_roles = file.ends_with("parameters.rs");
-        parameters.extend(parameters_of(&text, with_roles));
+        parameters.extend(parameters_of(&read(&file)));
     }
-    parameters.sort();
     assert!(parameters.len() > 10, "too few parameter types");
     parameters
 }
 
-fn parameters_of(text: &str, with_roles: bool) -> Vec<(String, String)> {
+fn parameters_of(text: &str) -> Vec<(String, String)> {
     let mut parameters = Vec::new();
     let mut doc: Vec<&str> = Vec::new();
     let mut name = None;
@@ -147,18 +160,13 @@ fn parameters_of(text: &str, with_roles: bool) -> Vec<(String, String)> {
         let item = line
             .trim_start_matches("pub(crate) ")
             .trim_start_matches("pub ");
-        let is_enum = item.starts_with("enum");
-        if let Some(comment) = line.strip_prefix("/// ") {
-            doc.push(comment);
+        if let Some(comment) = line.strip_prefix("///") {
+            doc.push(comment.trim());
         } else if let Some(rest) = entry.strip_prefix("name = \"") {
             name = rest.split('"').next();
-        } else if is_enum || item.starts_with("struct") {
+        } else if item.starts_with("enum") || item.starts_with("struct") {
             if let Some(name) = name.take() {
-                let mut text = doc.join(" ");
-                if is_enum && with_roles {
-                    text.push_str(&roles());
-                }
-                parameters.push((name.to_owned(), text));
+                parameters.push((name.to_owned(), doc.join("\n")));
             }
             doc.clear();
         } else if !line.starts_with("#[") && !line.starts_with(' ') && !line.starts_with(')') {
@@ -166,25 +174,4 @@ fn parameters_of(text: &str, with_roles: bool) -> Vec<(String, String)> {
         }
     }
     parameters
-}
-
-/// The meaning of each fixed text of an enum, from the doc comments of its variants.
-fn roles() -> String {
-    let text = read(&root().join("steps/src/phrase/parameters.rs"));
-    let lines: Vec<&str> = text.lines().map(str::trim).collect();
-    let meaning = |variant: &str| {
-        let at = lines
-            .iter()
-            .position(|line| line.strip_suffix(',') == Some(variant))?;
-        lines[at - 1].strip_prefix("/// ")
-    };
-    lines
-        .iter()
-        .filter_map(|line| {
-            let (text, rest) = line.strip_prefix('"')?.split_once("\" => Ok(Self::")?;
-            let meaning = meaning(rest.strip_suffix("),")?)?;
-            let text = text.replace("\" | \"", "`, `");
-            Some(format!("<br>`{text}`: {meaning}"))
-        })
-        .collect()
 }

@@ -55,6 +55,16 @@ const UNLISTED: [&str; 4] = [
     "wallet {string} has exactly {int} outputs and {int} LGO in {duration}",
 ];
 
+/// Phrases that the release accepted but did not list, with their topic.
+const LATER_LISTED: ([&str; 3], &str) = (
+    [
+        "I cut the power of all nodes with {outcome}",
+        "the next new leader {crash} within {duration}",
+        "{node} {crash} when it next logs {string} within {duration}",
+    ],
+    "Network and disk faults",
+);
+
 /// A line of `phrases.tsv`, whose header explains the columns.
 struct Row {
     phrase: String,
@@ -74,8 +84,12 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
         for row in rows.iter().filter(|it| !UNLISTED.contains(&&*it.phrase)) {
             let is_listed = matches!(row.marks[column], '+' | 'l')
                 || LATER_SUPPORT.contains(&(app, &row.phrase));
-            let released = is_listed.then_some(&row.topic);
-            let today = topics.get(&row.phrase);
+            let released = if LATER_LISTED.0.contains(&&*row.phrase) {
+                (row.marks[column] == 'a').then_some(LATER_LISTED.1)
+            } else {
+                is_listed.then_some(&*row.topic)
+            };
+            let today = topics.get(&row.phrase).map(String::as_str);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released:?}\t{today:?}", row.phrase));
             }

@@ -1,6 +1,6 @@
-//! An example of each phrase.
+//! An example of each phrase. A shipped phrase has one in its doc comment, and those of a project get sample arguments.
 
-use crate::world::Definition;
+use crate::{phrase::PhraseDoc, world::Definition};
 
 /// The value of each parameter type. Those of `{string}`, `{node}` and `{int}` depend on their place.
 const PARAMETERS: &[(&str, &str)] = &[
@@ -33,17 +33,11 @@ const PARAMETERS: &[(&str, &str)] = &[
 /// The value of a `{string}` after these words; the first match counts.
 const STRINGS: &[(&str, &str)] = &[
     ("application is ", "etcd"),
-    ("attached cluster ", "staging"),
-    ("compose file ", "compose.yaml"),
-    ("deployer is ", "local"),
     ("override ", "log.level"),
-    ("\"log.level\" as ", "debug"),
     ("snapshot ", "base"),
     ("to wallet ", "BOB"),
     ("into ", "BOB"),
     ("wallet ", "ALICE"),
-    ("split for ", "ALICE"),
-    ("outputs ", "available"),
     ("transaction ", "TX_1"),
     ("prefix ", "TX"),
     ("URL ", "env(FAUCET_URL)"),
@@ -51,10 +45,7 @@ const STRINGS: &[(&str, &str)] = &[
     ("password ", "env(FAUCET_PASSWORD)"),
     ("I run ", "ls {{ node.data }}"),
     ("query ", "max(process_open_fds)"),
-    ("a bit in ", "*.wal"),
-    ("the newest ", "*.wal"),
     ("the header ", "Content-Type"),
-    ("\"Content-Type\" of the answer is ", "text/plain"),
     ("matching ", "^WARN"),
     ("key ", "colour"),
     ("I write ", "blue"),
@@ -68,9 +59,10 @@ const STRINGS: &[(&str, &str)] = &[
 impl Definition {
     /// A step of this phrase without its keyword, with its table or doc string. `None` for a pattern or a parameter type of another crate that no sample matches.
     pub(crate) fn example(&self) -> Option<String> {
-        let text = sample_step(&self.expression).filter(|it| self.regex().is_match(it))?;
-        let data = self.declaration.and_then(|it| it.example_data);
-        Some(data.map_or(text.clone(), |data| format!("{text}\n{data}")))
+        if self.is_shipped() {
+            return PhraseDoc::of(&self.expression)?.step(self.regex());
+        }
+        sample_step(&self.expression).filter(|it| self.regex().is_match(it))
     }
 }
 
@@ -80,7 +72,7 @@ pub(super) fn sample_step(expression: &str) -> Option<String> {
     while let Some((before, after)) = rest.split_once('{') {
         let (name, after) = after.split_once('}')?;
         text.push_str(before);
-        text.push_str(&sample(expression, name, &text, after)?);
+        text.push_str(&sample(name, &text)?);
         rest = after.to_owned();
     }
     text.push_str(&rest);
@@ -88,30 +80,11 @@ pub(super) fn sample_step(expression: &str) -> Option<String> {
     Some(text.replace("every node have", "every node has"))
 }
 
-fn sample(expression: &str, parameter: &str, before: &str, after: &str) -> Option<String> {
+fn sample(parameter: &str, before: &str) -> Option<String> {
     let sample = match parameter {
         "node" => format!("NODE_{}", before.matches("NODE_").count() + 1),
-        "crash" if before.ends_with("will ") => "be killed".to_owned(),
-        "crash" if before.ends_with("started and ") => "killed".to_owned(),
-        "int" if before.ends_with("expecting ") || before.ends_with("/status with ") => {
-            "200".to_owned()
-        }
-        "int" if before.contains("between") && before.ends_with("and ") => "60".to_owned(),
-        "int" if after.starts_with(" LGO") => "100".to_owned(),
-        "duration" if before.starts_with("the links") => "50 ms".to_owned(),
-        "percent" if before.starts_with("the links") => "5 %".to_owned(),
+        "int" if before.ends_with("expecting ") => "200".to_owned(),
         "int" => "3".to_owned(),
-        "word" if after.starts_with(" on {node}") => "compaction".to_owned(),
-        "request" if expression.ends_with(':') && !expression.contains("answer(s)") => {
-            "POST /items".to_owned()
-        }
-        "value" | "condition"
-            if expression.contains("the answer") || before.ends_with(" with ") =>
-        {
-            let condition = if parameter == "value" { "" } else { " = 1" };
-            format!("/count{condition}")
-        }
-        "string" if before.is_empty() => "\"test -d {{ node.data }}\"".to_owned(),
         "string" => {
             let known = STRINGS.iter().find(|(words, _)| before.ends_with(words));
             format!("\"{}\"", known.map_or("ready", |(_, text)| text))

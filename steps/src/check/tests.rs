@@ -281,15 +281,3 @@ fn the_example_of_each_phrase_matches_only_that_phrase() {
         assert_eq!(text.ends_with(':'), example.contains('\n'), "{example}");
     }
 }
-
-#[test]
-fn no_example_is_malformed() {
-    let steps = shipped().map(|step| format!("Scenario: S\nGiven {}\n", step.example().unwrap()));
-    let text = problems_of(&format!(
-        "Feature: F\n{}",
-        steps.collect::<Vec<_>>().concat()
-    ));
-    let malformed: Vec<&str> = text.lines().filter(|it| it.contains("malformed")).collect();
-    assert!(text.contains("does not support"), "{text}");
-    assert_eq!(malformed, [""; 0]);
-}

@@ -12,7 +12,7 @@ use trellis_apps::AppFile;
 use super::{Harness, glue::regular_expression, options::HarnessOptions, screen::Screen};
 use crate::{
     check::{OwnPhrases, Selection},
-    phrase::{ParameterType, meaning},
+    phrase::{ParameterType, PhraseDoc},
     world::{Definition, Definitions, SuiteApp},
 };
 
@@ -103,7 +103,7 @@ fn file_text<'a>(
             Some(regex) => step("regex", &regex),
             None => step("expr", &definition.expression),
         };
-        steps.insert(item, meaning(&definition.expression));
+        steps.insert(item, PhraseDoc::of(&definition.expression));
     }
     for file in files {
         // Without their steps, which may contain a password.
@@ -114,14 +114,19 @@ fn file_text<'a>(
                 .map(|it| (step("expr", &it.expression), None)),
         );
     }
-    let steps = steps.into_iter().map(|(item, meaning)| match meaning {
-        Some(meaning) => format!("/// {meaning}\n{item}"),
+    let steps = steps.into_iter().map(|(item, doc)| match doc {
+        Some(doc) => format!("{}\n{item}", comment(doc)),
         None => item,
     });
     let header = format!(
         "{FIRST_LINE}\n// `trellis test` and `trellis init --editor` keep it up to date.\n"
     );
     joined([header].into_iter().chain(parameters).chain(steps), "\n")
+}
+
+fn comment(doc: &PhraseDoc) -> String {
+    let text = format!("/// {}\n```gherkin\n{}\n```", doc.meaning, doc.example);
+    text.replace('\n', "\n/// ")
 }
 
 fn parameter(parameter: &ParameterType) -> String {

@@ -7,7 +7,7 @@ use readable::__private::counted;
 use super::{HarnessError, screen::Screen};
 use crate::{
     check::OwnPhrases,
-    phrase::{Index, meaning},
+    phrase::{Index, PhraseDoc},
     world::{Definition, Definitions, SuiteApp},
 };
 
@@ -20,9 +20,31 @@ struct Listed {
     expression: String,
     /// The position and the heading of its topic.
     topic: (usize, &'static str),
+    /// One step, without its keyword.
     example: Option<String>,
+    /// Gherkin with the other steps that it needs.
+    full_example: Option<&'static str>,
     meaning: Option<String>,
     is_usable: bool,
+}
+
+impl Listed {
+    /// The lines below its expression.
+    fn lines(&self, is_detailed: bool) -> Vec<String> {
+        // A phrase without parameters is its own example.
+        let step = self.example.as_deref().filter(|it| *it != self.expression);
+        if !is_detailed {
+            return step
+                .unwrap_or_default()
+                .lines()
+                .map(str::to_owned)
+                .collect();
+        }
+        let meaning = self.meaning.as_deref().unwrap_or_default();
+        let example = self.full_example.or(step).unwrap_or_default();
+        let example = example.lines().map(|line| format!("    {line}"));
+        meaning.lines().map(str::to_owned).chain(example).collect()
+    }
 }
 
 /// Prints the phrases that one of `apps` can use: all by topic, or those about `words`, the best first and with their meanings.
@@ -46,10 +68,7 @@ pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(
         }
         for phrase in phrases {
             writeln!(text, "  {}", phrase.expression).expect("a String takes any text");
-            // A phrase without parameters is its own example.
-            let example = phrase.example.iter().filter(|it| **it != phrase.expression);
-            let meaning = phrase.meaning.iter().filter(|_| !words.is_empty());
-            for line in example.chain(meaning).flat_map(|it| it.lines()) {
+            for line in phrase.lines(!words.is_empty()) {
                 writeln!(text, "      {line}").expect("a String takes any text");
             }
         }
@@ -77,7 +96,8 @@ fn listed(apps: &[&SuiteApp], words: &str) -> Vec<Listed> {
         expression: it.expression.clone(),
         topic: topic(it),
         example: it.example(),
-        meaning: meaning(&it.expression).map(str::to_owned),
+        full_example: PhraseDoc::of(&it.expression).map(|doc| doc.example),
+        meaning: PhraseDoc::of(&it.expression).map(|doc| doc.meaning.clone()),
         is_usable: apps.iter().any(|app| it.is_usable_with(app)),
     });
     let mut all: Vec<Listed> = defined.collect();
@@ -88,6 +108,7 @@ fn listed(apps: &[&SuiteApp], words: &str) -> Vec<Listed> {
                     expression: phrase.expression.clone(),
                     topic: OTHERS,
                     example: phrase.example(),
+                    full_example: None,
                     meaning: Some(phrase.meaning()),
                     is_usable: true,
                 });

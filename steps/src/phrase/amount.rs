@@ -6,7 +6,7 @@ use cucumber::Parameter;
 
 super::parameter!(Amount);
 
-/// An amount: `3 or more`, `3 or less`, `exactly 3`.
+/// A number or a limit: `exactly 3`, `3 or more` or `3 or less`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(name = "amount", regex = "\\d+ or more|\\d+ or less|exactly \\d+")]
 pub(crate) enum Amount {

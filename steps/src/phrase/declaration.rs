@@ -53,8 +53,6 @@ pub(crate) struct Declaration {
     pub(crate) reach: Reach,
     pub(crate) is_variant: bool,
     pub(crate) is_passive: bool,
-    /// The table or doc string of its example.
-    pub(crate) example_data: Option<&'static str>,
 }
 
 /// Returns an effect of a step, or the message for a malformed argument.
@@ -102,7 +100,6 @@ impl Topic {
             },
             is_variant: false,
             is_passive: false,
-            example_data: None,
         }
     }
 }
@@ -171,12 +168,6 @@ impl Declaration {
     /// It says nearly the same as another phrase, so `trellis steps` lists only that one.
     pub(crate) const fn variant(mut self) -> Self {
         self.is_variant = true;
-        self
-    }
-
-    /// The table or doc string of its example, for a phrase that ends in a colon.
-    pub(crate) const fn example(mut self, data: &'static str) -> Self {
-        self.example_data = Some(data);
         self
     }
 }

@@ -10,10 +10,8 @@ use std::{
 use regex::Regex;
 
 use self::synonyms::{SYNONYMS, TERMS};
-use super::phrase;
+use super::{PhraseDoc, phrase};
 
-/// The reference of the steps, which is generated from their comments.
-const CATALOGUE: &str = include_str!("../../../docs/src/reference/steps.md");
 const SUGGESTIONS_MAX: usize = 3;
 /// The share of the weight of a step that a suggestion must explain.
 const EXPLAINED_MIN: f64 = 0.5;
@@ -210,26 +208,11 @@ impl<'a> Entry<'a> {
             expression,
             words: own,
             synonyms,
-            meaning: words(meaning(expression).unwrap_or_default())
+            meaning: words(PhraseDoc::of(expression).map_or("", |doc| &doc.meaning))
                 .into_iter()
                 .collect(),
         }
     }
-}
-
-/// What the shipped phrase `expression` does.
-pub(crate) fn meaning(expression: &str) -> Option<&'static str> {
-    static MEANINGS: LazyLock<HashMap<&str, String>> = LazyLock::new(|| {
-        let link = Regex::new(r"\[([^\]]+)\]\([^)]+\)").expect("the expression is valid");
-        let rows = CATALOGUE.lines().filter_map(|row| {
-            row.strip_prefix("| `")?
-                .strip_suffix(" |")?
-                .split_once("` | ")
-        });
-        rows.map(|(phrase, text)| (phrase, link.replace_all(text, "$1").replace("\\|", "|")))
-            .collect()
-    });
-    MEANINGS.get(expression).map(String::as_str)
 }
 
 /// `text` with nodes, counts and durations as steps write them.

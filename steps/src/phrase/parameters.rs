@@ -42,7 +42,7 @@ pub(crate) use parameter;
 
 parameter!(Within, Count, Percent, NodeRef);
 
-/// A time budget: `10 seconds`, `1 minute`, `500 ms`, `1.5 seconds`.
+/// A length of time, such as `500 ms`, `1.5 seconds`, `10 seconds` or `1 minute`.
 #[derive(Debug, Clone, Copy, PartialEq, Parameter)]
 #[param(
     name = "duration",
@@ -98,7 +98,7 @@ impl fmt::Display for Within {
     }
 }
 
-/// A count, in digits.
+/// A count in digits, such as `3`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(name = "count", regex = "\\d+")]
 pub struct Count(usize);
@@ -125,7 +125,7 @@ impl fmt::Display for Count {
     }
 }
 
-/// A share above 0 and up to 100 %: `99 %`, `99%`, `99.9 %`.
+/// A share above 0 and up to 100 %, such as `99%` or `99.9 %`.
 #[derive(Debug, Clone, Copy, PartialEq, Parameter)]
 #[param(name = "percent", regex = "-?\\d+(?:\\.\\d+)?\\s?%")]
 pub(crate) struct Percent(pub(crate) f64);
@@ -145,7 +145,20 @@ impl FromStr for Percent {
 /// The name that stands for `the isolated node`; other roles are written alike. A new variant would break programs that match on [`NodeRef`].
 const ISOLATED: &str = "the.isolated.node";
 
-/// A node, by its name (`node "NODE_1"`, `node NODE_1`, `NODE_1`) or by the role it has now. `the primary node` is the one node with that role of the application file, `a replica node` the first one that has it, and `the former primary node` is like `the former leader`. A kind can stand in the place of a role.
+/// One node, by its name or its current role, such as `NODE_1` or `the leader`.
+///
+/// | you write | it means |
+/// | --- | --- |
+/// | `NODE_1`, `node NODE_1`, `node "web"` | the node with this name |
+/// | `the leader`, `the leader node` | the node that a quorum agrees is the leader |
+/// | `the former leader`, `the former leader node` | the node that led when a step last referred to the leader or, if that node has led ever since, the leader that a step referred to before it |
+/// | `a follower` | the first running node that is not the leader, avoiding the isolated node if possible |
+/// | `the isolated node` | the node that a step isolated last |
+/// | `the primary node` | the only node that has this role of the application file |
+/// | `a replica node` | the first node that has this role |
+/// | `the former primary node` | the earlier holder of this role, as for `the former leader` |
+///
+/// You can also write a kind in place of a role, as in `the proxy node`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "node",

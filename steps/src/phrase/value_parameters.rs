@@ -12,7 +12,13 @@ use super::{NodeRef, parameter};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
-/// The nodes that a condition applies to: `every node`, `no node`, `exactly 2 nodes`, `at least 2 nodes`, `at most 2 nodes`, `a majority of the nodes` (of all, stopped ones included), or one node as by `{node}`. A kind limits them to its nodes: `every sentinel node`. Stopped and paused nodes are left out, and at least one node must be running. A node that does not answer is unknown: a step passes only if the claim is true for any answer of that node.
+/// The nodes that a claim is about, such as `every node`, `at least 2 nodes` or `NODE_1`.
+/// You can also write `no node`, `exactly 2 nodes`, `at most 2 nodes`, `a majority of the nodes`, or any form of `{node}`.
+/// Add a kind to consider only its nodes, as in `every sentinel node`.
+///
+/// Stopped and paused nodes are left out, and at least one node must be running.
+/// However, `a majority of the nodes` means a majority of all nodes, including stopped ones.
+/// If a node does not respond, the step passes only if the claim is true whatever that node would have said.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "nodes",
@@ -20,7 +26,15 @@ parameter!(NodesRef, ValueText, ConditionText, RequestText);
 )]
 pub(crate) struct NodesRef(String);
 
-/// A value of a node: `status/leader` is a JSON Pointer into the result of the application's watch `status`, `/leader` one into the first watch, and `metric name{label="x"}` the sum of the matching series of `GET /metrics`, at the port `metrics` or else `http`. A [jq filter in backticks](requests.md#values-of-a-response) can stand for the pointer.
+/// A value that a node reports, such as `status/leader` or `metric orders_total`.
+///
+/// | you write | it means |
+/// | --- | --- |
+/// | `status/leader` | the JSON Pointer `/leader` in the result of the application's watch `status` |
+/// | `/leader` | that pointer in the first watch, or in the response if the step is about one |
+/// | `metric name{label="x"}` | the sum of the matching series of `GET /metrics`, from the port `metrics` or else `http` |
+///
+/// You can write a [jq filter in backticks](requests.md#values-of-a-response) in place of the pointer.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "value",
@@ -28,7 +42,17 @@ pub(crate) struct NodesRef(String);
 )]
 pub(crate) struct ValueText(String);
 
-/// A condition on a value: the value alone (it exists), or with `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` or `matching` and a literal. A literal is JSON or one plain word, which is a string: `3` is not `"3"`. Ordering operators also accept strings of digits. A missing value meets no condition, not even `!=`. NaN, a value of another type than the literal, and a value that no node has ever reported are unknown, and prove no claim; the value alone still tests for absence.
+/// A test of a value, such as `status/term >= 2` or `/name containing tea`.
+/// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` and `matching`.
+/// A value without an operator tests whether the value exists.
+///
+/// The right side is JSON, or one plain word that stands for a string.
+/// The number `3` does not equal the string `"3"`, but the ordering operators also accept strings of digits.
+///
+/// A missing value meets no condition, not even one with `!=`.
+/// The result is unknown if the value is NaN, has a different type than the right side, or has never been reported by any node.
+/// An unknown result proves no claim.
+/// To assert that a value is absent, leave out the operator, as in `no node has status/error`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",
@@ -36,7 +60,16 @@ pub(crate) struct ValueText(String);
 )]
 pub(crate) struct ConditionText(String);
 
-/// A request: `GET /path` goes to the port `http`, `GET admin:/path` to another one, `rpc METHOD [PARAMS]` is a call of JSON-RPC, whose error has its code as the status, and a single word is a request that the file of the application names. `{{ name }}` stands for a recorded value, which is percent-encoded.
+/// A request to a node, such as `GET /health`.
+///
+/// | you write | Trellis sends |
+/// | --- | --- |
+/// | `GET /path` | an HTTP request to the port called `http` |
+/// | `GET admin:/path` | an HTTP request to the port called `admin` |
+/// | `rpc METHOD [PARAMS]` | a JSON-RPC call, whose error code counts as the status |
+/// | a single word | the request of that name in the application file |
+///
+/// `{{ name }}` inserts a recorded value, which is percent-encoded.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "request",

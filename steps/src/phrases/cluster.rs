@@ -1,4 +1,5 @@
-//! Cluster: phrases that configure and start the cluster.
+//! Cluster: These steps configure the cluster and start it.
+//! The nodes that Trellis starts are called *managed* nodes.
 
 pub(crate) mod kinds;
 
@@ -43,7 +44,14 @@ pub(crate) fn already_in_cluster(name: &NodeName) -> String {
     )
 }
 
-/// Chooses the application that the nodes run. The default is that of `--app` or the settings, or else the first registered one. Must come before the cluster.
+/// Chooses the application that the nodes run.
+/// Without this step, Trellis uses the application from `--app` or the settings, or else the first registered one.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given the application is "etcd"
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "the application is {string}")]
 fn application(world: &mut TrellisWorld, name: String) -> StepResult {
     let name = name.parse()?;
@@ -52,28 +60,57 @@ fn application(world: &mut TrellisWorld, name: String) -> StepResult {
     Ok(())
 }
 
-/// Sets the readiness deadline of the cluster and of nodes that start later. The default is 30 seconds. Must come before the cluster.
+/// Sets how long nodes may take to become ready.
+/// The timeout also applies to nodes that start later, and is 30 seconds by default.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given nodes must be ready within 2 minutes
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "nodes must be ready within {duration}")]
 fn ready_within(world: &mut TrellisWorld, within: Within) -> StepResult {
     world.draft()?.ready_within = Some(*within);
     Ok(())
 }
 
-/// Lets the cluster count as ready when this many of its nodes are, instead of all. A node that ends before it is ready still fails the cluster. Must come before the cluster.
+/// Lets the scenario continue as soon as this many nodes are ready, instead of waiting for all of them.
+/// A node that exits before it is ready still fails the scenario.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given at least 2 nodes must be ready
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "at least {count} node(s) must be ready")]
 fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::Quorum(*count));
     Ok(())
 }
 
-/// Sets a YAML value at a dotted path in the configuration of every node that joins from now on; existing nodes keep theirs. An unknown path is refused, with the nearest known one.
+/// Changes a setting in the configuration of every node that joins from now on.
+/// The first argument is a dotted path, and the second is a YAML value.
+/// Existing nodes keep their configuration.
+/// If the path is unknown, Trellis refuses it and suggests the nearest known path.
+///
+/// ```gherkin
+/// Given I have user config override "election-timeout" as "2000"
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "I have user config override {string} as {string}")]
 fn override_all(world: &mut TrellisWorld, path: String, value: String) {
     // Allowed while the cluster runs, since it applies to later nodes.
     world.draft.overrides.insert(path, value);
 }
 
-/// Sets a YAML value at a dotted path in the configuration of one named node, before its first start. Takes precedence over an override for all nodes.
+/// Changes a setting in the configuration of one named node, before its first start.
+/// The setting is given as a dotted path and a YAML value.
+/// It takes precedence over an override for all nodes.
+///
+/// ```gherkin
+/// Given NODE_2 has user config override "election-timeout" as "5000"
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "{node} has user config override {string} as {string}")]
 fn override_one(
     world: &mut TrellisWorld,
@@ -98,7 +135,17 @@ fn override_one(
     Ok(())
 }
 
-/// Declares a cluster, and starts no node. The number is not a limit: the node budget counts the nodes that steps start. Later steps start them by name, each with only the peers that `connected to` or a table names. If all nodes of an earlier cluster are stopped, this declares a new cluster with the same settings on a new network, or on the chain of the [snapshot](../how-to/chains.md#snapshots) that its nodes start from.
+/// Declares a cluster without starting any node.
+/// Later steps start the nodes by name, and each node gets only the peers that `connected to` or a table names.
+/// The number is not a limit, because the node budget counts the nodes that steps really start.
+///
+/// If all nodes of an earlier cluster are stopped, this step declares a new cluster with the same settings on a new network.
+/// If its nodes start from a [snapshot](../how-to/chains.md#snapshots), they continue the chain of that snapshot instead.
+///
+/// ```gherkin
+/// Given I have a cluster with capacity of 2 nodes
+/// When I start NODE_1
+/// ```
 #[given(expr = "I have a cluster with capacity of {int} nodes")]
 async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -109,7 +156,14 @@ async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     Ok(())
 }
 
-/// Starts the nodes `NODE_1`, `NODE_2` and so on as one cluster, with all others as peers, and waits until they are ready. Does not wait for a leader. Fails at once if a node exits, or at the readiness deadline (30 seconds by default).
+/// Starts the nodes `NODE_1`, `NODE_2` and so on as one cluster, and waits until they are ready.
+/// Each node has all the others as its peers.
+/// The step does not wait for a leader.
+/// It fails as soon as a node exits, or when the readiness timeout has passed (30 seconds by default).
+///
+/// ```gherkin
+/// Given a cluster of 3 nodes
+/// ```
 #[given(expr = "a cluster of {count} node(s)")]
 async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.replace_cluster().await?;
@@ -117,7 +171,17 @@ async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.boot(Draft::names(*count)).await
 }
 
-/// Starts a copy of a Compose project and waits until its services are ready, according to their health checks, or else when they listen on their published ports. Each service is an owned node with its name; replicas are `web-1`, `web-2`. The file is searched in the folder of the feature and in the folders above it; separate several files by `:`, later ones override earlier ones. A running copy of the project is never touched.
+/// Starts a copy of a Docker Compose project, and waits until its services are ready.
+/// A service is ready when its health check passes or, if it has none, when it listens on its published ports.
+/// Each service becomes an owned node of the same name, and replicas are called `web-1`, `web-2` and so on.
+///
+/// Trellis looks for the file in the folder of the feature, and then in the folders above it.
+/// To merge several files, separate them with `:`, and put the overriding file last.
+/// A copy of the project that is already running is never touched.
+///
+/// ```gherkin
+/// Given the cluster of the compose file "compose.yaml"
+/// ```
 #[given(expr = "the cluster of the compose file {string}")]
 async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.replace_cluster().await?;
@@ -133,7 +197,15 @@ async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.boot(nodes).await
 }
 
-/// Fails unless exactly this many nodes run at this moment, and each answers a readiness probe as for `{node} is running`. A node that is starting counts when it answers; one that is paused, stopped or has ended does not. Fails if a node is unreachable.
+/// Asserts that exactly this many nodes are running now.
+/// Each must respond to a readiness probe, as for `{node} is running`.
+/// A node that is still starting counts once it responds, but a node that is paused, stopped or has exited does not count.
+/// The step fails if a node is unreachable.
+///
+/// ```gherkin
+/// When I stop NODE_3
+/// Then 2 nodes are running
+/// ```
 #[then(expr = "{count} node(s) is/are running")]
 async fn running(world: &mut TrellisWorld, count: Count) -> Verdict {
     let cluster = world.cluster()?;

@@ -1,4 +1,5 @@
-//! Lifecycle: phrases that start, stop, kill, pause and restart nodes, and that check their state.
+//! Lifecycle: These steps start, stop, kill, pause and restart nodes, and check their state.
+//! A step about one node also accepts [a dependency](../how-to/dependencies.md), such as `DB`.
 
 mod several;
 
@@ -61,7 +62,15 @@ declare! {
     "log lines with {string} are allowed" => effects(|step| log_text(step, 0).map(|_| Vec::new())),
 }
 
-/// Starts a node and waits until it is ready. A stopped node keeps its data and peers; a new one joins the cluster, or founds it. Fails if the node is already running, exits, or misses the readiness deadline (30 seconds by default).
+/// Starts a node, and waits until it is ready.
+/// A stopped node keeps its data and peers.
+/// A new node joins the cluster, or founds it if there is none yet.
+/// The step fails if the node is already running, exits, or is not ready in time (30 seconds by default).
+///
+/// ```gherkin
+/// When I stop NODE_2
+/// And I start NODE_2
+/// ```
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = match node.name() {
@@ -151,35 +160,62 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     world.save_stopped(label, &members, &heads).await
 }
 
-/// Stops a node gracefully and waits for its exit; after 5 seconds, or the time in `stop` of its file, it is killed. Fails if the node is already down. Like the other steps on one node, it also accepts the node of an application in `needs`, such as `DB`.
+/// Stops a node gracefully, and waits until it has exited.
+/// Trellis kills the node if that takes more than 5 seconds, or the time that `stop` in the application file allows.
+/// The step fails if the node is already down.
+///
+/// ```gherkin
+/// When I stop NODE_2
+/// ```
 #[when(expr = "I stop {node}")]
 async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     stop_nodes(world, &[name]).await
 }
 
-/// Kills a node and waits for its exit. Fails if the node is already down.
+/// Kills a node, and waits until it has exited.
+/// The step fails if the node is already down.
+///
+/// ```gherkin
+/// When I kill NODE_1
+/// ```
 #[when(expr = "I kill {node}")]
 async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
     Ok(cluster.kill(&name).await?)
 }
 
-/// Freezes a running node: it keeps its connections and answers nothing. Waits until it is frozen.
+/// Freezes a running node, and waits until it is frozen.
+/// The node keeps its connections open, but responds to nothing.
+///
+/// ```gherkin
+/// When I pause NODE_2
+/// ```
 #[when(expr = "I pause {node}")]
 async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
     Ok(cluster.pause(&name).await?)
 }
 
-/// Resumes a node, which must be paused. Does not wait for the node to answer.
+/// Resumes a node, which must be paused.
+/// The step does not wait for the node to respond.
+///
+/// ```gherkin
+/// When I pause NODE_2
+/// And I resume NODE_2
+/// ```
 #[when(expr = "I resume {node}")]
 async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
     Ok(cluster.resume(&name).await?)
 }
 
-/// Resumes all managed nodes that are paused, each as by `I resume {node}`.
+/// Resumes all managed nodes that are paused, without waiting for them to respond.
+///
+/// ```gherkin
+/// When I pause NODE_1 and NODE_2
+/// And I resume the paused nodes
+/// ```
 #[when(expr = "I resume the paused nodes")]
 async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -189,7 +225,12 @@ async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Stops a node unless it is down, starts it with the same data, and waits until it is ready (up to 30 seconds by default).
+/// Stops a node, starts it again with the same data, and waits until it is ready (up to 30 seconds by default).
+/// A node that is already down is only started.
+///
+/// ```gherkin
+/// When I restart NODE_2
+/// ```
 #[when(expr = "I restart {node}")]
 async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
@@ -197,7 +238,13 @@ async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Restarts a node with a YAML value at a dotted path in its configuration; later starts keep it. An unknown path is refused before the node is stopped.
+/// Restarts a node with a changed setting, given as a dotted path and a YAML value.
+/// Later starts keep the setting.
+/// Trellis refuses an unknown path before it stops the node.
+///
+/// ```gherkin
+/// When I restart NODE_2 with user config override "election-timeout" as "2000"
+/// ```
 #[when(expr = "I restart {node} with user config override {string} as {string}")]
 async fn restart_with(
     world: &mut TrellisWorld,
@@ -213,7 +260,13 @@ async fn restart_with(
     Ok(())
 }
 
-/// Stops all managed nodes that are not down at the same time, each as by `I stop {node}`. Fails when one of them does.
+/// Stops all managed nodes at the same time, in the same way as `I stop {node}`.
+/// Nodes that are already down are skipped.
+/// The step fails if one of the nodes cannot be stopped.
+///
+/// ```gherkin
+/// When I stop all nodes
+/// ```
 #[when(expr = "I stop all nodes")]
 async fn stop_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -221,7 +274,12 @@ async fn stop_all(world: &mut TrellisWorld) -> StepResult {
     stop_nodes(world, &nodes).await
 }
 
-/// Stops more than half of the managed nodes that are not down, the first ones by name, at the same time.
+/// Stops more than half of the managed nodes that are still up, at the same time.
+/// Trellis chooses the first nodes by name.
+///
+/// ```gherkin
+/// When I stop a majority of the nodes
+/// ```
 #[when(expr = "I stop a majority of the nodes")]
 async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -230,7 +288,13 @@ async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
     stop_nodes(world, &nodes).await
 }
 
-/// Starts all managed nodes that are down, also those that ended by themselves, at the same time, and waits until each is ready.
+/// Starts all managed nodes that are down at the same time, and waits until each is ready.
+/// This includes nodes that exited by themselves.
+///
+/// ```gherkin
+/// When I kill all nodes
+/// And I start the stopped nodes
+/// ```
 #[when(expr = "I start the stopped nodes")]
 async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -238,7 +302,12 @@ async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
     start_again(world, &nodes).await
 }
 
-/// Stops all managed nodes that are not down, then starts all managed nodes at the same time, and waits until each is ready. In between no node runs.
+/// Stops the whole cluster, so that no node runs for a moment.
+/// It then starts all managed nodes at the same time, including those that were down before, and waits until each is ready.
+///
+/// ```gherkin
+/// When I restart all nodes
+/// ```
 #[when(expr = "I restart all nodes")]
 async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -248,7 +317,13 @@ async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     start_again(world, &nodes).await
 }
 
-/// Restarts the managed nodes in the order of their names; each must be ready before the next one is stopped. A node that is down is only started.
+/// Performs a rolling restart of the managed nodes, in the order of their names.
+/// Each node must be ready before the next one is stopped.
+/// A node that is already down is only started.
+///
+/// ```gherkin
+/// When I restart all nodes one after the other
+/// ```
 #[when(expr = "I restart all nodes one after the other")]
 async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -258,7 +333,14 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Fails unless the node runs at this moment, and answers a readiness probe within 10 seconds, even with "not ready"; a probe that is a command must succeed. An application whose probes do not ask the node, such as `log` and `port`, cannot show that it hangs. A node whose readiness was not awaited is starting, and fails it.
+/// Asserts that the node is running now, and responds to a readiness probe within 10 seconds.
+/// A response of "not ready" is enough, but a probe that is a command must succeed.
+/// Probes such as `log` and `port` do not ask the node, so they cannot detect a node that hangs.
+/// If no step has waited for the node to be ready, it still counts as starting, and this step fails.
+///
+/// ```gherkin
+/// Then NODE_1 is running
+/// ```
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;
@@ -269,21 +351,40 @@ async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     )
 }
 
-/// Fails unless a step stopped or killed the node and did not start it again; it does not wait. A node that ended by itself is not stopped.
+/// Asserts that a step has stopped or killed the node, and that it has not been started again.
+/// The step does not wait.
+/// A node that exited by itself does not count as stopped.
+///
+/// ```gherkin
+/// When I stop NODE_2
+/// Then NODE_2 is stopped
+/// ```
 #[then(expr = "{node} is stopped")]
 async fn is_stopped(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Stopped).await?;
     world.passed(Evidence::of(format!("the confirmed end of {node}")))
 }
 
-/// Fails unless a step paused the node and did not resume it; it does not wait.
+/// Asserts that a step has paused the node, and that it has not been resumed.
+/// The step does not wait.
+///
+/// ```gherkin
+/// When I pause NODE_2
+/// Then NODE_2 is paused
+/// ```
 #[then(expr = "{node} is paused")]
 async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Paused).await?;
     world.passed(Evidence::of(format!("the confirmed pause of {node}")))
 }
 
-/// Waits until the node has exited by itself; an earlier exit counts. It allows one exit, which would otherwise fail the scenario.
+/// Waits until the node has exited by itself, which may have happened before this step.
+/// Such an exit normally fails the scenario, but this step allows it once.
+///
+/// ```gherkin
+/// When I send POST /shutdown to NODE_2
+/// Then NODE_2 ends by itself within 10 seconds
+/// ```
 #[then(expr = "{node} ends by itself within {duration}")]
 async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -305,7 +406,13 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
     world.passed(Evidence::new([name], 1, began.elapsed())?)
 }
 
-/// Allows log lines with this text, in the whole scenario. Any other panic or alarm in the log of a managed node fails the scenario.
+/// Allows panics and alarms whose log line contains this text, in the whole scenario.
+/// Any other panic or alarm in the log of a managed node still fails the scenario.
+///
+/// ```gherkin
+/// Given log lines with "No space left on device" are allowed
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "log lines with {string} are allowed")]
 fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.attempt.journal.allow_alarm(&text);

@@ -1,4 +1,4 @@
-//! Snapshots: phrases that save and restore the data of a node.
+//! Snapshots: These steps save the data of a node, and restore it later.
 
 use cucumber::when;
 use trellis_domain::{NodeName, Operation};
@@ -26,14 +26,31 @@ declare! {
         .also(|step| Ok(SnapshotEffect::Restores(step.get(0)?, step.get(1)?, step.get(2)?).into())),
 }
 
-/// Takes a [snapshot](../how-to/chains.md#snapshots) of the data folder of a node, which replaces an earlier one of the same node and label. A node that is not down is stopped before and started again after.
+/// Saves the data folder of a node as a [snapshot](../how-to/chains.md#snapshots).
+/// If the node is up, Trellis stops it first and starts it again afterwards.
+/// The snapshot replaces an earlier one with the same node and label.
+///
+/// ```gherkin
+/// When I create a snapshot "backup" of NODE_1
+/// ```
 #[when(expr = "I create a snapshot {string} of {node}")]
 async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     save_nodes(world, &label, &[name]).await
 }
 
-/// Replaces the data folder of the first node with the [snapshot](../how-to/chains.md#snapshots) of the second one. The first node must be down and stays down. A snapshot of another chain is refused. The step that starts the node fails if it then lacks the last block of the snapshot.
+/// Replaces the data folder of the first node with a [snapshot](../how-to/chains.md#snapshots) of the second node.
+/// The first node must be down, and stays down.
+///
+/// For a blockchain, Trellis refuses a snapshot of another chain.
+/// The step that starts the node again fails if the node lacks the last block of the snapshot.
+///
+/// ```gherkin
+/// When I create a snapshot "backup" of NODE_1
+/// And I stop NODE_1
+/// And I restore NODE_1 from snapshot "backup" of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I restore {node} from snapshot {string} of {node}")]
 async fn restore(
     world: &mut TrellisWorld,

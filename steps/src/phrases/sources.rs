@@ -1,4 +1,5 @@
-//! Sources: phrases about external and attached nodes, ownership and opt-ins.
+//! Sources: A scenario can *borrow* [nodes that are already running](../how-to/sources.md).
+//! *External* nodes are listed by their addresses, and *attached* nodes are discovered in a running cluster.
 
 use std::str::FromStr;
 
@@ -20,8 +21,7 @@ use crate::{
 declare! {
     Topic::Sources.phrase();
     "external nodes:" =>
-        effects(|step| Ok(vec![Effect::Borrows(external_rows(table_of(step))?)]))
-        .example("| node  | url                   |\n| LAB_1 | http://127.0.0.1:8080 |"),
+        effects(|step| Ok(vec![Effect::Borrows(external_rows(table_of(step))?)])),
     "the attached cluster {string}" => effects(|step| Ok(vec![Effect::Attaches(step.get(0)?)])),
     "the nodes are ready" => effects(|_| Ok(vec![Effect::BootsBorrowed])),
     "at least {count} managed node(s) and {count} node(s) in all must be ready",
@@ -44,7 +44,7 @@ declare! {
 
 crate::phrase::parameter!(OptIn);
 
-/// An allowed operation on a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored`, `asked for its log`.
+/// What steps may do to a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
 #[param(
     name = "touched",
@@ -67,7 +67,21 @@ impl FromStr for OptIn {
     }
 }
 
-/// Lists running nodes, in a table with the columns `node` and `url`. Optional columns are `endpoint` (default `http`; one row for each endpoint of a node), and `user` with `password`, or `token`. `env(NAME)` reads an environment variable, and is required for passwords and tokens. A row with only a name refers to a node in `trellis.toml`. The nodes are borrowed: a step that would stop or change one is refused before the run. Must come before the cluster.
+/// Borrows running nodes, which the table lists in the columns `node` and `url`.
+/// A row with only a name refers to a node in `trellis.toml`.
+/// The check refuses any step that would stop or change a borrowed node.
+/// Write this step before the cluster starts.
+///
+/// If a node has several endpoints, write one row for each and add the column `endpoint`, whose default is `http`.
+/// For authentication, add the columns `user` and `password`, or the column `token`.
+/// Write `env(NAME)` to read an environment variable, which is required for passwords and tokens.
+///
+/// ```gherkin
+/// Given external nodes:
+///   | node  | url                   |
+///   | LAB_1 | http://127.0.0.1:8080 |
+/// When the nodes are ready
+/// ```
 #[given(expr = "external nodes:")]
 fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = external_rows(table_of(step)).map_err(StepError::mistake)?;
@@ -78,20 +92,44 @@ fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Borrows the nodes of a running cluster: a name in `trellis.toml`, or `provider:cluster` such as `static:nodes.yaml`. Must come before `the nodes are ready`, which discovers them. Can be combined with external nodes, but not with managed ones.
+/// Borrows the nodes of a running cluster.
+/// The argument is a name from `trellis.toml`, or has the form `provider:cluster`, such as `static:nodes.yaml`.
+/// Write this step before `the nodes are ready`, which discovers the nodes.
+/// You can combine an attached cluster with external nodes, but not with managed nodes.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// When the nodes are ready
+/// ```
 #[given(expr = "the attached cluster {string}")]
 fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
     let (attach, credential) = world.suite.attach_spec(&cluster)?;
     world.draft()?.attach_to(attach, credential)
 }
 
-/// Forms a cluster of the external and attached nodes, and waits until the readiness policy is met (all nodes by default). Fails, naming the missing nodes, if an attached cluster has too few. Managed nodes cannot join this cluster.
+/// Forms a cluster of the external and attached nodes, and waits until enough of them are ready (all by default).
+/// If an attached cluster has too few nodes, the step fails and names the missing ones.
+/// Managed nodes cannot join this cluster.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// When the nodes are ready
+/// ```
 #[given(expr = "the nodes are ready")]
 async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
     world.boot([]).await
 }
 
-/// Makes the cluster count as ready when this many managed nodes and this many nodes in total are ready. Must come before the cluster.
+/// Lets the scenario continue as soon as this many managed nodes, and this many nodes in total, are ready.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given external nodes:
+///   | node  | url                   |
+///   | LAB_1 | http://127.0.0.1:8080 |
+/// And at least 2 managed nodes and 2 nodes in all must be ready
+/// And a cluster of 2 nodes
+/// ```
 #[given(expr = "at least {count} managed node(s) and {count} node(s) in all must be ready")]
 fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::SourceAware {
@@ -101,7 +139,14 @@ fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepR
     Ok(())
 }
 
-/// Waits until all nodes are ready except those that a step stopped or paused, regardless of the readiness policy. Never passes while an attached cluster has missing nodes, or without a running node. An unreachable borrowed node that answers counts as running again.
+/// Waits until all nodes are ready, even if the scenario allowed the cluster to start with fewer.
+/// Nodes that a step has stopped or paused are left out.
+/// The step cannot pass while an attached cluster has missing nodes, or while no node is running.
+/// A borrowed node that was unreachable counts as running again once it responds.
+///
+/// ```gherkin
+/// Then all nodes are ready within 30 seconds
+/// ```
 #[then(expr = "all nodes are ready within {duration}")]
 async fn all_ready(world: &mut TrellisWorld, within: Within) -> Verdict {
     let (cluster, began) = (world.cluster()?, Instant::now());
@@ -112,7 +157,11 @@ async fn all_ready(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(cluster.with_left_out(evidence))
 }
 
-/// Waits until this many nodes are ready, regardless of the readiness policy.
+/// Waits until this many nodes are ready, regardless of how many the cluster needed to start.
+///
+/// ```gherkin
+/// Then at least 2 nodes are ready within 30 seconds
+/// ```
 #[then(expr = "at least {count} node(s) is/are ready within {duration}")]
 async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     await_ready(world, ReadinessPolicy::Quorum(*count), within).await?;
@@ -127,7 +176,18 @@ async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: With
     world.interruptible(ready).await?.map_err(not_ready)
 }
 
-/// Declares a node as owned although another source lists it as borrowed; otherwise that conflict fails the cluster. Accepts any of its names. Must come before the cluster.
+/// Treats a managed node as owned, although another source also lists it as borrowed.
+/// Without this step, that conflict fails the scenario.
+/// You can use any of the node's names.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given external nodes:
+///   | node  | url                   |
+///   | LAB_1 | http://127.0.0.1:8080 |
+/// And NODE_1 is adopted
+/// And a cluster of 1 node
+/// ```
 #[given(expr = "{node} is adopted")]
 fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = node.named()?;
@@ -135,7 +195,17 @@ fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Allows one borrowed node to be `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`. Its provider must support that; external nodes have no provider. Each use is recorded. Must come before the cluster.
+/// Allows steps to perform one kind of operation on one borrowed node.
+/// The provider of the attached cluster must support the operation, so this does not work for external nodes.
+/// Trellis records each use.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// And NODE_2 may be stopped and started although it is borrowed
+/// When the nodes are ready
+/// And I restart NODE_2
+/// ```
 #[given(expr = "{node} may be {touched} although it is borrowed")]
 fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult {
     let name = node.named()?;
@@ -143,20 +213,39 @@ fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult
     Ok(())
 }
 
-/// Refuses a cluster in which only some nodes report a part of their network identity (name, genesis, protocol, API or kind of authentication). By default, unknown parts are only shown. Must come before the cluster.
+/// Refuses a cluster in which some nodes report a part of their network identity and others do not.
+/// The parts are the name, genesis, protocol, API and kind of authentication.
+/// Without this step, Trellis only shows which parts are unknown.
+/// Write this step before the cluster starts.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// And every node must say which network it is on
+/// When the nodes are ready
+/// ```
 #[given(expr = "every node must say which network it is on")]
 fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.unknown_identity = UnknownIdentity::Refuse;
     Ok(())
 }
 
-/// Fails unless the node is borrowed, so that it is only queried and submitted to.
+/// Asserts that the node is borrowed, which means that Trellis only queries it and submits to it.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// When the nodes are ready
+/// Then NODE_1 is borrowed
+/// ```
 #[then(expr = "{node} is borrowed")]
 async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Borrowed).await
 }
 
-/// Fails unless the node is owned: the harness started it and will remove it.
+/// Asserts that the node is owned, which means that Trellis started it and will remove it.
+///
+/// ```gherkin
+/// Then NODE_1 is owned
+/// ```
 #[then(expr = "{node} is owned")]
 async fn is_owned(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Owned).await
@@ -175,7 +264,14 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
     )))
 }
 
-/// Fails unless the node is borrowed, has not answered since the cluster started, and does not answer a readiness probe now.
+/// Asserts that a borrowed node has not responded since the cluster started, and does not respond to a readiness probe now.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// And at least 2 nodes must be ready
+/// When the nodes are ready
+/// Then NODE_3 is unreachable
+/// ```
 #[then(expr = "{node} is unreachable")]
 async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Unreachable).await?;
@@ -188,7 +284,17 @@ async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     world.passed(Evidence::of(format!("a probe of {node}")))
 }
 
-/// Fails unless an entry of the scenario's journal contains this text. The journal includes each use of an opt-in.
+/// Asserts that an entry in the scenario's journal contains this text.
+/// The journal is the list of operations and notes that Trellis records for the [event log](events.md).
+/// It includes each operation that was allowed on a borrowed node.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// And NODE_2 may be stopped and started although it is borrowed
+/// When the nodes are ready
+/// And I restart NODE_2
+/// Then the journal says "opted in by the feature"
+/// ```
 #[then(expr = "the journal says {string}")]
 fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
     let entries = world.attempt.journal.entries();
@@ -202,7 +308,16 @@ fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
     )))
 }
 
-/// Fails unless both names mean one node, which two sources list.
+/// Asserts that two names, which come from two sources, refer to the same node.
+///
+/// ```gherkin
+/// Given external nodes:
+///   | node  | url                   |
+///   | LAB_1 | http://127.0.0.1:8080 |
+/// And the attached cluster "up:demo"
+/// When the nodes are ready
+/// Then LAB_1 and NODE_1 are one node
+/// ```
 #[then(expr = "{node} and {node} are one node")]
 async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Verdict {
     let (left, right) = (world.resolve(&left).await?, world.resolve(&right).await?);
@@ -216,7 +331,14 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Ve
     )))
 }
 
-/// Fails unless this node was expected in the attached cluster but not discovered.
+/// Asserts that this node was expected in the attached cluster, but was not found.
+///
+/// ```gherkin
+/// Given the attached cluster "up:demo"
+/// And at least 2 nodes must be ready
+/// When the nodes are ready
+/// Then NODE_3 is missing from the attached cluster
+/// ```
 #[then(expr = "{node} is missing from the attached cluster")]
 fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let name = node.named()?;

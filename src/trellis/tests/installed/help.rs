@@ -34,7 +34,7 @@ fn steps_are_those_that_the_applications_of_the_project_can_use() {
     trellis.write_scenario("Given the application is \"openraft-kv\"");
     trellis
         .call(&["steps", "I", "write"])
-        .assert(0, &["I write 3 keys", "for mine, openraft-kv"]);
+        .assert(0, &["I write 20 keys", "for mine, openraft-kv"]);
 }
 
 #[test]
@@ -48,6 +48,10 @@ fn a_search_finds_synonyms_and_prints_meanings() {
         ("wait", "the cluster runs for {duration}"),
         ("latency", "the links of {node} have {duration} delay"),
         ("member", "I add {node} to the voters"),
+        (
+            "resume",
+            "When I pause NODE_2\n          And I resume NODE_2\n",
+        ),
         ("gracefully", "Stops a node gracefully"),
     ] {
         trellis
@@ -58,6 +62,36 @@ fn a_search_finds_synonyms_and_prints_meanings() {
     trellis
         .call(&["steps", "the", "clients", "work"])
         .assert(0, &["the clients work for"]);
+}
+
+#[test]
+fn help_lists_the_commands_in_groups_with_one_line_each() {
+    let trellis = trellis();
+    for argument in ["-h", "--help", "help"] {
+        trellis.call(&[argument]).assert(
+            0,
+            &[
+                "Write and run tests:\n  init           Writes the first files",
+                "\n  logs           Prints the log of a node\n  stop ",
+                "--config",
+            ],
+        );
+    }
+}
+
+#[test]
+fn the_short_help_of_test_fits_on_two_screens() {
+    let trellis = trellis();
+    let mut command = trellis.command(&["test", "-h"]);
+    let output = command.env("COLUMNS", "80").output().unwrap();
+    let short = String::from_utf8(output.stdout).unwrap();
+    assert!(short.lines().count() <= 2 * 24, "{short}");
+    for option in ["--tags", "--dry-run", "--on", "--help shows all"] {
+        assert!(short.contains(option), "{short}");
+    }
+    trellis
+        .call(&["test", "--help"])
+        .assert(0, &["--kube-quota", "--nocapture"]);
 }
 
 #[test]
@@ -74,7 +108,7 @@ fn help_explains_every_command_and_suggests_one() {
 }
 
 #[test]
-fn bash_completes_hidden_commands_and_the_options_of_the_harness() {
+fn bash_completes_commands_and_the_options_of_the_harness() {
     let trellis = trellis();
     let script = trellis.ok(&["completions", "bash"]);
     trellis.write("complete.bash", &script);

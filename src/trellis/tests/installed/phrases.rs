@@ -1,139 +1,87 @@
 //! Each phrase of the command is supported by an application that it ships.
 
-use std::{fmt::Write as _, fs, path::Path};
+use std::{fs, path::Path};
 
 use super::{assert_steps, trellis};
 
-const SAMPLES: [(&str, &str); 25] = [
-    ("amount", "exactly 3"),
-    ("anomaly", "a stale read"),
-    ("condition", "metric up = 1"),
-    ("count", "3"),
-    ("crash", "is killed"),
-    ("duration", "3 seconds"),
-    ("faults", "kills"),
-    ("float", "1.5"),
-    ("int", "3"),
-    ("isolation", "serializable"),
-    ("node", "NODE_1"),
-    ("node_kind", "validator"),
-    ("node_kinds", "3 validator"),
-    ("node_list", "NODE_1 and NODE_2"),
-    ("node_names", "NODE_1"),
-    ("nodes", "every node"),
-    ("outcome", "torn writes"),
-    ("percent", "99 %"),
-    ("point", "before it next writes \"*\""),
-    ("rate", "1 Mbit/s"),
-    ("request", "GET /"),
-    ("string", "\"NODE_1\""),
-    ("touched", "reconfigured"),
-    ("value", "metric up"),
-    ("word", "defragmentation"),
+/// The application for an example with this text; the first match counts. The other examples are for etcd, or for devchain.
+const APPS: &[(&str, &str)] = &[
+    ("I mine", "litecoin"),
+    ("port p2p", "devchain"),
+    (" old nodes", "nats-upgrade"),
+    (" primary node", "postgres"),
+    ("running transactions", "postgres"),
+    ("sql ", "postgres"),
+    ("redis-cli", "redis-sentinel"),
+    (" sentinel ", "redis-sentinel"),
+    (" polling ", "redis-sentinel"),
+    (" dequeuing ", "redis-sentinel"),
+    (" proxy ", "web"),
+    (" DB", "web"),
 ];
 
-/// A step for each phrase in the sources below `path`, and whether it is about chains.
-fn steps(path: &Path) -> Vec<(String, bool)> {
-    if path.is_dir() {
-        let entries = fs::read_dir(path).unwrap();
-        return entries
-            .flat_map(|entry| steps(&entry.unwrap().path()))
-            .collect();
-    }
-    let is_chain = path
-        .parent()
-        .unwrap()
-        .to_str()
-        .unwrap()
-        .contains("steps/src/phrases/chain");
-    let text = fs::read_to_string(path).unwrap();
-    let phrases = text
-        .lines()
-        .filter_map(|line| line.split_once("expr = \"")?.1.rsplit_once('"'));
-    phrases
-        .map(|(phrase, _)| (sample(phrase), is_chain))
-        .collect()
-}
+/// No shipped file declares a fault that lasts.
+const LASTING_FAULT: &str = "[faults.maintenance]\ninject = 'POST /drain'\nheal = 'POST /resume'\n";
 
-fn sample(phrase: &str) -> String {
-    let words = phrase
-        .split(' ')
-        .map(|word| word.split('/').next().unwrap());
-    let text = words
-        .collect::<Vec<_>>()
-        .join(" ")
-        .replace(['(', ')', '\\'], "");
-    SAMPLES.iter().fold(text, |text, (name, value)| {
-        text.replace(&format!("{{{name}}}"), value)
-    })
-}
-
-/// The problems of the check about undefined or unsupported steps. Those about the sample arguments are ignored.
-fn unsupported(chain: &str, other: &str) -> Vec<String> {
-    let steps = steps(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../steps/src"));
-    assert!(steps.len() > 200, "only {} phrases", steps.len());
-    let mut feature = "Feature: All phrases\n".to_owned();
-    for (step, is_chain) in &steps {
-        let app = match (is_chain, step.starts_with("I mine")) {
-            (true, true) => "litecoin",
-            (true, false) => chain,
-            (false, _) if step.contains("defragmentation") || step.contains("delete key") => "etcd",
-            (false, _) if step.contains("transactions") => "postgres",
-            (false, _)
-                if ["polling", "dequeuing", "logs are", "message is"]
-                    .iter()
-                    .any(|it| step.contains(it)) =>
-            {
-                "redis-sentinel"
-            }
-            (false, _) => other,
+/// A scenario for each example on a page of steps, whose first block of Gherkin is the background.
+fn scenarios(page: &str) -> Vec<String> {
+    let default_app = if page.contains("\n# Chains\n") {
+        "devchain"
+    } else {
+        "etcd"
+    };
+    let fences = page.split("```gherkin\n").skip(1);
+    let mut examples = fences.map(|rest| rest.split_once("```").unwrap().0);
+    let background = examples.next().unwrap();
+    let scenario = |example: &str| {
+        let app = APPS.iter().find(|(text, _)| example.contains(text));
+        let app = app.map_or(default_app, |(_, app)| app);
+        let choice = format!("Given the application is \"{app}\"\n");
+        let beginning = if example.starts_with("Given the application is") {
+            String::new()
+        } else if example.starts_with("Given") {
+            choice
+        } else {
+            choice + background
         };
-        writeln!(
-            feature,
-            "Scenario: S\nGiven the application is \"{app}\"\nAnd a cluster of 3 nodes\nAnd {step}"
-        )
-        .unwrap();
+        format!("Scenario: Example\n{beginning}{example}")
+    };
+    examples.map(scenario).collect()
+}
+
+/// A unit test of the steps shows that each phrase has an example.
+#[test]
+fn the_check_accepts_the_example_of_every_phrase() {
+    let reference = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/reference");
+    let mut all = Vec::new();
+    for entry in fs::read_dir(reference).unwrap().map(Result::unwrap) {
+        if entry.file_name().to_string_lossy().starts_with("steps-") {
+            all.extend(scenarios(&fs::read_to_string(entry.path()).unwrap()));
+        }
     }
+    assert!(all.len() > 300, "only {} examples", all.len());
+
     let trellis = trellis();
-    for app in ["etcd", "postgres", "redis-sentinel"] {
+    for app in ["etcd", "nats-upgrade", "postgres", "redis-sentinel", "web"] {
         trellis.ok(&["init", app]);
     }
-    trellis.write("all.feature", &feature);
-    let output = trellis
-        .command(&["test", "--dry-run", "all.feature"])
-        .output()
-        .unwrap();
-    let problems = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        problems.contains(&format!("in {} scenarios", steps.len())),
-        "{problems}"
+    let etcd = fs::read_to_string(trellis.path("apps/etcd.toml")).unwrap();
+    trellis.write("apps/etcd.toml", &(etcd + LASTING_FAULT));
+    trellis.write("compose.yaml", "services: { web: { image: web } }");
+    trellis.write(
+        "all.feature",
+        &format!("Feature: Examples\n{}", all.concat()),
     );
-    let unknown = [chain, other].map(|app| format!("unknown application \"{app}\""));
-    let signs = [
-        "undefined",
-        "not support",
-        "for this step",
-        "cannot run this step",
-        "does not have",
-        "declares no fault",
-        &unknown[0],
-        &unknown[1],
-    ];
-    let lines = problems
-        .lines()
-        .filter(|line| signs.iter().any(|sign| line.contains(sign)));
-    lines.map(str::to_owned).collect()
-}
-
-#[test]
-fn every_phrase_is_supported_by_a_shipped_application() {
-    assert_eq!(unsupported("devchain", "openraft-kv"), [""; 0]);
-    assert_ne!(unsupported("openraft-kv", "devchain"), [""; 0]);
-}
-
-#[test]
-fn the_file_of_etcd_supports_every_phrase_about_keys_and_voters() {
-    assert_eq!(unsupported("devchain", "etcd"), [""; 0]);
+    let mut check = trellis.command(&["test", "all.feature", "--dry-run", "--missing", "skip"]);
+    // The check demands a Prometheus server, but does not ask it.
+    check.env("TRELLIS_METRICS_QUERY_URL", "http://127.0.0.1:1");
+    let output = check.output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.success(), "{text}");
+    assert!(
+        text.contains(&format!("checked {} scenarios", all.len())),
+        "{text}"
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What people write when they do not know a phrase.
 
 use super::*;
-use crate::phrase::{Index, meaning};
+use crate::phrase::{Index, PhraseDoc};
 
 /// Each with the phrase that it means.
 const GUESSES: &str = r#"
@@ -101,7 +101,7 @@ fn a_suggestion_has_the_meant_phrase_or_there_is_none() {
 
 #[test]
 fn every_shipped_phrase_has_a_meaning() {
-    let lacking = shipped().filter(|it| meaning(&it.expression).is_none());
+    let lacking = shipped().filter(|it| PhraseDoc::of(&it.expression).is_none());
     assert_eq!(
         lacking.map(|it| &it.expression).collect::<Vec<_>>(),
         [""; 0]

@@ -1,4 +1,4 @@
-//! Branches: phrases about the blocks on each node's chain, and about reorgs.
+//! Branches: These steps check which blocks are on the chain of each node, and detect forks and reorgs.
 
 use std::time::Duration;
 
@@ -56,13 +56,23 @@ declare! {
     "only {node} leaves the chain for {int} block(s) in {duration}" => effects(counts_on_node),
 }
 
-/// Records the head of the node under this name, for later steps. Waits for at most 30 seconds or 14 block times while the head is the genesis block, which every node has.
+/// Records the newest block of the node under this name, for later steps.
+/// Every node has the genesis block, so the step waits for a later block, for up to 30 seconds or 14 block times.
+///
+/// ```gherkin
+/// When I record the tip of NODE_3 as "tip"
+/// ```
 #[when(expr = "I record the tip of {node} as {string}")]
 async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     record(world, &node, label, 0, NodeView::current_head).await
 }
 
-/// Records the last irreversible block (LIB) of the node under this name, for later steps. Waits for at most 30 seconds, or longer on a slow chain, while that is the genesis block, which every node has.
+/// Records the last irreversible block (LIB) of the node under this name, for later steps.
+/// Every node has the genesis block, so the step waits until a later block is final, for up to 30 seconds or longer on a slow chain.
+///
+/// ```gherkin
+/// When I record the LIB of NODE_1 as "final"
+/// ```
 #[when(expr = "I record the LIB of {node} as {string}")]
 async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let depth = world.chain()?.final_depth();
@@ -96,7 +106,13 @@ async fn record(
     Ok(())
 }
 
-/// Waits until the recorded block, which may be from any node, is on the chain of this node.
+/// Waits until a recorded block is on the chain of this node.
+/// The block may have been recorded on any node.
+///
+/// ```gherkin
+/// When I record the LIB of NODE_1 as "final"
+/// Then NODE_2 has the recorded block "final" on its chain in 30 seconds
+/// ```
 #[then(expr = "{node} has the recorded block {string} on its chain in {duration}")]
 async fn has_recorded(
     world: &mut TrellisWorld,
@@ -113,7 +129,15 @@ async fn has_recorded(
     world.passed(found.await?)
 }
 
-/// Fails if the recorded block is on the current chain of the node, or if that is unknown.
+/// Asserts that a recorded block is not on the current chain of the node.
+/// The step also fails if Trellis cannot tell.
+///
+/// ```gherkin
+/// When I isolate NODE_3
+/// Then NODE_1 and NODE_3 are on branches of at least 2 blocks in 60 seconds
+/// When I record the tip of NODE_3 as "tip"
+/// Then NODE_1 has not the recorded block "tip" on its chain
+/// ```
 #[then(expr = "{node} has not the recorded block {string} on its chain")]
 async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -140,7 +164,16 @@ fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bo
     view.graph.is_on_chain_of(&block.id, &head.id)
 }
 
-/// Waits until a node has left this many blocks or more for another branch. Earlier reorgs of the cluster count; a node that was behind and caught up has left none.
+/// Waits until some node has abandoned at least this many blocks for another branch.
+/// Earlier reorgs in the cluster count too.
+/// A node that was merely behind and has caught up has not abandoned any block.
+///
+/// ```gherkin
+/// When I isolate NODE_3
+/// Then NODE_1 and NODE_3 are on branches of at least 2 blocks in 60 seconds
+/// When I heal the network
+/// Then a reorg of at least 1 blocks was seen in 60 seconds
+/// ```
 #[then(expr = "a reorg of at least {int} blocks was seen in {duration}")]
 async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("a reorg of {blocks} blocks or more");
@@ -163,7 +196,16 @@ async fn await_reorg(
     world.passed(Evidence::new([reorg.node], 2, begun.elapsed())?)
 }
 
-/// Waits until the node has left the recorded block for another branch, and at least this many blocks with it. Earlier reorgs count.
+/// Waits until the node has switched to another branch, abandoning at least this many blocks including the recorded one.
+/// Earlier reorgs count too.
+///
+/// ```gherkin
+/// When I isolate NODE_3
+/// Then NODE_1 and NODE_3 are on branches of at least 2 blocks in 60 seconds
+/// When I record the tip of NODE_3 as "tip"
+/// And I heal the network
+/// Then NODE_3 leaves the recorded block "tip" in a reorg of at least 1 blocks in 60 seconds
+/// ```
 #[then(
     expr = "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}"
 )]
@@ -186,7 +228,13 @@ async fn leaves_recorded(
     await_reorg(world, &goal, within, &has_left).await
 }
 
-/// Waits until the two nodes are on different branches: neither head is on the chain of the other node, and the fork is at least this many blocks below the higher head.
+/// Waits until the two nodes are on different branches, so that neither has the head of the other on its chain.
+/// The longer branch must have at least this many blocks above the fork.
+///
+/// ```gherkin
+/// When I isolate NODE_3
+/// Then NODE_1 and NODE_3 are on branches of at least 2 blocks in 60 seconds
+/// ```
 #[then(expr = "{node} and {node} are on branches of at least {int} blocks in {duration}")]
 async fn on_branches(
     world: &mut TrellisWorld,

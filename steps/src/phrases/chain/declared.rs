@@ -1,4 +1,5 @@
-//! Declared scenarios: phrases that describe a topology, a load and expectations, which one step runs.
+//! Declared scenarios: In a *declared scenario*, the first steps only describe the nodes, the load and the expectations.
+//! `run scenario` then runs all of it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -102,13 +103,29 @@ pub(crate) struct Declared {
 
 impl Extension for Declared {}
 
-/// Names the deployer of a declared scenario. It has no effect: `--on` chooses the backend of a run.
+/// Names the deployer of a declared scenario.
+/// The step has no effect, because `--on` chooses the backend of a run.
+///
+/// ```gherkin
+/// Given deployer is "local"
+/// And topology has 3 validators
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "deployer is {string}")]
 fn deployer(world: &mut TrellisWorld, name: String) {
     note_deployer(world, &format!("the deployer {name:?}"));
 }
 
-/// Has no effect: `--on` chooses the backend of a run.
+/// States that the command line chooses the deployer.
+/// The step has no effect, because `--on` always chooses the backend of a run.
+///
+/// ```gherkin
+/// Given we have a CLI deployer specified
+/// And topology has 3 validators
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "we have a CLI deployer specified")]
 fn cli_deployer(world: &mut TrellisWorld) {
     note_deployer(world, "the CLI deployer");
@@ -122,27 +139,58 @@ fn note_deployer(world: &TrellisWorld, deployer: &str) {
     );
 }
 
-/// Declares a scenario with this many nodes, which are connected through the first one.
+/// Declares a scenario with this many nodes, which all connect to the first node.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "topology has {int} validators")]
 fn validators(world: &mut TrellisWorld, nodes: usize) {
     let declared = world.extension_mut::<Declared>();
     (declared.nodes, declared.executors) = (nodes, 0);
 }
 
-/// The same with this many more nodes. They have the kinds `validator` and `executor`, where the application file has those.
+/// Declares a scenario with validators and additional executor nodes.
+/// The nodes get the kinds `validator` and `executor` if the application file defines them.
+///
+/// ```gherkin
+/// Given topology has 2 validators and 1 executors
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "topology has {int} validators and {int} executors")]
 fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
     let declared = world.extension_mut::<Declared>();
     (declared.nodes, declared.executors) = (validators + executors, executors);
 }
 
-/// Sets how long the transactions of a declared scenario are sent.
+/// Sets how long a declared scenario sends transactions.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And transactions rate is 2 per block
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "run duration is {int} seconds")]
 fn run_duration(world: &mut TrellisWorld, seconds: u64) {
     world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
 }
 
-/// Sets the wallets of a declared scenario and their total funds in the genesis block. Each wallet has 10 outputs, or fewer if that block has a limit.
+/// Sets the number of wallets in a declared scenario, and their total funds in the genesis block.
+/// Each wallet gets 10 outputs, or fewer if the genesis block cannot hold that many.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And wallets total funds is 1000000 split across 4 users
+/// And transactions rate is 2 per block
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "wallets total funds is {int} split across {int} users")]
 fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     let declared = world.extension_mut::<Declared>();
@@ -153,12 +201,28 @@ fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
 }
 
 /// Makes a declared scenario send this many transactions after each block.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And transactions rate is 2 per block
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "transactions rate is {int} per block")]
 fn rate(world: &mut TrellisWorld, per_block: u32) {
     world.extension_mut::<Declared>().per_block = per_block;
 }
 
-/// The same between this many wallets.
+/// Makes a declared scenario send this many transactions after each block, between this many wallets.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And transactions rate is 2 per block using 4 users
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "transactions rate is {int} per block using {int} users")]
 fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     let declared = world.extension_mut::<Declared>();
@@ -166,19 +230,47 @@ fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     declared.users = Some(users);
 }
 
-/// Makes a declared scenario fail if there is no new block for 30 seconds or 14 block times, whichever is longer, or if a node is more than 5 blocks behind in the end. Needs `run scenario` and `scenario should succeed` after it.
+/// Makes a declared scenario fail if there is no new block for 30 seconds or 14 block times, whichever is longer.
+/// It also fails if a node is more than 5 blocks behind at the end.
+/// Both `run scenario` and `scenario should succeed` must follow.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And expect consensus liveness
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "expect consensus liveness")]
 fn expect_liveness(world: &mut TrellisWorld) {
     world.extension_mut::<Declared>().expects_liveness = true;
 }
 
-/// Sets how many blocks a node may be behind in the end.
+/// Sets how many blocks a node may be behind at the end of a declared scenario.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And expect consensus liveness
+/// And consensus liveness lag allowance is 2
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[given(expr = "consensus liveness lag allowance is {int}")]
 fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
     world.extension_mut::<Declared>().lag = Some(blocks);
 }
 
-/// Starts the nodes of the declared scenario, runs it, and fails with all of its failures.
+/// Starts the nodes of the declared scenario, and runs it.
+/// If anything fails, the step reports all failures together.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And expect consensus liveness
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[when(expr = "run scenario")]
 async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let declared = world.extension_mut::<Declared>().clone();
@@ -241,7 +333,16 @@ async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepRe
     Ok(world.cluster()?.with_left_out(evidence))
 }
 
-/// Passes with the evidence of the declared scenario, which `run scenario` must have run.
+/// Asserts that the declared scenario has succeeded, and reports its evidence.
+/// `run scenario` must come first.
+///
+/// ```gherkin
+/// Given topology has 3 validators
+/// And run duration is 30 seconds
+/// And expect consensus liveness
+/// When run scenario
+/// Then scenario should succeed
+/// ```
 #[then(expr = "scenario should succeed")]
 fn succeeded(world: &mut TrellisWorld) -> Verdict {
     let evidence = world.extension_mut::<Declared>().evidence.clone();

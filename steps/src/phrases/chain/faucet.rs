@@ -1,4 +1,4 @@
-//! Faucets: phrases that request funds for wallets over HTTP.
+//! Faucets: These steps request funds for wallets from a faucet, over HTTP.
 
 use std::time::Duration;
 
@@ -40,7 +40,12 @@ pub(super) struct FaucetEndpoint {
 
 impl Extension for FaucetEndpoint {}
 
-/// Sets the URL of the faucet, with a user and a password. `env(NAME)` reads an environment variable; the password must be one.
+/// Sets the URL and the credentials of the faucet.
+/// Write `env(NAME)` to read an environment variable, which is required for the password.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)" username "qa" and password "env(FAUCET_PASSWORD)"
+/// ```
 #[given(expr = "I have a faucet with URL {string} username {string} and password {string}")]
 fn faucet_with_user(
     world: &mut TrellisWorld,
@@ -62,7 +67,12 @@ fn faucet_with_user(
     Ok(())
 }
 
-/// Sets the URL of a faucet that needs no user. `env(NAME)` reads an environment variable.
+/// Sets the URL of a faucet that needs no credentials.
+/// Write `env(NAME)` to read the URL from an environment variable.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)"
+/// ```
 #[given(expr = "I have a faucet with URL {string}")]
 fn faucet(world: &mut TrellisWorld, url: String) -> StepResult {
     let faucet = FaucetEndpoint {
@@ -79,25 +89,47 @@ fn endpoint(url: &str) -> StepResult<Endpoint> {
     Ok(Endpoint::new(name, url)?)
 }
 
-/// Requests funds for the wallet this many times, one after the other. Each request has 30 seconds; a refusal fails the step with the message of the faucet.
+/// Requests funds for the wallet this many times, one request after the other.
+/// Each request has a timeout of 30 seconds.
+/// If the faucet refuses, the step fails with the faucet's message.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)"
+/// And I request 2 rounds of faucet funds for wallet "ALICE"
+/// ```
 #[when(expr = "I request {int} rounds of faucet funds for wallet {string}")]
 async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResult {
     request(world, rounds, Wallets::Named(name)).await
 }
 
-/// Requests funds this many times for each wallet, including those of nodes.
+/// Requests funds this many times for each wallet, including the funding wallets of the nodes.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)"
+/// And I request 2 rounds of faucet funds for all wallets
+/// ```
 #[when(expr = "I request {int} rounds of faucet funds for all wallets")]
 async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::All).await
 }
 
-/// Requests funds this many times for each named wallet.
+/// Requests funds this many times for each wallet that the scenario has named.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)"
+/// And I request 2 rounds of faucet funds for all user wallets
+/// ```
 #[when(expr = "I request {int} rounds of faucet funds for all user wallets")]
 async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::User).await
 }
 
 /// Requests funds this many times for the funding wallet of each node.
+///
+/// ```gherkin
+/// When I have a faucet with URL "env(FAUCET_URL)"
+/// And I request 2 rounds of faucet funds for all funding wallets
+/// ```
 #[when(expr = "I request {int} rounds of faucet funds for all funding wallets")]
 async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::Funding).await

@@ -1,4 +1,4 @@
-//! Genesis: phrases that configure the chain before the first node starts.
+//! Genesis: These steps configure the chain before its first node starts.
 
 use std::time::Duration;
 
@@ -26,8 +26,7 @@ declare! {
         .also(joins_existing),
     "we join an external network" => also(joins_existing),
     "the genesis block has the following wallet resources:" =>
-        also(|step| sets(resources(step)?, |options, more| options.resources.extend(more)))
-        .example("| account_index | token_count | token_amount |\n| 1             | 4           | 1000         |"),
+        also(|step| sets(resources(step)?, |options, more| options.resources.extend(more))),
     "we have a sponsored genesis fee account with {int} tokens of {int} value each" => also(|step| {
         let sponsor = FeeSponsor { tokens: step.get(0)?, value: step.get(1)? };
         sets(sponsor, |options, sponsor| options.sponsor = Some(sponsor))
@@ -40,11 +39,9 @@ declare! {
     "we use IBD peers" => also(uses_ibd),
     "I have IBD peers:" =>
         effects(|step| ibd_peers(step).map(|_| Vec::new()))
-        .also(uses_ibd)
-        .example("| ibd_peer |\n| NODE_1   |"),
+        .also(uses_ibd),
     "I have initial peers:" =>
-        effects(|step| rows_of(step, ["initial_peer"]).map(|_| Vec::new()))
-        .example("| initial_peer |\n| env(PEER)    |"),
+        effects(|step| rows_of(step, ["initial_peer"]).map(|_| Vec::new())),
     "all peers must be mode online after startup in {duration}",
     "I have deployment config override {string} as {string}" => effects(|step| {
         Ok(vec![Effect::OverridesDeployment(step.get(0)?, step.get(1)?)])
@@ -54,8 +51,7 @@ declare! {
     "the cluster uses prolonged bootstrap period of {int} seconds" =>
         also(|step| sets(seconds(step)?, |options, period| options.prolonged_bootstrap = Some(period))),
     "we will have distinct node groups to query wallet balances:" =>
-        effects(|step| groups(step).map(|_| Vec::new()))
-        .example("| group_name | node_name |\n| left       | NODE_1    |"),
+        effects(|step| groups(step).map(|_| Vec::new())),
 }
 
 /// The effect of a step that sets an option to `value`.
@@ -97,7 +93,17 @@ fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
     rows_of(step, GROUPS)?.iter().map(row).collect()
 }
 
-/// Declares a cluster, and starts no node, as `I have a cluster with capacity of {int} nodes` does. The nodes join an existing chain, for which no genesis is made. Peers outside the cluster are those of `I have initial peers:`.
+/// Declares a cluster whose nodes join an existing chain, without starting any node.
+/// It works like `I have a cluster with capacity of {int} nodes`, but Trellis creates no genesis block.
+/// List the peers outside the cluster with `I have initial peers:`.
+///
+/// ```gherkin
+/// Given I have a devnet cluster with capacity of 2 nodes
+/// And I have initial peers:
+///   | initial_peer      |
+///   | env(PEER_ADDRESS) |
+/// When I start NODE_1
+/// ```
 #[given(expr = "I have a devnet cluster with capacity of {int} nodes")]
 async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -108,14 +114,34 @@ async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     Ok(())
 }
 
-/// Makes the nodes join an existing chain: the deployment settings, such as the genesis, are not generated. If nodes of the application serve them, they are fetched from the public peers and external nodes of the scenario.
+/// Makes the nodes join an existing chain, so Trellis does not generate deployment settings such as the genesis block.
+/// If nodes of the application serve these settings, Trellis fetches them from the public peers and external nodes of the scenario.
+///
+/// ```gherkin
+/// Given we join an external network
+/// And I have initial peers:
+///   | initial_peer      |
+///   | env(PEER_ADDRESS) |
+/// And a cluster of 1 node
+/// ```
 #[given(expr = "we join an external network")]
 fn join_external(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.joins_existing = true;
     Ok(())
 }
 
-/// Adds outputs to the genesis block, in a table with the columns `account_index`, `token_count` and `token_amount`: the number of the account, the number of outputs, and the value of each. An account may have several rows. Must come before the first node.
+/// Gives accounts their initial funds in the genesis block.
+/// Each row gives the account `account_index` as many outputs as `token_count` says, each worth `token_amount`.
+/// An account may have several rows.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given the genesis block has the following wallet resources:
+///   | account_index | token_count | token_amount |
+///   | 1             | 10          | 1000         |
+///   | 2             | 1           | 500          |
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "the genesis block has the following wallet resources:")]
 fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let resources = resources(step).map_err(StepError::mistake)?;
@@ -123,20 +149,40 @@ fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Adds an account to the genesis block that pays the fees of all transactions of the scenario. Must come before the first node.
+/// Adds an account to the genesis block that pays the fees of all transactions in the scenario.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given we have a sponsored genesis fee account with 10 tokens of 10000 value each
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "we have a sponsored genesis fee account with {int} tokens of {int} value each")]
 fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
     world.draft()?.chain.sponsor = Some(FeeSponsor { tokens, value });
     Ok(())
 }
 
-/// Declares the first nodes as providers of the Blend service in the genesis block. An application without Blend accepts it, and says that it has no effect. Must come before the first node.
+/// Declares the first nodes as providers of the Blend service in the genesis block.
+/// If the application has no Blend service, Trellis notes that the step has no effect.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given the first 2 nodes are declared as blend providers
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "the first {int} nodes are declared as blend providers")]
 fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
     declare_blend(world, count)
 }
 
-/// Declares no node as a provider of the Blend service; as `the first {int} nodes are declared as blend providers`.
+/// Creates the genesis block without any provider of the Blend service.
+/// If the application has no Blend service, Trellis notes that the step has no effect.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given no nodes are declared as blend providers
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "no nodes are declared as blend providers")]
 fn no_blend_providers(world: &mut TrellisWorld) -> StepResult {
     declare_blend(world, 0)
@@ -152,21 +198,46 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
     Ok(())
 }
 
-/// Sets the genesis time to this many seconds after the start of the first node; no block is made before. Must come before the first node.
+/// Sets the genesis time to this many seconds after the start of the first node.
+/// No block is made before that time.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given the chain starts 20 seconds from now
+/// And a cluster of 3 nodes
+/// ```
 #[when(expr = "the chain starts {int} seconds from now")]
 fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.begins_in = Some(Duration::from_secs(seconds));
     Ok(())
 }
 
-/// Makes every node download the chain before it takes part (initial block download); otherwise no node has IBD peers, even if it starts late. They download from the nodes of `I have IBD peers:`, or from all their peers without that phrase. Must come before the first node.
+/// Makes every node download the chain before it takes part, which is called initial block download (IBD).
+/// A node downloads from all its peers, unless `I have IBD peers:` names some.
+/// Without either step, no node has IBD peers, even if it starts late.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given we use IBD peers
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "we use IBD peers")]
 fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.uses_ibd = true;
     Ok(())
 }
 
-/// Makes every node download the chain from these nodes before it takes part, in a table with the column `ibd_peer`: names of nodes, of which only its peers count, or peer ids of Logos nodes. There may be several tables. Must come before the first node.
+/// Makes every node download the chain from these peers before it takes part.
+/// Each row has the name of a node, or the peer id of a Logos node.
+/// A node uses a name only if that node is one of its peers.
+/// You can write this step several times, but only before the first node starts.
+///
+/// ```gherkin
+/// Given I have IBD peers:
+///   | ibd_peer |
+///   | NODE_1   |
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let peers = ibd_peers(step).map_err(StepError::mistake)?;
@@ -176,7 +247,17 @@ fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Adds peers outside the cluster, in a table with the column `initial_peer`: addresses in the form of the application, such as a multiaddr, or `env(NAME)` for a variable. Must come before the first node.
+/// Gives the nodes peers outside the cluster.
+/// Write each address in the form that the application uses, such as a multiaddr, or as `env(NAME)` to read an environment variable.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given we join an external network
+/// And I have initial peers:
+///   | initial_peer      |
+///   | env(PEER_ADDRESS) |
+/// And a cluster of 1 node
+/// ```
 #[given(expr = "I have initial peers:")]
 fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = rows_of(step, ["initial_peer"]).map_err(StepError::mistake)?;
@@ -188,13 +269,28 @@ fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Makes each later start of a node wait until it is online, within this time. A start in the background does not wait, but fails the scenario at its end. Without this phrase a node counts as started when it answers.
+/// Makes each later start of a node wait until the node is online, with this timeout.
+/// Without this step, a node counts as started as soon as it responds.
+/// A start in the background does not wait, but if that node misses the timeout, the scenario fails at its end.
+///
+/// ```gherkin
+/// When all peers must be mode online after startup in 60 seconds
+/// And I start peer NODE_4 connected to NODE_1
+/// ```
 #[given(expr = "all peers must be mode online after startup in {duration}")]
 fn must_be_online(world: &mut TrellisWorld, within: Within) {
     world.draft.online_within = Some(*within);
 }
 
-/// Sets a YAML value at a dotted path of the deployment settings, which all nodes share, such as the genesis. Numbers in the path index lists. An unknown path is refused, with the nearest known one. Must come before the first node.
+/// Changes one of the deployment settings that all nodes share, such as those of the genesis block.
+/// The first argument is a dotted path, in which a number selects an item of a list, and the second is a YAML value.
+/// If the path is unknown, Trellis refuses it and suggests the nearest known path.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given I have deployment config override "block_time_ms" as "500"
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "I have deployment config override {string} as {string}")]
 fn deployment_override(world: &mut TrellisWorld, path: String, value: String) -> StepResult {
     let overrides = &mut world.draft()?.chain.deployment_overrides;
@@ -202,21 +298,42 @@ fn deployment_override(world: &mut TrellisWorld, path: String, value: String) ->
     Ok(())
 }
 
-/// Sets k: a block with this many blocks above it is final. Must come before the first node.
+/// Sets the security parameter k, so that a block is final once it has this many blocks above it.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given the cluster uses cryptarchia security parameter 5
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "the cluster uses cryptarchia security parameter {int}")]
 fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
     world.draft()?.chain.security_parameter = Some(k);
     Ok(())
 }
 
-/// Sets how long a node waits after its initial download before it takes part. Must come before the first node.
+/// Sets how long a node waits after its initial download before it takes part.
+/// Write this step before the first node starts.
+///
+/// ```gherkin
+/// Given the cluster uses prolonged bootstrap period of 10 seconds
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "the cluster uses prolonged bootstrap period of {int} seconds")]
 fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.prolonged_bootstrap = Some(Duration::from_secs(seconds));
     Ok(())
 }
 
-/// Defines groups of nodes, in a table with the columns `group_name` and `node_name`. A wallet is read from the chain that a majority of its node's group has.
+/// Divides the nodes into groups that may be on different chains.
+/// Trellis then reads a wallet from the chain of the majority in the group of the wallet's node.
+///
+/// ```gherkin
+/// Given we will have distinct node groups to query wallet balances:
+///   | group_name | node_name |
+///   | left       | NODE_1    |
+///   | right      | NODE_2    |
+/// And a cluster of 2 nodes
+/// ```
 #[given(expr = "we will have distinct node groups to query wallet balances:")]
 fn node_groups(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let groups = groups(step).map_err(StepError::mistake)?;

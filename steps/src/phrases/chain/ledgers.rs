@@ -1,4 +1,4 @@
-//! Ledgers: phrases that keep wallets paying during faults, and check that [final transactions stay](../how-to/ledgers.md).
+//! Ledgers: These steps keep wallets paying during faults, and check that [no final transaction is lost](../how-to/ledgers.md).
 
 use cucumber::{then, when};
 use trellis_scenario::Transfers;
@@ -36,7 +36,15 @@ fn transfers(rate: Count, value: u64) -> Result<Transfers, String> {
     Ok(transfers.paying(value).with_conflicts(true))
 }
 
-/// Makes the named wallets, at least two, pay each other until the scenario ends. The last one by name spends twice instead: each second, every node gets another payment out of the same coin, so both sides of a partition get one. The scenario fails in the end if more than half of the transfers failed without a fault, or if none is accepted after the last fault. For example `the wallets keep sending 4 transfers of 1 LGO a second`.
+/// Makes the user wallets pay each other until the scenario ends, so you need at least two wallets.
+/// The last wallet by name attempts double spends instead.
+/// Each second, it sends every node a different payment from the same coin, so that both sides of a partition get one.
+///
+/// The scenario fails at its end if more than half of the transfers failed without a fault, or if no transfer is accepted after the last fault.
+///
+/// ```gherkin
+/// When the wallets keep sending 4 transfers of 1 LGO a second
+/// ```
 #[when(expr = "the wallets keep sending {count} transfer(s) of {int} LGO a second")]
 async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) -> StepResult {
     let wallets = Wallets::User.open(world).await?;
@@ -52,14 +60,33 @@ async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) ->
     })
 }
 
-/// Waits until this many transactions have become final for any node during this step. Those that only mint do not count.
+/// Waits until this many transactions have become final on some node during this step.
+/// Transactions that only mint coins do not count.
+///
+/// ```gherkin
+/// When the wallets keep sending 4 transfers of 1 LGO a second
+/// Then 10 more transactions are final within 60 seconds
+/// ```
 #[then(expr = "{count} more transaction(s) is/are final within {duration}")]
 async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let confirmed = world.chain()?.confirm_more_finals(*count as u64, *within);
     world.passed(confirmed.await?)
 }
 
-/// Waits until each transaction that was ever final for any node is on the chain of every running node, and their final blocks are on one chain. Nothing is submitted again. A transaction must have become final, and after faults one before a fault, and one in a block from after the last.
+/// Waits until every transaction that was ever final on some node is on the chain of every running node.
+/// The final blocks of all nodes must also be on one chain.
+/// Trellis does not submit any transaction again.
+///
+/// To pass, at least one transaction must have become final.
+/// If there were faults, one must have been final before a fault, and another must be in a block that was made after the last fault.
+///
+/// ```gherkin
+/// When the wallets keep sending 4 transfers of 1 LGO a second
+/// Then 10 more transactions are final within 60 seconds
+/// When I restart all nodes
+/// Then 10 more transactions are final within 60 seconds
+/// And every node has every final transaction within 60 seconds
+/// ```
 #[then(expr = "every node has every final transaction within {duration}")]
 async fn finals_are_everywhere(world: &mut TrellisWorld, within: Within) -> Verdict {
     let evidence = world.chain()?.confirm_finals_everywhere(*within).await?;

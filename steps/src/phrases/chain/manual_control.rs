@@ -1,4 +1,4 @@
-//! Manual control: phrases that run the commands which a user appends to a file.
+//! Manual control: These steps let you control a running scenario by appending commands to a file.
 
 mod command;
 
@@ -50,13 +50,24 @@ fn needs_file() -> Vec<Effect> {
     path().is_none().then(lacks).into_iter().collect()
 }
 
-/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until `STOP` or the end of the time. A command that fails is reported, and fails the step at its end; so does a line that has not run by then, such as an invalid one that was not corrected. A later step continues after the commands that ran.
+/// Runs the [commands](../how-to/chains.md#control-a-scenario-by-hand) in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names, until the command `STOP` or the end of the time.
+/// If a command fails, Trellis reports it and continues, and the step fails at its end.
+/// The step also fails if a line has not run by then, such as an invalid line that you did not correct.
+/// A later step of this kind continues after the commands that have run.
+///
+/// ```gherkin
+/// When I perform manual control of transactions for all wallets for 10 minutes
+/// ```
 #[when(expr = "I perform manual control of transactions for all wallets for {duration}")]
 async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     control(world, *duration).await
 }
 
-/// The same until `STOP`.
+/// Runs the commands in the file that `CUCUMBER_MANUAL_COMMAND_FILE` names until the command `STOP`, without a timeout.
+///
+/// ```gherkin
+/// When I perform manual control of transactions for all wallets no time-out
+/// ```
 #[when(expr = "I perform manual control of transactions for all wallets no time-out")]
 async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
     control(world, Duration::MAX).await

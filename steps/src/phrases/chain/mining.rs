@@ -1,4 +1,4 @@
-//! Mining: phrases that mine blocks, on chains whose nodes do so on request.
+//! Mining: These steps are only for chains whose nodes make blocks on request.
 
 use std::time::Duration;
 
@@ -25,13 +25,29 @@ declare! {
         }),
 }
 
-/// Makes the node mine this many blocks on top of its head, one after the other, and fails unless it has them within 10 seconds. Its funding wallet gets the reward, if the chain has wallets. Only for chains whose nodes make blocks on request.
+/// Makes the node mine this many blocks on top of its head, one after the other.
+/// The step fails unless the node shows the blocks within 10 seconds.
+/// If the chain has wallets, the node's funding wallet gets the reward.
+///
+/// ```gherkin
+/// Given a cluster of 3 nodes
+/// When I mine 5 blocks on NODE_1
+/// ```
 #[when(expr = "I mine {int} blocks on {node}")]
 async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
     mine_on(world, blocks, &node, None).await
 }
 
-/// As `I mine {int} blocks on {node}`, but this wallet gets the reward. A chain may need more blocks before a reward can be spent.
+/// Makes the node mine this many blocks, and gives the reward to this wallet.
+/// A chain may need further blocks before the reward can be spent.
+///
+/// ```gherkin
+/// Given I start nodes with wallet resources:
+///   | node_name | account_index | wallet_name | connected_to |
+///   | NODE_1    | 1             | ALICE       |              |
+///   | NODE_2    | 2             | BOB         | NODE_1       |
+/// When I mine 101 blocks on NODE_1 for wallet "ALICE"
+/// ```
 #[when(expr = "I mine {int} blocks on {node} for wallet {string}")]
 async fn mine_for(
     world: &mut TrellisWorld,

@@ -1,4 +1,5 @@
-//! Heights and finality: phrases about heights, convergence, finality and peers.
+//! Heights and finality: These steps check heights, convergence, finality and peers.
+//! The *LIB* of a node is its last irreversible block, which is the newest block that is final.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -45,7 +46,11 @@ declare! {
     "{node} has its LIB at or above height {int}" => needs_chain(&[ChainFeature::Finality]),
 }
 
-/// Waits until the node is connected to this many peers.
+/// Waits until the node is connected to at least this many peers.
+///
+/// ```gherkin
+/// Then NODE_1 has at least 2 peers within 30 seconds
+/// ```
 #[then(expr = "{node} has at least {int} peers within {duration}")]
 async fn has_peers(
     world: &mut TrellisWorld,
@@ -77,7 +82,12 @@ async fn has_peers(
     world.passed(Evidence::new([name], answers, begun.elapsed())?)
 }
 
-/// Waits until all running nodes answer one poll. Nodes that start in the background must come up within the same time.
+/// Waits until all running nodes respond to the same poll.
+/// Nodes that are starting in the background must come up within the same timeout.
+///
+/// ```gherkin
+/// Then I wait for all nodes to be responsive in 30 seconds
+/// ```
 #[then(expr = "I wait for all nodes to be responsive in {duration}")]
 async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
     let begun = Instant::now();
@@ -89,6 +99,10 @@ async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
 }
 
 /// Waits until the chain of the node has at least this height.
+///
+/// ```gherkin
+/// Then NODE_1 is at height 10 in 60 seconds
+/// ```
 #[then(expr = "{node} is at height {int} in {duration}")]
 async fn at_height(
     world: &mut TrellisWorld,
@@ -100,7 +114,13 @@ async fn at_height(
     await_height(world, &name, height, within).await
 }
 
-/// The same as `{node} is at height {int} in {duration}`, which needs no other node either.
+/// Waits until the chain of the node has at least this height.
+/// This is another wording of `{node} is at height {int} in {duration}`, and neither step needs a second node.
+///
+/// ```gherkin
+/// Given a cluster of 1 node
+/// Then NODE_1 alone reaches height 5 in 60 seconds
+/// ```
 #[then(expr = "{node} alone reaches height {int} in {duration}")]
 async fn alone_at_height(
     world: &mut TrellisWorld,
@@ -140,7 +160,13 @@ async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
     })
 }
 
-/// Fails unless the chain of the node has exactly this height now; it does not wait.
+/// Asserts that the chain of the node has exactly this height now, without waiting.
+///
+/// ```gherkin
+/// Given a cluster of 1 node
+/// When I mine 5 blocks on NODE_1
+/// Then NODE_1 is exactly at height 5
+/// ```
 #[then(expr = "{node} is exactly at height {int}")]
 async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -153,14 +179,24 @@ async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64)
     world.passed(checked.await?)
 }
 
-/// Waits until the node takes part in the chain: it has downloaded the chain, and makes and finalises blocks.
+/// Waits until the node is online, which means that it has downloaded the chain, and makes and finalises blocks.
+///
+/// ```gherkin
+/// Then NODE_2 is online in 60 seconds
+/// ```
 #[then(expr = "{node} is online in {duration}")]
 async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
     world.passed(await_mode(world.chain()?, &name, &Mode::Online, *within).await?)
 }
 
-/// Waits until the node reports that it does not take part in the chain yet: it downloads the chain, or waits after the download.
+/// Waits until the node reports that it is not taking part in the chain yet.
+/// Such a node is downloading the chain, or waiting after the download.
+///
+/// ```gherkin
+/// When I start peer NODE_4 connected to NODE_1
+/// Then NODE_4 is bootstrapping in 10 seconds
+/// ```
 #[then(expr = "{node} is bootstrapping in {duration}")]
 async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -185,6 +221,10 @@ pub(super) async fn await_mode(
 }
 
 /// Records the current height of the node under this name, for later steps.
+///
+/// ```gherkin
+/// When I record NODE_1 height as "before"
+/// ```
 #[when(expr = "I record {node} height as {string}")]
 async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -193,7 +233,14 @@ async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -
     Ok(())
 }
 
-/// Waits until the chain of the node is this many blocks higher than the recorded height, which may be from any node.
+/// Waits until the chain of the node is this many blocks higher than a recorded height.
+/// The height may have been recorded on any node.
+///
+/// ```gherkin
+/// When I record NODE_1 height as "before"
+/// And I restart NODE_2
+/// Then NODE_2 reaches 3 blocks beyond recorded height "before" in 60 seconds
+/// ```
 #[then(expr = "{node} reaches {int} blocks beyond recorded height {string} in {duration}")]
 async fn beyond_recorded(
     world: &mut TrellisWorld,
@@ -207,7 +254,13 @@ async fn beyond_recorded(
     await_height(world, &name, height.saturating_add(blocks), within).await
 }
 
-/// Waits until the heads of all running nodes are on one chain, by ancestry, and none is more than this many blocks behind the highest. All running nodes must answer.
+/// Waits until all running nodes are on one chain, and none is more than this many blocks behind the highest.
+/// Trellis compares the ancestry of their heads, so equal heights on different branches do not count.
+/// All running nodes must respond.
+///
+/// ```gherkin
+/// Then all nodes converged to within 2 blocks in 60 seconds
+/// ```
 #[then(expr = "all nodes converged to within {int} blocks in {duration}")]
 async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("all nodes to be on one chain within {blocks} blocks");
@@ -218,7 +271,12 @@ async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Ver
     world.passed(converged.await?)
 }
 
-/// Waits until both hold at the same time: the chain of every running node has at least this many blocks above genesis, and all are on one chain, as in `all nodes converged to within {int} blocks in {duration}`.
+/// Waits until every running node has at least this many blocks above the genesis block, and the nodes have converged at the same time.
+/// Convergence has the same meaning as in `all nodes converged to within {int} blocks in {duration}`.
+///
+/// ```gherkin
+/// Then all nodes have at least 10 blocks and converged to within 2 blocks in 60 seconds
+/// ```
 #[then(
     expr = "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}"
 )]
@@ -242,12 +300,20 @@ async fn high_and_converged(
 }
 
 /// Waits until all running nodes have the same last irreversible block (LIB), and it is not the genesis block.
+///
+/// ```gherkin
+/// Then all nodes agree on LIB in 60 seconds
+/// ```
 #[then(expr = "all nodes agree on LIB in {duration}")]
 async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_lib(world, 1, within).await
 }
 
 /// Waits until all running nodes have the same last irreversible block (LIB), and it has at least this height.
+///
+/// ```gherkin
+/// Then all nodes share the same LIB at or above height 5 in 60 seconds
+/// ```
 #[then(expr = "all nodes share the same LIB at or above height {int} in {duration}")]
 async fn share_lib(world: &mut TrellisWorld, height: u64, within: Within) -> Verdict {
     await_lib(world, height, within).await
@@ -268,7 +334,11 @@ async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict
     )
 }
 
-/// Prints and records the chain of every running node, as it is observed and as the nodes report it.
+/// Prints and records the state of the chain on every running node, both as Trellis observes it and as the node reports it.
+///
+/// ```gherkin
+/// When I query cryptarchia info for all nodes
+/// ```
 #[when(expr = "I query cryptarchia info for all nodes")]
 async fn query_info(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
@@ -285,6 +355,12 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
 }
 
 /// Checks for this many seconds that the genesis time has not passed and no node makes a block.
+///
+/// ```gherkin
+/// Given the chain starts 20 seconds from now
+/// And a cluster of 3 nodes
+/// Then the configured genesis time has not passed for 5 seconds
+/// ```
 #[then(expr = "the configured genesis time has not passed for {int} seconds")]
 async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
     let within = Duration::from_secs(seconds);
@@ -297,7 +373,13 @@ async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
     world.passed(chain.confirm_never(&what, within, |_| true, begun).await?)
 }
 
-/// Fails unless the last irreversible block of the node has at least this height; it does not wait.
+/// Asserts that the last irreversible block of the node has at least this height now, without waiting.
+///
+/// ```gherkin
+/// Then all nodes share the same LIB at or above height 5 in 60 seconds
+/// When I restart NODE_1
+/// Then NODE_1 has its LIB at or above height 5
+/// ```
 #[then(expr = "{node} has its LIB at or above height {int}")]
 async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;

@@ -1,4 +1,4 @@
-//! Chain nodes: phrases that start nodes of a chain with wallets and peers, and connect or separate them.
+//! Chain nodes: These steps start the nodes of a chain with their wallets and peers, and connect or separate them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use trellis_sessions::{
 
 use super::{
     starting::{await_online, start_connected, start_in_background, start_timed},
-    transactions::{NODE_NAMES, node_names},
+    transactions::node_names,
 };
 use crate::{
     phrase::{Effect, NodeRef, SnapshotEffect, StepArguments, Topic, cell, declare, rows_of},
@@ -82,16 +82,14 @@ declare! {
     "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds" =>
         effects(starts_with_peers::<2>),
     "I start nodes with wallet resources:" =>
-        effects(starts_with_wallets)
-        .example("| node_name | account_index | wallet_name | connected_to |\n| NODE_1    | 1             | ALICE       |              |"),
+        effects(starts_with_wallets),
     "these nodes and the others refuse each other as peers:" =>
         needs_chain(&[ChainFeature::RefusingPeers])
         .effects(|step| {
             let nodes = node_names(step)?;
             let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
             Ok(nodes.into_iter().map(submits).collect())
-        })
-        .example(NODE_NAMES),
+        }),
     "all nodes accept each other as peers again" => needs_chain(&[ChainFeature::RefusingPeers]),
     "I connect {node} to {node} at runtime" =>
         needs_chain(&[ChainFeature::Dialing])
@@ -141,25 +139,45 @@ fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
     rows_of(step, WALLETS)?.iter().map(row).collect()
 }
 
-/// Starts a node in the background. The first node of a cluster is awaited until it answers. A node that does not come up fails the next step that waits for all nodes, and the scenario. The scenario also fails if the node misses the deadline of `all peers must be mode online after startup in {duration}`.
+/// Starts a node in the background, and continues without waiting for it.
+/// Only for the first node of a cluster does the step wait until the node responds.
+/// If the node does not come up, the next step that waits for all nodes fails, and so does the scenario.
+/// The scenario also fails if the node misses the timeout of `all peers must be mode online after startup in {duration}`.
+///
+/// ```gherkin
+/// When I immediate start NODE_4
+/// Then I wait for all nodes to be responsive in 30 seconds
+/// ```
 #[when(expr = "I immediate start {node}")]
 async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     start_in_background(world, &node, &[]).await
 }
 
-/// Starts a node and waits until it is ready. Fails when that takes less than the first number of seconds or more than the second.
+/// Starts a node, and asserts that the time it takes to become ready lies between these two limits.
+///
+/// ```gherkin
+/// Then I start NODE_4 to be ready between 0 and 30 seconds
+/// ```
 #[then(expr = "I start {node} to be ready between {int} and {int} seconds")]
 async fn start_between(world: &mut TrellisWorld, node: NodeRef, least: u64, most: u64) -> Verdict {
     start_timed(world, &node, &[], least, most).await
 }
 
 /// Starts a node with one peer, and waits until it is ready.
+///
+/// ```gherkin
+/// When I start peer NODE_4 connected to NODE_1
+/// ```
 #[when(expr = "I start peer {node} connected to {node}")]
 async fn start_peer(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
     start_connected(world, &node, &[peer]).await
 }
 
 /// Starts a node with two peers, and waits until it is ready.
+///
+/// ```gherkin
+/// When I start peer NODE_4 connected to NODE_1 and NODE_2
+/// ```
 #[when(expr = "I start peer {node} connected to {node} and {node}")]
 async fn start_peer_of_two(
     world: &mut TrellisWorld,
@@ -170,13 +188,23 @@ async fn start_peer_of_two(
     start_connected(world, &node, &[one, other]).await
 }
 
-/// Starts a node with one peer in the background.
+/// Starts a node in the background, with one peer.
+///
+/// ```gherkin
+/// When I immediate start peer NODE_4 connected to NODE_1
+/// Then I wait for all nodes to be responsive in 30 seconds
+/// ```
 #[when(expr = "I immediate start peer {node} connected to {node}")]
 async fn start_peer_at_once(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
     start_in_background(world, &node, &[peer]).await
 }
 
-/// Starts a node with two peers in the background.
+/// Starts a node in the background, with two peers.
+///
+/// ```gherkin
+/// When I immediate start peer NODE_4 connected to NODE_1 and NODE_2
+/// Then I wait for all nodes to be responsive in 30 seconds
+/// ```
 #[when(expr = "I immediate start peer {node} connected to {node} and {node}")]
 async fn start_peer_of_two_at_once(
     world: &mut TrellisWorld,
@@ -187,7 +215,11 @@ async fn start_peer_of_two_at_once(
     start_in_background(world, &node, &[one, other]).await
 }
 
-/// Starts a node with one peer, and waits until it is ready. Fails if that takes less or more than these seconds.
+/// Starts a node with one peer, and asserts that the time it takes to become ready lies between these two limits.
+///
+/// ```gherkin
+/// Then I start peer NODE_4 connected to NODE_1 to be ready between 0 and 30 seconds
+/// ```
 #[then(
     expr = "I start peer {node} connected to {node} to be ready between {int} and {int} seconds"
 )]
@@ -201,7 +233,11 @@ async fn start_peer_between(
     start_timed(world, &node, &[peer], least, most).await
 }
 
-/// Starts a node with two peers, and waits until it is ready. Fails if that takes less or more than these seconds.
+/// Starts a node with two peers, and asserts that the time it takes to become ready lies between these two limits.
+///
+/// ```gherkin
+/// Then I start peer NODE_4 connected to NODE_1 and NODE_2 to be ready between 0 and 30 seconds
+/// ```
 #[then(
     expr = "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds"
 )]
@@ -216,7 +252,23 @@ async fn start_peer_of_two_between(
     start_timed(world, &node, &[one, other], least, most).await
 }
 
-/// Starts the nodes in a table with the columns `node_name`, `account_index`, `wallet_name` and `connected_to` (comma-separated names; empty means none after a declared capacity, and otherwise all), and waits until all are ready. Each node starts after its peers, and otherwise concurrently. A stopped node restarts with its data; a running one fails the step. Each row also defines a wallet of the node, unless `account_index` is empty. A node may have several rows.
+/// Starts the nodes in the table with their wallets, and waits until all are ready.
+/// Each row defines one wallet of a node, unless `account_index` is empty, and a node may have several rows.
+///
+/// `connected_to` lists the peers of the node, separated by commas.
+/// An empty cell means all other nodes, or no peers if the cluster was declared with a capacity.
+/// Nodes start concurrently, except that each starts after its peers.
+/// A stopped node starts again with its data, and a node that is already running fails the step.
+///
+/// ```gherkin
+/// Given the genesis block has the following wallet resources:
+///   | account_index | token_count | token_amount |
+///   | 1             | 10          | 1000         |
+/// When I start nodes with wallet resources:
+///   | node_name | account_index | wallet_name | connected_to |
+///   | NODE_1    | 1             | ALICE       |              |
+///   | NODE_2    | 2             | BOB         | NODE_1       |
+/// ```
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let nodes = wallet_nodes(step).map_err(StepError::mistake)?;
@@ -240,7 +292,14 @@ async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult
     Ok(())
 }
 
-/// Splits the running nodes into two groups: those in the table with the column `node_name`, and all others. The nodes of one group drop and refuse those of the other as peers, until `all nodes accept each other as peers again`.
+/// Splits the running nodes into two groups: those in the table, and all others.
+/// Each node drops its peers in the other group, and refuses them until the step `all nodes accept each other as peers again`.
+///
+/// ```gherkin
+/// When these nodes and the others refuse each other as peers:
+///   | node_name |
+///   | NODE_3    |
+/// ```
 #[given(expr = "these nodes and the others refuse each other as peers:")]
 async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let names = node_names(step).map_err(StepError::mistake)?;
@@ -266,7 +325,15 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Ends every refusal of peers; the nodes connect to each other as before.
+/// Ends every refusal of peers, so that the nodes connect to each other as before.
+///
+/// ```gherkin
+/// When these nodes and the others refuse each other as peers:
+///   | node_name |
+///   | NODE_3    |
+/// And the cluster runs for 5 seconds
+/// And all nodes accept each other as peers again
+/// ```
 #[given(expr = "all nodes accept each other as peers again")]
 async fn join_again(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
@@ -285,7 +352,11 @@ async fn join_again(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Makes a running node connect to the address of another one.
+/// Makes a running node connect to another node.
+///
+/// ```gherkin
+/// When I connect NODE_2 to NODE_3 at runtime
+/// ```
 #[when(expr = "I connect {node} to {node} at runtime")]
 async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepResult {
     let (node, to) = (world.resolve(&node).await?, world.resolve(&to).await?);
@@ -316,19 +387,37 @@ async fn change_peers(
     Ok(())
 }
 
-/// Saves the data folders of all managed nodes under one label. Running nodes are stopped before and started again afterwards, all at the same time.
+/// Saves the data folders of all managed nodes under one label.
+/// Trellis stops the running nodes together, and starts them again afterwards.
+///
+/// ```gherkin
+/// When I create a snapshot "base" of all nodes
+/// ```
 #[when(expr = "I create a snapshot {string} of all nodes")]
 async fn save_all(world: &mut TrellisWorld, label: String) -> StepResult {
     crate::phrases::snapshots::save_all(world, &label).await
 }
 
-/// Saves the data folder of each managed node under this label whenever a step stops it from now on.
+/// From now on, saves the data folder of a managed node under this label whenever a step stops the node.
+///
+/// ```gherkin
+/// When I will create a snapshot "base" of all nodes when stopping
+/// And I stop all nodes
+/// ```
 #[when(expr = "I will create a snapshot {string} of all nodes when stopping")]
 fn save_when_stopping(world: &mut TrellisWorld, label: String) {
     world.draft.save_when_stopping = Some(label);
 }
 
-/// Initializes nodes that start for the first time from now on with the [snapshot](../how-to/chains.md#snapshots) of one node, also in later clusters, which then continue its chain. The step that starts a node fails if the node lacks the last block of the snapshot.
+/// From now on, gives each new node the data from the [snapshot](../how-to/chains.md#snapshots) of one node.
+/// This also applies to later clusters, which then continue the chain of the snapshot.
+/// The step that starts a node fails if the node lacks the last block of the snapshot.
+///
+/// ```gherkin
+/// When I create a snapshot "base" of NODE_1
+/// And I will initialize started nodes from snapshot "base" source NODE_1
+/// And I start peer NODE_4 connected to NODE_1
+/// ```
 #[when(expr = "I will initialize started nodes from snapshot {string} source {node}")]
 fn begin_from_snapshot(world: &mut TrellisWorld, label: String, source: NodeRef) -> StepResult {
     let source = source.named()?;

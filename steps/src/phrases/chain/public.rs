@@ -1,4 +1,4 @@
-//! Public chains: phrases that compare the nodes of the cluster with those of a public chain.
+//! Public chains: These steps check that the nodes of the cluster follow a public chain.
 
 pub(crate) mod rough;
 
@@ -31,8 +31,7 @@ const LOCAL_NODES_MAX: usize = 9;
 declare! {
     Topic::Chains.phrase();
     "I have public cryptarchia endpoint peers:" =>
-        effects(|step| rows_of(step, PEERS).map(|_| Vec::new()))
-        .example("| public_cryptarchia_endpoint | username | password |\n| env(PUBLIC_URL)             |          |          |"),
+        effects(|step| rows_of(step, PEERS).map(|_| Vec::new())),
     "a local public chain of {count} node(s) with {int} blocks" =>
         effects(|step| {
             match (step.get::<usize>(0)?, step.get::<u32>(1)?) {
@@ -43,8 +42,7 @@ declare! {
         })
         .also(|step| Ok(ChainEffect::StartsPublicChain(step.get(0)?).into())),
     "the public peers are rough:" =>
-        also(|_| Ok(ChainEffect::RoughensPeers.into()))
-        .example("| peer | habit | value  |\n| all  | delay | 300 ms |"),
+        also(|_| Ok(ChainEffect::RoughensPeers.into())),
     "public peers stall without a new block for {duration}",
     "I wait for all nodes to be synced to the chain",
     "I wait for all nodes to be synced to the chain in {duration}",
@@ -59,7 +57,17 @@ struct PublicPeers {
 
 impl Extension for PublicPeers {}
 
-/// Lists nodes of the public chain, in a table with the columns `public_cryptarchia_endpoint`, `username` and `password`; leave both credentials empty for an open endpoint. `env(NAME)` reads an environment variable, and is required for a password.
+/// Lists the nodes of the public chain that your nodes are compared with.
+/// Leave both credentials empty for an open endpoint.
+/// Write `env(NAME)` to read an environment variable, which is required for a password.
+///
+/// ```gherkin
+/// Given we join an external network
+/// And I have public cryptarchia endpoint peers:
+///   | public_cryptarchia_endpoint | username | password |
+///   | env(PUBLIC_URL)             |          |          |
+/// And a cluster of 1 node
+/// ```
 #[given(expr = "I have public cryptarchia endpoint peers:")]
 fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     if world.public_chain.is_some() {
@@ -76,7 +84,17 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Starts a stand-in for a public chain: at most 9 nodes of the application, `PUBLIC_1` and so on, outside the cluster. Waits up to 5 minutes for this many blocks (at least 3), or mines them; the chain keeps growing. The nodes become the public peers and initial peers of the scenario, whose own nodes join their chain. Must come after the phrases about the genesis, and before the cluster.
+/// Starts a local stand-in for a public chain, which the nodes of the scenario then join.
+/// It has at most 9 nodes of the application, named `PUBLIC_1` and so on, which are not part of the cluster.
+/// They become the public peers and the initial peers of the scenario.
+///
+/// The step mines the given number of blocks (at least 3), or waits up to 5 minutes for them, and the chain keeps growing afterwards.
+/// Write it after the steps about the genesis block, and before the cluster starts.
+///
+/// ```gherkin
+/// Given a local public chain of 3 nodes with 20 blocks
+/// And a cluster of 1 node
+/// ```
 #[given(expr = "a local public chain of {count} node(s) with {int} blocks")]
 async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32) -> StepResult {
     let options = world.draft()?.chain.clone();
@@ -122,7 +140,21 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     Ok(())
 }
 
-/// Makes the nodes of the local public chain answer the sync check like real public peers. The table has the columns `peer` (`all`, or a name such as `PUBLIC_1`), `habit` and `value`. The habits are `delay`, `requests a second`, `retry after`, `outage`, `kept blocks`, `forbidden`, `disabled`, `final block` and `user agent`. A later table replaces an earlier one. Blocks still reach the nodes of the scenario directly.
+/// Makes the local public chain respond to the sync check as unreliably as real public peers do.
+/// The column `peer` has `all`, or a name such as `PUBLIC_1`.
+/// The habits are `delay`, `requests a second`, `retry after`, `outage`, `kept blocks`, `forbidden`, `disabled`, `final block` and `user agent`.
+/// A later table replaces an earlier one.
+/// The nodes of the scenario still receive their blocks directly.
+///
+/// ```gherkin
+/// Given a local public chain of 3 nodes with 20 blocks
+/// And the public peers are rough:
+///   | peer     | habit             | value  |
+///   | all      | delay             | 300 ms |
+///   | PUBLIC_1 | requests a second | 5      |
+/// And a cluster of 1 node
+/// Then I wait for all nodes to be synced to the chain
+/// ```
 #[given(expr = "the public peers are rough:")]
 async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let public = world.public_chain.as_ref().map(|public| public.cluster());
@@ -132,7 +164,14 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Sets the time without a new block after which a public peer may count as [stale](../how-to/sync-check.md#stale-peers), as `--stall-after` does.
+/// Sets how long a public peer may go without a new block before it can count as [stale](../how-to/sync-check.md#stale-peers), as `--stall-after` does.
+///
+/// ```gherkin
+/// Given a local public chain of 3 nodes with 20 blocks
+/// And public peers stall without a new block for 2 minutes
+/// And a cluster of 1 node
+/// Then I wait for all nodes to be synced to the chain
+/// ```
 #[given(expr = "public peers stall without a new block for {duration}")]
 fn peers_stall(world: &mut TrellisWorld, after: Within) {
     world.extension_mut::<PublicPeers>().stall_after = Some(*after);
@@ -202,13 +241,27 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     )))
 }
 
-/// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers, give or take two blocks. Fails at once if a node is on another network. Never passes while too few peers are reachable.
+/// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers, give or take two blocks.
+/// The step fails at once if a node is on another network.
+/// It cannot pass while too few peers are reachable.
+///
+/// ```gherkin
+/// Given a local public chain of 3 nodes with 20 blocks
+/// And a cluster of 1 node
+/// Then I wait for all nodes to be synced to the chain
+/// ```
 #[then(expr = "I wait for all nodes to be synced to the chain")]
 async fn synced(world: &mut TrellisWorld) -> Verdict {
     await_synced(world, SYNCED_WITHIN).await
 }
 
-/// The same with this deadline.
+/// Waits up to the given time until all running nodes are synced to the public peers.
+///
+/// ```gherkin
+/// Given a local public chain of 3 nodes with 20 blocks
+/// And a cluster of 1 node
+/// Then I wait for all nodes to be synced to the chain in 20 minutes
+/// ```
 #[then(expr = "I wait for all nodes to be synced to the chain in {duration}")]
 async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_synced(world, *within).await

@@ -1,4 +1,4 @@
-//! Transactions: phrases that build, sign and submit transactions of the scenario's wallets.
+//! Transactions: These steps build, sign and submit transactions from the wallets of the scenario.
 
 mod fees;
 mod funding;
@@ -50,9 +50,6 @@ fn submits_invalid(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok([builds(step, 0, &[])?, vec![submits]].concat())
 }
 
-/// An example of the table of [`node_names`].
-pub(super) const NODE_NAMES: &str = "| node_name |\n| NODE_1    |";
-
 declare! {
     Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
     "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}" => effects(|step| {
@@ -77,8 +74,7 @@ declare! {
             let nodes = node_names(step)?;
             let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
             Ok([recalls(step)?, nodes.into_iter().map(submits).collect()].concat())
-        })
-        .example(NODE_NAMES),
+        }),
     "I submit invalid transfer transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
     "I try to submit invalid transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
 }
@@ -89,7 +85,12 @@ pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
     rows.iter().map(|[node]| cell("node_name", node)).collect()
 }
 
-/// Submits this many payments of this value each, one after the other. A payment waits for change of earlier ones, for at most 60 seconds or 14 block times.
+/// Submits this many payments, one after the other.
+/// If a payment needs the change of an earlier one, it waits for up to 60 seconds or 14 block times.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// ```
 #[when(
     expr = "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -108,7 +109,11 @@ async fn send(
     Ok(())
 }
 
-/// Submits one transaction that pays this many outputs of this value each.
+/// Submits one transaction that pays several outputs of the same value to a wallet.
+///
+/// ```gherkin
+/// When I send one transaction with 5 outputs of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// ```
 #[when(
     expr = "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -123,14 +128,23 @@ async fn send_outputs(
     pay(world, &from, &vec![(to.owner, value); outputs]).await
 }
 
-/// Submits one transaction by which a wallet pays itself this many outputs of this value each.
+/// Submits one transaction in which a wallet pays several outputs of the same value to itself.
+///
+/// ```gherkin
+/// When I do a coin split for "ALICE" of 5 UTXOs valued at 100 LGO tokens each
+/// ```
 #[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
 async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
     let wallet = wallet(world, &name).await?;
     split_coins(world, &wallet, outputs, value).await
 }
 
-/// Submits this many coin splits for every named wallet, each of this many outputs of this value each.
+/// Submits this many coin splits for every user wallet.
+/// In each split, the wallet pays the given outputs to itself.
+///
+/// ```gherkin
+/// When I perform 2 coin split transactions for each user wallet with 5 outputs of 100 LGO each
+/// ```
 #[when(
     expr = "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each"
 )]
@@ -149,7 +163,13 @@ async fn split_all(
     Ok(())
 }
 
-/// Writes this many KiB into the chain. The wallet pays for it, or the account that pays fees. Later steps call the transaction by this name, with which the written bytes begin.
+/// Submits a transaction that writes this much data into the chain.
+/// The wallet pays for it, unless there is a sponsored fee account.
+/// Later steps refer to the transaction by the given name, and the data begins with that name.
+///
+/// ```gherkin
+/// When I submit inscription transaction "NOTE" of 1 KiB from wallet "ALICE"
+/// ```
 #[when(expr = "I submit inscription transaction {string} of {int} KiB from wallet {string}")]
 async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: String) -> StepResult {
     let wallet = wallet(world, &from).await?;
@@ -159,7 +179,11 @@ async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: Str
     submit(world, &wallet, &built, &alias).await
 }
 
-/// Submits a payment, which later steps call by this name.
+/// Submits a payment, and gives it a name for later steps.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// ```
 #[when(
     expr = "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
 )]
@@ -174,7 +198,12 @@ async fn submit_named(
     submit(world, &wallet, &built, &alias).await
 }
 
-/// Builds and signs a payment, which later steps call by this name, and does not submit it. Other transactions of the scenario do not spend the same outputs.
+/// Builds and signs a payment without submitting it, and gives it a name for later steps.
+/// Other transactions of the scenario will not spend the same outputs.
+///
+/// ```gherkin
+/// When I prepare transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// ```
 #[when(
     expr = "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
 )]
@@ -188,7 +217,16 @@ async fn prepare(
     prepared(world, alias, value, from, &to).await.map(drop)
 }
 
-/// Submits the same signed bytes to each node in a table with the column `node_name`. Fails if a node does not accept them.
+/// Submits the same signed transaction to each node in the table.
+/// The step fails if a node does not accept it.
+///
+/// ```gherkin
+/// When I prepare transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// And I submit prepared transaction "TX_1" to nodes:
+///   | node_name |
+///   | NODE_1    |
+///   | NODE_2    |
+/// ```
 #[when(expr = "I submit prepared transaction {string} to nodes:")]
 async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
     let nodes = node_names(step).map_err(StepError::mistake)?;
@@ -205,7 +243,13 @@ async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -
     Ok(())
 }
 
-/// Submits an invalid payment to the node: it is signed with the wrong key. The node may refuse it, or accept and drop it; the journal notes which. Fails if the node does not answer.
+/// Submits a payment that is signed with the wrong key.
+/// The node may refuse it, or accept it and drop it later, and the event log notes the response.
+/// The step fails if the node does not respond.
+///
+/// ```gherkin
+/// When I submit invalid transfer transaction "FORGED" to NODE_1
+/// ```
 #[when(expr = "I submit invalid transfer transaction {string} to {node}")]
 async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -216,7 +260,12 @@ async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) 
     }
 }
 
-/// As `I submit invalid transfer transaction {string} to {node}`, but a node that does not answer does not fail the step. A transaction that has this name already is submitted again.
+/// Submits a payment that is signed with the wrong key, and passes even if the node does not respond.
+/// If a transaction already has this name, that transaction is submitted again instead.
+///
+/// ```gherkin
+/// When I try to submit invalid transaction "FORGED" to NODE_1
+/// ```
 #[when(expr = "I try to submit invalid transaction {string} to {node}")]
 async fn try_submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

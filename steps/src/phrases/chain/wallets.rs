@@ -1,4 +1,9 @@
-//! Wallets: phrases about balances and outputs, on the chain that a majority of the nodes has.
+//! Wallets: These steps check balances and unspent outputs.
+//! Trellis reads a wallet from the *majority chain*, which is the chain that a majority of the nodes has.
+//! If you have defined groups of nodes, only the group of the wallet's node counts.
+//!
+//! A *user wallet* is a wallet that the scenario has named, and a *funding wallet* belongs to a node.
+//! `LGO` stands for the unit of value on any chain.
 
 use std::{fmt, slice, str::FromStr, time::Duration};
 
@@ -90,7 +95,12 @@ impl fmt::Display for OutputState {
     }
 }
 
-/// Waits until the wallet has this many outputs on the chain that a majority of its node's group has. Outputs that a pending transaction spends still count.
+/// Waits until the wallet has this many outputs on the majority chain.
+/// Outputs that a pending transaction spends still count.
+///
+/// ```gherkin
+/// Then wallet "ALICE" has exactly 10 outputs in 30 seconds
+/// ```
 #[then(expr = "wallet {string} has {amount} outputs in {duration}")]
 async fn has_outputs(
     world: &mut TrellisWorld,
@@ -103,7 +113,12 @@ async fn has_outputs(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until the outputs of the wallet are worth this much, on the chain that a majority of its node's group has.
+/// Waits until the wallet has this balance on the majority chain.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then wallet "BOB" has 10300 or more LGO in 60 seconds
+/// ```
 #[then(expr = "wallet {string} has {amount} LGO in {duration}")]
 async fn has_value(
     world: &mut TrellisWorld,
@@ -116,7 +131,12 @@ async fn has_value(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until both hold at the same block: this many outputs, and this total value.
+/// Waits until the wallet has both this many outputs and this balance, at the same block.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then wallet "BOB" has 13 or more outputs and 10300 or more LGO in 60 seconds
+/// ```
 #[then(expr = "wallet {string} has {amount} outputs and {amount} LGO in {duration}")]
 async fn has_both(
     world: &mut TrellisWorld,
@@ -132,7 +152,11 @@ async fn has_both(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until both hold at the same block: exactly this many outputs, and exactly this total value.
+/// Waits until the wallet has exactly this many outputs and exactly this balance, at the same block.
+///
+/// ```gherkin
+/// Then wallet "ALICE" has exactly 10 outputs and 10000 LGO in 30 seconds
+/// ```
 #[then(expr = "wallet {string} has exactly {int} outputs and {int} LGO in {duration}")]
 async fn has_exactly(
     world: &mut TrellisWorld,
@@ -145,7 +169,14 @@ async fn has_exactly(
     has_both(world, name, outputs, value, within).await
 }
 
-/// Waits until this many outputs of the wallet are encumbered: spent by a prepared or submitted transaction that is in no block of the majority's chain. If a node has chosen among several outputs, the number is unknown until that block.
+/// Waits until this many outputs of the wallet are encumbered.
+/// An output is encumbered while a prepared or submitted transaction spends it, but is not yet in a block of the majority chain.
+/// If a node has chosen the outputs to spend from among several, their number is unknown until the transaction is in a block.
+///
+/// ```gherkin
+/// When I prepare transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// Then wallet "ALICE" has 1 or more encumbered outputs in 10 seconds
+/// ```
 #[then(expr = "wallet {string} has {amount} encumbered outputs in {duration}")]
 async fn has_encumbered(
     world: &mut TrellisWorld,
@@ -162,13 +193,25 @@ async fn has_encumbered(
     await_wallet(world, &name, &goal, *within, &holds).await
 }
 
-/// Waits until every submitted transaction of the wallet is in a block that is final for all running nodes of its node's group, or of the cluster without groups.
+/// Waits until every submitted transaction of the wallet is in a block that is final on all running nodes.
+/// If you have defined groups, only the group of the wallet's node counts.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then wallet "ALICE" has all submitted transactions finalized in 2 minutes
+/// ```
 #[then(expr = "wallet {string} has all submitted transactions finalized in {duration}")]
 async fn all_finalized(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "finalized", within, is_final).await
 }
 
-/// The same. With the dialect `logos-qa`, they only have to be included.
+/// Waits until every submitted transaction of the wallet is final, as with `finalized`.
+/// With the dialect `logos-qa`, the transactions only have to be included in a block.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then wallet "ALICE" has all submitted transactions settled in 2 minutes
+/// ```
 #[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
 async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "settled", within, settled(world)).await
@@ -186,7 +229,12 @@ fn is_final(inclusion: &Inclusion) -> bool {
     matches!(inclusion, Inclusion::Finalised { .. })
 }
 
-/// Waits until every submitted transaction of the wallet is in a block of the chain that a majority of its node's group has.
+/// Waits until every submitted transaction of the wallet is in a block of the majority chain.
+///
+/// ```gherkin
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then wallet "ALICE" has all submitted transactions included in 60 seconds
+/// ```
 #[then(expr = "wallet {string} has all submitted transactions included in {duration}")]
 async fn all_included(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "included", within, Inclusion::is_included).await
@@ -205,7 +253,12 @@ async fn await_transactions(
     world.passed(reached.await?)
 }
 
-/// Waits until every named wallet has at least this many outputs, all at the same time: `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
+/// Waits until all user wallets have at least this many outputs in the given state, at the same time.
+/// The state is `on-chain`, `encumbered` (spent by a pending transaction) or `available` (not spent).
+///
+/// ```gherkin
+/// Then I verify each wallet has minimum 5 outputs "available" in 30 seconds
+/// ```
 #[then(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
 async fn each_has(
     world: &mut TrellisWorld,
@@ -219,7 +272,11 @@ async fn each_has(
     await_wallets(world, &goal, *within, &wallets, &holds).await
 }
 
-/// Prints and records the balances of all wallets, including those of nodes.
+/// Prints and records the balances of all wallets, including the funding wallets of the nodes.
+///
+/// ```gherkin
+/// When I log wallet balances for all wallets
+/// ```
 #[when(expr = "I log wallet balances for all wallets")]
 async fn log_balances(world: &mut TrellisWorld) -> StepResult {
     log_wallets(world, &Wallets::All.open(world).await?).await
@@ -233,7 +290,22 @@ pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) ->
     Ok(())
 }
 
-/// Fails unless the account that pays fees has spent exactly the fees of all submitted transactions. Waits for at most 60 seconds or 14 block times until they are included, and for 10 seconds while its balance is unknown.
+/// Asserts that the sponsored fee account has spent exactly the fees of all submitted transactions.
+/// The step waits up to 60 seconds or 14 block times for the transactions to be included.
+/// It gives up if the balance of the account is unknown for 10 seconds.
+///
+/// ```gherkin
+/// Given we have a sponsored genesis fee account with 10 tokens of 10000 value each
+/// And the genesis block has the following wallet resources:
+///   | account_index | token_count | token_amount |
+///   | 1             | 10          | 1000         |
+/// And I start nodes with wallet resources:
+///   | node_name | account_index | wallet_name | connected_to |
+///   | NODE_1    | 1             | ALICE       |              |
+///   | NODE_2    | 2             | BOB         | NODE_1       |
+/// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
+/// Then tracked wallet fees equal sponsored fee account spent fees
+/// ```
 #[then(expr = "tracked wallet fees equal sponsored fee account spent fees")]
 async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let chain = world.chain()?;

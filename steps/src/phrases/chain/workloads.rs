@@ -1,4 +1,4 @@
-//! Workloads: phrases that send transactions for a longer time.
+//! Workloads: These steps send many transactions, in cycles.
 
 use std::time::Duration;
 
@@ -32,7 +32,13 @@ declare! {
     "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
 }
 
-/// Every cycle, each named wallet splits its coins into this many outputs of this value each, and then sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final, or included with the dialect `logos-qa`. The deadline for the whole step is 10 minutes, or longer on a slow chain.
+/// Runs cycles in which each user wallet first splits its coins, and then sends payments to the next wallet.
+/// The step then waits until all submitted transactions are final or, with the dialect `logos-qa`, included in a block.
+/// The timeout for the whole step is 10 minutes, or longer on a slow chain.
+///
+/// ```gherkin
+/// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles
+/// ```
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
 )]
@@ -47,7 +53,12 @@ async fn continuous(
     continuous_with_headroom(world, outputs, output_value, transactions, value, cycles, 0).await
 }
 
-/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+/// Runs cycles of coin splits and payments, with fees that are high enough for this many epochs of rising prices.
+/// The headroom may be at most 255 epochs, and has no effect on a chain with fixed fees.
+///
+/// ```gherkin
+/// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles with 2 epochs headroom
+/// ```
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom"
 )]
@@ -68,7 +79,11 @@ async fn continuous_with_headroom(
     perform(world, Wallets::User, cycle, cycles, None).await
 }
 
-/// As the phrase without a timeout, within this many seconds.
+/// Runs cycles of coin splits and payments, with this timeout for the whole step.
+///
+/// ```gherkin
+/// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles and timeout of 300 seconds
+/// ```
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds"
 )]
@@ -94,7 +109,11 @@ async fn continuous_within(
     .await
 }
 
-/// With both a timeout and headroom for fees.
+/// Runs cycles of coin splits and payments, with both a timeout for the whole step and headroom for rising fees.
+///
+/// ```gherkin
+/// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles and timeout of 300 seconds with 2 epochs headroom
+/// ```
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom"
 )]
@@ -118,7 +137,13 @@ async fn continuous_within_with_headroom(
     perform(world, Wallets::User, cycle, cycles, Some(within)).await
 }
 
-/// Every cycle, each named wallet sends this many transactions of this value each to the next wallet. Waits until all submitted transactions are final, or included with the dialect `logos-qa`. The deadline for the whole step is 10 minutes, or longer on a slow chain.
+/// Runs cycles in which each user wallet sends payments to the next wallet.
+/// The step then waits until all submitted transactions are final or, with the dialect `logos-qa`, included in a block.
+/// The timeout for the whole step is 10 minutes, or longer on a slow chain.
+///
+/// ```gherkin
+/// When I perform 3 stress continuous cycles with 5 transactions of 10 LGO to the next user wallet
+/// ```
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
 )]
@@ -131,7 +156,12 @@ async fn stress(
     stress_with_headroom(world, cycles, transactions, value, 0).await
 }
 
-/// The same with fees that suffice for this many epochs of rising prices, at most 255. It has no effect with fixed fees.
+/// Runs cycles of payments to the next wallet, with fees that are high enough for this many epochs of rising prices.
+/// The headroom may be at most 255 epochs, and has no effect on a chain with fixed fees.
+///
+/// ```gherkin
+/// When I perform 3 stress continuous cycles with 5 transactions of 10 LGO to the next user wallet with 2 epochs headroom
+/// ```
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom"
 )]

@@ -1,4 +1,5 @@
-//! Kinds: phrases that start nodes of a kind, and that upgrade nodes to another one.
+//! Kinds: An application file can define several *kinds* of nodes, such as a primary and a standby, or an old and a new version.
+//! These steps start nodes of a kind, and upgrade nodes to another kind.
 
 use std::{fmt, slice, str::FromStr};
 
@@ -46,12 +47,12 @@ fn kind_at(step: &StepArguments, position: usize) -> Result<KindName, String> {
     step.get(position).map(|KindRef(kind)| kind)
 }
 
-/// A kind of the application file, with or without quotes: `sentinel`, `"new"`.
+/// A kind of node from the application file, with or without quotes, such as `sentinel` or `"new"`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(name = "node_kind", regex = "\"[^\"]*\"|[a-z][a-z0-9_-]*")]
 pub(crate) struct KindRef(pub(crate) KindName);
 
-/// Numbers of nodes with their kinds: `3 old`, `2 data and 3 sentinel`, `1 a, 2 b and 3 c`.
+/// How many nodes of each kind, such as `3 old` or `2 api, 1 worker and 1 proxy`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "node_kinds",
@@ -81,7 +82,13 @@ impl FromStr for KindList {
     }
 }
 
-/// Like `a cluster of {count} nodes`, with the kinds of the application file. The nodes are `NODE_1`, `NODE_2` and so on, in this order. For example `a cluster of 2 data and 3 sentinel nodes`.
+/// Starts a cluster with nodes of several kinds, and waits until they are ready.
+/// The nodes are named `NODE_1`, `NODE_2` and so on, in the order of the step.
+/// In all other respects, it works like `a cluster of {count} nodes`.
+///
+/// ```gherkin
+/// Given a cluster of 2 data and 3 sentinel nodes
+/// ```
 #[given(expr = "a cluster of {node_kinds} node(s)")]
 async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
     world.replace_cluster().await?;
@@ -92,7 +99,13 @@ async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
     world.boot(names).await
 }
 
-/// Like `I start {node}`, as this kind. A stopped node keeps its data and addresses.
+/// Starts a new or stopped node as this kind, and waits until it is ready.
+/// A stopped node keeps its data and addresses.
+///
+/// ```gherkin
+/// Given a cluster of 1 primary node
+/// When I start NODE_2 as standby
+/// ```
 #[when(expr = "I start {node} as {node_kind}")]
 async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
     let name = match node.name() {
@@ -118,21 +131,40 @@ async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> Ste
     await_online(world, &name).await
 }
 
-/// Like `I restart {node}`, with the program, image, arguments, files and `setup` of this kind. The node keeps its data and addresses, so the kind must have the same ports and no other `init`. An upgrade that changes nothing is refused. For example `I restart NODE_1 as "new"`.
+/// Upgrades a node by restarting it with the program, image, arguments, files and `setup` of this kind.
+/// The node keeps its data and addresses, so the new kind must have the same ports and must not have a different `init`.
+/// Trellis refuses an upgrade that would change nothing.
+///
+/// ```gherkin
+/// Given a cluster of 3 old nodes
+/// When I restart NODE_1 as "new"
+/// ```
 #[when(expr = "I restart {node} as {node_kind}")]
 async fn restart_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
     let name = world.resolve(&node).await?;
     upgrade(world, &[name], &kind.0).await
 }
 
-/// A rolling upgrade: restarts the managed nodes as this kind, in the order of their names. Each must be ready before the next one is stopped.
+/// Performs a rolling upgrade, which restarts the managed nodes as this kind in the order of their names.
+/// Each node must be ready before the next one is stopped.
+///
+/// ```gherkin
+/// Given a cluster of 3 old nodes
+/// When I restart all nodes one after the other as "new"
+/// ```
 #[when(expr = "I restart all nodes one after the other as {node_kind}")]
 async fn upgrade_all(world: &mut TrellisWorld, kind: KindRef) -> StepResult {
     let nodes = member_nodes(world.cluster()?, |_| true);
     upgrade(world, &nodes, &kind.0).await
 }
 
-/// The same for the nodes of one kind. Fails if there is none.
+/// Performs a rolling upgrade of only the nodes of one kind.
+/// The step fails if there is no such node.
+///
+/// ```gherkin
+/// Given a cluster of 2 api and 1 proxy nodes
+/// When I restart all api nodes one after the other as "upgraded"
+/// ```
 #[when(expr = "I restart all {node_kind} nodes one after the other as {node_kind}")]
 async fn upgrade_kind(world: &mut TrellisWorld, from: KindRef, to: KindRef) -> StepResult {
     let nodes = world.nodes_of_kind(&from.0)?;

@@ -1,4 +1,5 @@
-//! Clocks: phrases that [set the wall clock](../how-to/disks-and-clocks.md#clocks) of a local node. Monotonic clocks and the clock of this machine stay true.
+//! Clocks: These steps [set the wall clock](../how-to/disks-and-clocks.md#clocks) of a local node.
+//! They do not change monotonic clocks, or the clock of your machine.
 
 use std::time::Duration;
 
@@ -42,19 +43,38 @@ fn offset(offset: Within) -> Result<Duration, String> {
     Ok(*offset)
 }
 
-/// The wall clock of the node jumps to the true time plus this offset, and keeps it across restarts. The scenario fails if the node does not read the clock before the correction or the end.
+/// Sets the node's wall clock to the true time plus this offset.
+/// The node keeps the offset across restarts.
+/// The scenario fails if the node does not read its clock before the clock is corrected or the scenario ends.
+///
+/// ```gherkin
+/// When the clock of NODE_1 is 5 minutes ahead
+/// ```
 #[when(expr = "the clock of {node} is {duration} ahead")]
 async fn ahead(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
     set(world, &node, by, CallFault::clock_ahead).await
 }
 
-/// The same with the true time minus this offset.
+/// Sets the node's wall clock to the true time minus this offset.
+/// The node keeps the offset across restarts.
+/// The scenario fails if the node does not read its clock before the clock is corrected or the scenario ends.
+///
+/// ```gherkin
+/// When the clock of NODE_1 is 30 seconds behind
+/// ```
 #[when(expr = "the clock of {node} is {duration} behind")]
 async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
     set(world, &node, by, CallFault::clock_behind).await
 }
 
-/// The clock jumps to the true time. If the node has not read the wrong one yet, it gets 10 seconds for that.
+/// Sets the node's wall clock back to the true time.
+/// If the node has not read the wrong time yet, it first gets 10 seconds to do so.
+///
+/// ```gherkin
+/// When the clock of NODE_1 is 5 minutes ahead
+/// And the cluster runs for 5 seconds
+/// And I correct the clock of NODE_1
+/// ```
 #[when(expr = "I correct the clock of {node}")]
 async fn correct(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -1,4 +1,5 @@
-//! Crash points: phrases that [crash a node at one of its file calls](../how-to/crash-points.md), at a line of its log, or when it becomes the leader. After a crash the node is stopped, as after `I kill`.
+//! Crash points: These steps [crash a node at a chosen moment](../how-to/crash-points.md): at a file operation, at a line of its log, or when it becomes the leader.
+//! After a crash the node is stopped, as after `I kill`.
 
 use std::{str::FromStr, sync::LazyLock, time::Duration};
 
@@ -28,7 +29,8 @@ const ARMING: Companion = Companion(&[".. will be killed before ..", ".. will lo
 
 parameter!(Ending, Point);
 
-/// How a node crashes: `is killed`, `loses power`, `loses power with torn writes` or `loses power with reordered writes`. After `will` and `is started and`, the verb has the form that fits.
+/// How a node crashes: `is killed`, `loses power`, `loses power with torn writes` or `loses power with reordered writes`.
+/// Adapt the verb to the sentence, as in `will be killed`, `will lose power` and `is started and killed`.
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(
     name = "crash",
@@ -36,7 +38,10 @@ parameter!(Ending, Point);
 )]
 pub(crate) struct Ending(Option<Outcome>);
 
-/// A file call: `before it next renames "*.tmp"`, `after it syncs "*.wal" for the 3rd time within 1 minute`. The calls are `creates`, `writes`, `syncs`, `resizes`, `renames` and `deletes`. Without `within`, the node has 30 seconds to get there.
+/// A moment before or after a file operation, such as `before it next renames "*.tmp"`.
+/// The operations are `creates`, `writes`, `syncs`, `resizes`, `renames` and `deletes`.
+/// You can also count operations and set a timeout, as in `after it syncs "*.wal" for the 3rd time within 1 minute`.
+/// Without `within`, the node has 30 seconds to get there.
 #[derive(Debug, Clone, Parameter)]
 #[param(
     name = "point",
@@ -66,14 +71,21 @@ declare! {
         step.get::<Point>(1).and(step.does(Operation::DisturbSyncs, 0))
     }),
     "{node} {crash} when it next logs {string}" => effects(at_line),
-    "{node} {crash} when it next logs {string} within {duration}" => effects(at_line).variant(),
+    "{node} {crash} when it next logs {string} within {duration}" => effects(at_line),
     "the next new leader {crash}" => needs_kv(&[KvFeature::Leader]).effects(of_leader),
-    "the next new leader {crash} within {duration}" => needs_kv(&[KvFeature::Leader]).effects(of_leader).variant(),
+    "the next new leader {crash} within {duration}" => needs_kv(&[KvFeature::Leader]).effects(of_leader),
     "I list the file calls of {node}" => effects(|step| step.does(Operation::TraceFiles, 0)).passive(),
     "I list the file calls of all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
 }
 
-/// Waits until a thread of the node is at that call, and ends the node there. Shows the real path. If the point is not reached, the step fails and lists the calls that it saw.
+/// Waits until the node reaches a file operation, and crashes it there.
+/// Trellis shows the path of the file that matched.
+/// If the node does not reach that point, the step fails and lists the operations that it saw.
+///
+/// ```gherkin
+/// When I keep writing
+/// And NODE_1 loses power before it next syncs "*.wal"
+/// ```
 #[when(expr = "{node} {crash} {point}")]
 async fn crash(
     world: &mut TrellisWorld,
@@ -85,7 +97,14 @@ async fn crash(
     inject(world, fault, &point).await
 }
 
-/// The same after a stall, in which that call and all later ones in its data folder wait while its sockets work. This finds an answer that is sent before it is stored.
+/// Stalls the disk of the node at a file operation, and then crashes the node.
+/// During the stall, that operation and all later ones in the data folder wait, while the node's sockets keep working.
+/// This finds nodes that acknowledge a write before they have stored it.
+///
+/// ```gherkin
+/// When I keep writing
+/// And NODE_1 stalls for 1 second and is killed before it next writes "*.wal"
+/// ```
 #[when(expr = "{node} stalls for {duration} and {crash} {point}")]
 async fn stall_and_crash(
     world: &mut TrellisWorld,
@@ -99,7 +118,12 @@ async fn stall_and_crash(
     inject(world, fault.after_stall(time), &point).await
 }
 
-/// Starts a stopped node with the point armed, for a crash during its recovery.
+/// Starts a stopped node, and crashes it at a file operation during its recovery.
+///
+/// ```gherkin
+/// When I kill NODE_1
+/// And NODE_1 is started and killed before it next renames "*.tmp"
+/// ```
 #[when(expr = "{node} is started and {crash} {point}")]
 async fn start_and_crash(
     world: &mut TrellisWorld,
@@ -111,14 +135,26 @@ async fn start_and_crash(
     inject(world, fault.at_start(), &point).await
 }
 
-/// Only arms the point, for a call that a later step causes. The scenario fails if it is never reached.
+/// Sets a crash point without waiting for it, so that a later step can cause the file operation.
+/// The scenario fails if the node never reaches the point.
+///
+/// ```gherkin
+/// When NODE_1 will be killed after it next writes "*.wal"
+/// And I write 20 keys
+/// ```
 #[when(expr = "{node} will {crash} {point}")]
 async fn arm(world: &mut TrellisWorld, node: NodeRef, ending: Ending, point: Point) -> StepResult {
     let fault = aimed(world, &node, ending, &point).await?;
     Ok(world.interruptible(fault.arm(world.cluster()?)).await??)
 }
 
-/// Waits for that crash.
+/// Waits until the node has crashed at the point that an earlier step set with `will`.
+///
+/// ```gherkin
+/// When NODE_1 will be killed after it next writes "*.wal"
+/// And I write 20 keys
+/// And the crash point of NODE_1 is reached within 10 seconds
+/// ```
 #[when(expr = "the crash point of {node} is reached within {duration}")]
 async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -126,7 +162,13 @@ async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ste
     Ok(world.interruptible(reached).await??)
 }
 
-/// Only the thread of that call waits, and then goes on. This widens a race between threads.
+/// Delays the one thread that reaches a file operation, and then lets it continue.
+/// The other threads keep running, which makes a race between threads more likely.
+///
+/// ```gherkin
+/// When I keep writing
+/// And NODE_1 is held for 2 seconds before it next renames "*.tmp"
+/// ```
 #[when(expr = "{node} is held for {duration} {point}")]
 async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Point) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
@@ -134,14 +176,24 @@ async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Poin
     inject(world, fault, &point).await
 }
 
-/// As `the disk of {node} fails to sync`, from that call on.
+/// Makes the syncs of the node fail from this file operation on, in the same way as `the disk of {node} fails to sync`.
+///
+/// ```gherkin
+/// When I keep writing
+/// And the disk of NODE_1 fails before it next syncs "*.wal"
+/// ```
 #[when(expr = "the disk of {node} fails {point}")]
 async fn fail(world: &mut TrellisWorld, node: NodeRef, point: Point) -> StepResult {
     let fault = AimedFault::failing_disk(world.resolve(&node).await?, point.0.clone());
     inject(world, fault, &point).await
 }
 
-/// Waits for 30 seconds for a new line with this text. The log is read ten times a second, so the node runs on for a moment.
+/// Waits up to 30 seconds for a new log line with this text, and then crashes the node.
+/// Trellis reads the log ten times a second, so the node keeps running for a moment after the line.
+///
+/// ```gherkin
+/// When NODE_1 is killed when it next logs "saving snapshot"
+/// ```
 #[when(expr = "{node} {crash} when it next logs {string}")]
 async fn crash_at_line(
     world: &mut TrellisWorld,
@@ -152,7 +204,11 @@ async fn crash_at_line(
     crash_at_line_within(world, node, ending, text, Within::of(AimedFault::WITHIN)).await
 }
 
-/// The same with another time limit.
+/// Waits up to the given time for a new log line with this text, and then crashes the node.
+///
+/// ```gherkin
+/// When NODE_1 is killed when it next logs "saving snapshot" within 2 minutes
+/// ```
 #[when(expr = "{node} {crash} when it next logs {string} within {duration}")]
 async fn crash_at_line_within(
     world: &mut TrellisWorld,
@@ -177,13 +233,24 @@ async fn crash_at_line_within(
     crash_now(world, &name, ending).await
 }
 
-/// Waits for 30 seconds until the nodes agree on another leader than the last one that was seen. They are polled ten times a second, so it leads for a moment.
+/// Waits up to 30 seconds until the nodes agree on a different leader than the last one that Trellis saw, and crashes it.
+/// Trellis polls the nodes ten times a second, so the new leader is in charge for a moment.
+///
+/// ```gherkin
+/// When I kill the leader
+/// And the next new leader is killed
+/// ```
 #[when(expr = "the next new leader {crash}")]
 async fn crash_leader(world: &mut TrellisWorld, ending: Ending) -> StepResult {
     crash_leader_within(world, ending, Within::of(AimedFault::WITHIN)).await
 }
 
-/// The same with another time limit.
+/// Waits up to the given time until the nodes agree on a different leader, and crashes it.
+///
+/// ```gherkin
+/// When I kill the leader
+/// And the next new leader loses power within 2 minutes
+/// ```
 #[when(expr = "the next new leader {crash} within {duration}")]
 async fn crash_leader_within(
     world: &mut TrellisWorld,
@@ -203,14 +270,25 @@ async fn crash_leader_within(
     crash_now(world, &leader, ending).await
 }
 
-/// Shows its calls in the data folder since the last list or crash point, by the names that a point can have.
+/// Prints the node's operations in its data folder since the last list or crash point.
+/// Use the list to choose a crash point, since it has the names that `{point}` accepts.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// And I list the file calls of NODE_1
+/// ```
 #[when(expr = "I list the file calls of {node}")]
 async fn list(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     Ok(world.cluster()?.list_file_calls(&name).await.map(drop)?)
 }
 
-/// The same for all managed nodes.
+/// Prints the file operations of each managed node since the last list or crash point.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// And I list the file calls of all nodes
+/// ```
 #[when(expr = "I list the file calls of all nodes")]
 async fn list_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;

@@ -1,4 +1,6 @@
-//! Damaged files: phrases that [corrupt or delete the data](../how-to/disks-and-clocks.md#damaged-files) of a local node that is down. A later step must start it. A pattern is a path in the data folder, in which `*` also matches `/`.
+//! Damaged files: These steps [corrupt or delete the data](../how-to/disks-and-clocks.md#damaged-files) of a local node.
+//! The node must be down, and a later step must start it again.
+//! A file pattern is a path in the data folder, in which `*` also matches `/`.
 
 use cucumber::{given, when};
 use trellis_bootstrap::{Damage, FilePattern};
@@ -34,13 +36,28 @@ fn bytes(count: Count) -> Result<u64, String> {
     }
 }
 
-/// Flips one bit in one of the matching files, and reports where. The seed chooses among the bytes that are not zero; without one, the step fails.
+/// Flips one bit in one of the matching files, and reports where.
+/// The seed of the run chooses among the bytes that are not zero.
+/// The step fails if there is no such byte.
+///
+/// ```gherkin
+/// When I stop NODE_1
+/// And I flip a bit in "*.wal" of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I flip a bit in {string} of {node}")]
 async fn flip(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::FlipBit(files)).await
 }
 
-/// Shortens the matching file that was changed last, as a torn write does. Zeros at its end do not count, and files with only zeros are left out.
+/// Shortens the matching file that was changed last, as a torn write does.
+/// Zeros at the end of the file do not count towards the bytes, and files that contain only zeros are skipped.
+///
+/// ```gherkin
+/// When I stop NODE_1
+/// And I cut 7 bytes off the newest "*.wal" of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I cut {count} byte(s) off the newest {string} of {node}")]
 async fn cut(
     world: &mut TrellisWorld,
@@ -52,19 +69,44 @@ async fn cut(
     damage(world, &node, Damage::Truncate(files, bytes)).await
 }
 
-/// Deletes the matching file that was changed last. Fails without one.
+/// Deletes the matching file that was changed last.
+/// The step fails if no file matches.
+///
+/// ```gherkin
+/// When I stop NODE_1
+/// And I delete the newest "*.snap" of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I delete the newest {string} of {node}")]
 async fn delete(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::DeleteNewest(files)).await
 }
 
-/// Empties its data folder, as a new disk would. Its next start runs `init` and writes its data files again. Fails if the folder has no files.
+/// Empties the node's data folder, as if its disk had been replaced.
+/// At the next start, Trellis runs `init` and writes the data files of the application again.
+/// The step fails if the folder has no files.
+///
+/// ```gherkin
+/// When I stop NODE_1
+/// And I wipe the data of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I wipe the data of {node}")]
 async fn wipe(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::Wipe).await
 }
 
-/// From now on, a start of a damaged node also passes if the node exits or does not become ready; it then stays down. It may also end or panic later. Claims about all running nodes leave it out.
+/// From now on, allows a node with damaged files to exit at its start, or never to become ready.
+/// The node then stays down, and the step that started it passes.
+/// A damaged node may also exit or panic later.
+/// Assertions about all running nodes leave it out.
+///
+/// ```gherkin
+/// When damaged nodes may refuse to start
+/// And I stop NODE_1
+/// And I flip a bit in "*.wal" of NODE_1
+/// And I start NODE_1
+/// ```
 #[given(expr = "damaged nodes may refuse to start")]
 fn may_refuse(world: &mut TrellisWorld) {
     world.attempt.journal.allow_refusals();

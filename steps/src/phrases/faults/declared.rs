@@ -1,4 +1,4 @@
-//! Declared faults: phrases for the faults that an application file [declares](../how-to/members-and-own-faults.md#your-own-faults), such as a compaction or a shard move.
+//! Declared faults: These steps inject [your own faults](../how-to/members-and-own-faults.md#your-own-faults), such as a compaction or a shard move, which the application file declares as `[faults.NAME]`.
 
 use cucumber::when;
 use trellis_domain::Operation;
@@ -16,7 +16,12 @@ declare! {
     "I heal {word} on {node}" => also(|step| Ok(OwnEffect::Heals(step.get(0)?))),
 }
 
-/// Sends `inject` of the table `[faults.NAME]` to the node, and waits until its `confirm` succeeds. With `heal`, the fault lasts until it is healed, and excuses that node meanwhile.
+/// Sends the `inject` request of a declared fault to the node, and waits until its `confirm` request succeeds.
+/// If the fault has a `heal` request, it lasts until you heal it, and excuses failures of that node in the meantime.
+///
+/// ```gherkin
+/// When I inject defragmentation on NODE_1
+/// ```
 #[when(expr = "I inject {word} on {node}")]
 async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let fault = DeclaredFault::of(name, world.resolve(&node).await?);
@@ -25,7 +30,14 @@ async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepRe
         .await??)
 }
 
-/// Sends its `heal`. Fails unless the fault was injected on this node.
+/// Sends the `heal` request of a declared fault to the node.
+/// The step fails unless the fault was injected on this node.
+///
+/// ```gherkin
+/// When I inject maintenance on NODE_1
+/// And the cluster runs for 5 seconds
+/// And I heal maintenance on NODE_1
+/// ```
 #[when(expr = "I heal {word} on {node}")]
 async fn heal(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let is_lasting = world.values()?.file().is_lasting_fault(&name);

@@ -1,4 +1,6 @@
-//! Disk faults: phrases that limit and fill the disk with the data folder of a local node. In a scenario with such a phrase, each node keeps its data in memory, where only it and snapshots see it. Before Linux 6.6, it cannot use `O_DIRECT` there.
+//! Disk faults: These steps limit and fill the disk that holds the data folder of a local node.
+//! In a scenario with such a step, each node keeps its data on a disk in memory, which only the node and snapshots can see.
+//! Before Linux 6.6, a node cannot use `O_DIRECT` on that disk.
 
 use cucumber::{given, when};
 use trellis_domain::Operation;
@@ -33,7 +35,15 @@ fn mebibytes(count: Count) -> Result<u32, String> {
     size.ok_or_else(|| format!("cannot make a disk of {count} MiB; expected 1 to {MEBIBYTES_MAX}"))
 }
 
-/// Sets the size of the node's disk, up to 4,096 MiB; writes beyond it fail with "No space left on device". Before the cluster, it applies from the node's first start. Later it fails if the node already has more data.
+/// Sets the size of the node's disk, up to 4,096 MiB.
+/// Writes beyond that size fail with "No space left on device".
+/// If you write this step before the cluster starts, the size applies from the node's first start.
+/// Later, the step fails if the node already has more data.
+///
+/// ```gherkin
+/// Given NODE_1 has a disk of 256 MiB
+/// And a cluster of 3 nodes
+/// ```
 #[given(expr = "{node} has a disk of {count} MiB")]
 async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepResult {
     let size = mebibytes(size).map_err(StepError::mistake)?;
@@ -46,14 +56,26 @@ async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepR
     Ok(world.cluster()?.limit_disk(&name, size).await?)
 }
 
-/// Takes all free space of the node's disk, and confirms that none is left. Files keep their content, and writes into space that they already have still succeed.
+/// Takes up all free space on the node's disk, and confirms that none is left.
+/// Files keep their content, and writes into space that a file already has still succeed.
+///
+/// ```gherkin
+/// When I fill the disk of NODE_1
+/// ```
 #[when(expr = "I fill the disk of {node}")]
 async fn fill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = FullDisk::of(world.resolve(&node).await?);
     Ok(fault.inject(world.cluster()?).await?)
 }
 
-/// Gives back the space that `I fill the disk of {node}` took. Fails if the disk was not filled.
+/// Frees the space that `I fill the disk of {node}` took.
+/// The step fails if the disk was not filled.
+///
+/// ```gherkin
+/// When I fill the disk of NODE_1
+/// And the cluster runs for 5 seconds
+/// And I make room on the disk of NODE_1
+/// ```
 #[when(expr = "I make room on the disk of {node}")]
 async fn make_room(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = FullDisk::of(world.resolve(&node).await?);

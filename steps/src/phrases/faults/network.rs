@@ -1,4 +1,9 @@
-//! Network faults: phrases that cut, delay and limit the links between managed nodes. Only the nodes of a scenario with such a phrase get [a network of their own](../how-to/network-faults.md). The harness still reaches every node, and nodes still reach external ones. Faults add up, and last until they are healed, also across restarts. A fault that has touched no packet when it ends fails the scenario.
+//! Network faults: These steps cut, delay and limit the links between managed nodes.
+//! If a scenario has such a step, its nodes get [a network of their own](../how-to/network-faults.md).
+//! Trellis can still reach every node, and the nodes can still reach external nodes.
+//!
+//! Faults add up, and last until they are healed, even across restarts.
+//! A fault that ends without having affected a packet has tested nothing, so it fails the scenario.
 
 mod groups;
 mod ports;
@@ -23,7 +28,8 @@ pub(crate) use self::groups::Groups;
 
 parameter!(RateText);
 
-/// A bandwidth: `10 Mbit/s`, `500 kbit/s`, `1.5 MB/s`, `64 KiB/s`. It counts whole IP packets.
+/// A bandwidth, such as `10 Mbit/s`, `500 kbit/s`, `1.5 MB/s` or `64 KiB/s`.
+/// It counts whole IP packets, including their headers.
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(name = "rate", regex = "\\d+(?:\\.\\d+)?\\s?[A-Za-z/]+")]
 pub(crate) struct RateText(Rate);
@@ -45,8 +51,7 @@ declare! {
     "I partition the network into:" =>
         counts_as(&[FAULT])
         .effects(partitions)
-        .also(|_| Ok(OwnEffect::Partitions))
-        .example("| NODE_1 | NODE_2 |\n| NODE_3 |        |"),
+        .also(|_| Ok(OwnEffect::Partitions)),
     "I cut the link from {node} to {node}" =>
         counts_as(&[FAULT, CUT]).effects(cuts),
     "the links of {node} have {duration} delay" =>
@@ -106,7 +111,13 @@ fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
     Ok(impairment)
 }
 
-/// Drops all packets between the node and all others, including those of `needs`. Connections are not closed; they time out. Later steps can call the node `the isolated node`, also after the network is healed.
+/// Drops all packets between the node and all other nodes, including dependencies.
+/// Connections are not closed, so they time out.
+/// Later steps can call the node `the isolated node`, even after the network is healed.
+///
+/// ```gherkin
+/// When I isolate NODE_1
+/// ```
 #[when(expr = "I isolate {node}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -115,7 +126,19 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Drops all packets between nodes that are not in the same row. The table has no header. A cell has nodes, separated by commas, or `the other nodes`, or is empty. A node in two rows is a bridge: it reaches both groups. Every managed node must be in a row; one that joins later is cut off. A node of `needs` reaches all groups unless the table names it.
+/// Splits the network into groups, one for each row of the table, and drops all packets between the groups.
+/// The table has no header.
+/// A cell lists nodes separated by commas, says `the other nodes`, or is empty.
+///
+/// Every managed node must be in a row, and a node that joins later is cut off.
+/// A node that is in two rows is a bridge, which reaches both groups.
+/// A dependency reaches all groups unless the table names it.
+///
+/// ```gherkin
+/// When I partition the network into:
+///   | NODE_1, NODE_2  |
+///   | the other nodes |
+/// ```
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
     disturb(world, partition_of(world, step).await?).await
@@ -131,7 +154,12 @@ async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFa
     Ok(written.partition(&names, &members))
 }
 
-/// Drops the packets from the first node to the second, and none in the other direction. TCP needs both directions, so its connections between the two stall.
+/// Drops the packets from the first node to the second, but not those in the other direction.
+/// TCP needs both directions, so TCP connections between the two nodes stall.
+///
+/// ```gherkin
+/// When I cut the link from NODE_1 to NODE_2
+/// ```
 #[when(expr = "I cut the link from {node} to {node}")]
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -139,14 +167,25 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult
     disturb(world, NetworkFault::Cut { from, to }).await
 }
 
-/// Holds back each packet to and from the node, so a round trip takes twice the delay longer. At most 60 seconds. It replaces an earlier delay of the same node.
+/// Delays each packet to and from the node, by at most 60 seconds.
+/// A round trip is therefore delayed twice.
+/// The step replaces an earlier delay of the same node.
+///
+/// ```gherkin
+/// When the links of NODE_1 have 50 ms delay
+/// ```
 #[when(expr = "the links of {node} have {duration} delay")]
 async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> StepResult {
     let impairment = delay(mean, Duration::ZERO).map_err(StepError::mistake)?;
     impair(world, &node, impairment).await
 }
 
-/// The same with a random delay that differs from the mean by at most the jitter. Packets keep their order.
+/// Delays each packet to and from the node by a random time, which differs from the given delay by at most the jitter.
+/// Packets keep their order.
+///
+/// ```gherkin
+/// When the links of NODE_1 have 50 ms delay with 20 ms jitter
+/// ```
 #[when(expr = "the links of {node} have {duration} delay with {duration} jitter")]
 async fn have_jitter(
     world: &mut TrellisWorld,
@@ -158,20 +197,40 @@ async fn have_jitter(
     impair(world, &node, impairment).await
 }
 
-/// Drops packets to and from the node at random. It replaces an earlier loss of the same node. The scenario fails if none was dropped.
+/// Drops this share of the packets to and from the node, at random.
+/// The step replaces an earlier packet loss of the same node.
+/// The scenario fails if no packet was dropped.
+///
+/// ```gherkin
+/// When the links of NODE_1 lose 5 % of packets
+/// ```
 #[when(expr = "the links of {node} lose {percent} of packets")]
 async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepResult {
     let loss = Loss::from_percent(share.0)?;
     impair(world, &node, Impairment::Loss(loss)).await
 }
 
-/// Limits the bandwidth of each link to and from the node. A link queues packets for 100 ms and drops further ones. It replaces an earlier limit of the same node. The scenario fails if no packet was held back for 1 ms.
+/// Limits the bandwidth of each link to and from the node.
+/// A link queues packets for up to 100 ms, and drops those that do not fit.
+/// The step replaces an earlier limit of the same node.
+/// The scenario fails if the limit never delayed a packet by at least 1 ms.
+///
+/// ```gherkin
+/// When the links of NODE_1 carry at most 1 Mbit/s
+/// ```
 #[when(expr = "the links of {node} carry at most {rate}")]
 async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepResult {
     impair(world, &node, Impairment::Rate(rate.0)).await
 }
 
-/// Ends the cut of this link in this direction, and no other fault. Fails without such a cut, or if it has touched no packet.
+/// Restores one direction of a link that was cut, and leaves all other faults in place.
+/// The step fails if there is no such cut, or if the cut has not affected any packet.
+///
+/// ```gherkin
+/// When I cut the link from NODE_1 to NODE_2
+/// And the cluster runs for 5 seconds
+/// And I heal the link from NODE_1 to NODE_2
+/// ```
 #[when(expr = "I heal the link from {node} to {node}")]
 async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -190,7 +249,15 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
     Ok(())
 }
 
-/// Ends all network faults at once. Fails if there is none, or if one has touched no packet and touches none within 2 more seconds. It does not wait for the nodes to reconnect.
+/// Ends all network faults at once, without waiting for the nodes to reconnect.
+/// The step fails if there is no fault.
+/// If a fault has not affected any packet yet, the step waits up to 2 seconds for one, and otherwise fails.
+///
+/// ```gherkin
+/// When I isolate NODE_1
+/// And the cluster runs for 5 seconds
+/// And I heal the network
+/// ```
 #[when(expr = "I heal the network")]
 async fn heal(world: &mut TrellisWorld) -> StepResult {
     let healed = world.cluster()?.heal_network();

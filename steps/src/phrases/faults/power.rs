@@ -1,4 +1,5 @@
-//! Power and syncs: phrases that [cut the power](../how-to/disks-and-clocks.md) of local nodes, and that make their syncs slow or fail. In a scenario with such a phrase, the nodes are traced.
+//! Power and syncs: These steps [cut the power](../how-to/disks-and-clocks.md) of local nodes, and make syncs such as `fsync` slow or fail.
+//! In a scenario with such a step, Trellis traces the system calls of the nodes.
 
 use std::{str::FromStr, time::Duration};
 
@@ -22,7 +23,10 @@ pub(super) const SYNC_FAULT: Companion = Companion(&[
 
 parameter!(Outcome);
 
-/// What a power loss spares, by the seed of the run: with `torn writes`, the unsynced writes up to a sector within one of them; with `reordered writes`, some of their pages.
+/// Which unsynced data survives a power loss: `torn writes` or `reordered writes`.
+/// With `torn writes`, the writes survive in their order, up to a sector in the middle of one write.
+/// With `reordered writes`, a random selection of their pages survives.
+/// The seed of the run makes these choices.
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(name = "outcome", regex = "(?:torn|reordered) writes")]
 pub(crate) enum Outcome {
@@ -58,7 +62,7 @@ declare! {
     "I cut the power of {node}" => effects(|step| step.does(Operation::CutPower, 0)),
     "I cut the power of all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::CutPower)])),
     "I cut the power of {node} with {outcome}" => effects(|step| step.does(Operation::CutPower, 0)),
-    "I cut the power of all nodes with {outcome}" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::CutPower)])).variant(),
+    "I cut the power of all nodes with {outcome}" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::CutPower)])),
     "all earlier writes have reached the disks" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
     "the disks keep only what is synced" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
     "the disk of {node} takes {duration} to sync" => counts_as(&[SYNC_FAULT]).effects(|step| {
@@ -76,28 +80,52 @@ pub(super) fn delay(delay: Within) -> Result<Duration, String> {
     Ok(*delay)
 }
 
-/// Kills the node, and undoes its writes of the last 30 seconds that were not synced, also those from before an earlier kill or stop. Reports their files, bytes and age. Fails if the node has never written to its data folder, or if it is unknown what Linux would keep.
+/// Simulates a power loss, which kills the node and undoes its unsynced writes of the last 30 seconds.
+/// That includes writes from before an earlier kill or stop.
+/// Trellis reports the files, size and age of the lost writes.
+/// The step fails if the node has never written to its data folder, or if Trellis cannot tell what Linux would keep.
+///
+/// ```gherkin
+/// When I cut the power of NODE_1
+/// And I start NODE_1
+/// ```
 #[when(expr = "I cut the power of {node}")]
 async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     Ok(world.cluster()?.cut_power(&[name]).await?)
 }
 
-/// The same for all managed nodes at one moment. One of them must have written.
+/// Simulates a power loss on all managed nodes at the same moment.
+/// At least one node must have written to its data folder.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// And I cut the power of all nodes
+/// And I start the stopped nodes
+/// Then no acknowledged write is lost
+/// ```
 #[when(expr = "I cut the power of all nodes")]
 async fn cut_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     Ok(cluster.cut_power(&member_nodes(cluster, |_| true)).await?)
 }
 
-/// The same as `I cut the power of {node}`, but a part of those writes has reached the disk.
+/// Simulates a power loss in which a part of the unsynced writes has reached the disk.
+///
+/// ```gherkin
+/// When I cut the power of NODE_1 with torn writes
+/// ```
 #[when(expr = "I cut the power of {node} with {outcome}")]
 async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> StepResult {
     let (name, loss) = (world.resolve(&node).await?, outcome.seeded(world.seed()));
     Ok(world.cluster()?.cut_power_as(&[name], loss).await?)
 }
 
-/// The same for all managed nodes at one moment.
+/// Simulates a power loss on all managed nodes at the same moment, in which a part of the unsynced writes has reached the disks.
+///
+/// ```gherkin
+/// When I cut the power of all nodes with reordered writes
+/// ```
 #[when(expr = "I cut the power of all nodes with {outcome}")]
 async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult {
     let (cluster, loss) = (world.cluster()?, outcome.seeded(world.seed()));
@@ -105,7 +133,14 @@ async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult 
     Ok(cluster.cut_power_as(&nodes, loss).await?)
 }
 
-/// Counts the writes of all managed nodes so far as written back, as 30 seconds would. Use it if a node does not sync the files of its first start.
+/// Treats everything that the managed nodes have written so far as safely on disk, as if 30 seconds had passed.
+/// Use it if a node does not sync the files that it creates at its first start.
+///
+/// ```gherkin
+/// When all earlier writes have reached the disks
+/// And I write 20 keys
+/// And I cut the power of NODE_1
+/// ```
 #[given(expr = "all earlier writes have reached the disks")]
 async fn write_back(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -115,7 +150,16 @@ async fn write_back(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Sets the strict rules for the present managed nodes: from now on, a new size needs a sync of its file, a creation, rename or deletion one of its folder, and no write is kept for its age.
+/// Makes later power losses stricter for the managed nodes that exist now.
+/// A new file size then survives only if the file was synced.
+/// A creation, rename or deletion survives only if the folder was synced.
+/// No write survives merely because it is old.
+///
+/// ```gherkin
+/// When the disks keep only what is synced
+/// And I write 20 keys
+/// And I cut the power of NODE_1
+/// ```
 #[given(expr = "the disks keep only what is synced")]
 async fn make_strict(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -125,7 +169,12 @@ async fn make_strict(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Delays each sync of its data, by up to 10 minutes. The scenario fails if the node makes none before the repair or the end.
+/// Delays each sync of the node's data by this time, which may be up to 10 minutes.
+/// The scenario fails if the node does not sync before the disk is repaired or the scenario ends.
+///
+/// ```gherkin
+/// When the disk of NODE_1 takes 2 seconds to sync
+/// ```
 #[when(expr = "the disk of {node} takes {duration} to sync")]
 async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
@@ -135,7 +184,14 @@ async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResu
         .await??)
 }
 
-/// Each sync of its data fails with "Input/output error", and no later sync stores what it should have stored. The node may panic or end, until it is started with a repaired disk. The scenario fails if the node makes no sync.
+/// Makes each sync of the node's data fail with "Input/output error".
+/// A later sync does not store the data of a failed one.
+/// The node is allowed to panic or exit until it is started with a repaired disk.
+/// The scenario fails if the node never tries to sync.
+///
+/// ```gherkin
+/// When the disk of NODE_1 fails to sync
+/// ```
 #[when(expr = "the disk of {node} fails to sync")]
 async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = CallFault::failing_disk(world.resolve(&node).await?);
@@ -144,7 +200,15 @@ async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
         .await??)
 }
 
-/// Ends either fault. If it has had no effect yet, a running node gets 10 seconds to sync. Starts no node.
+/// Makes a slow or failing disk work normally again.
+/// If the fault has had no effect yet, a running node first gets 10 seconds to sync.
+/// The step does not start a node that has exited.
+///
+/// ```gherkin
+/// When the disk of NODE_1 fails to sync
+/// And I write 20 keys
+/// And I repair the disk of NODE_1
+/// ```
 #[when(expr = "I repair the disk of {node}")]
 async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

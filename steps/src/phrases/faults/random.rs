@@ -1,4 +1,5 @@
-//! Random faults: the phrase that injects the faults of a seed, which [`trellis explore`](../how-to/find-bugs.md#search-and-shrink) varies and shrinks.
+//! Random faults: These steps inject faults that the seed of the run chooses.
+//! [`trellis explore`](../how-to/find-bugs.md#search-and-shrink) tries many seeds, and shrinks a failure to a few steps.
 
 use std::str::FromStr;
 
@@ -14,7 +15,7 @@ use crate::{
 
 parameter!(FaultKinds, NodeNames);
 
-/// Some of the [kinds of random faults](../how-to/find-bugs.md#random-faults): `kills`, `kills, partitions and member changes`.
+/// One or more [kinds of random faults](../how-to/find-bugs.md#random-faults), such as `kills` or `kills, partitions and member changes`.
 #[derive(Debug, Clone, Parameter)]
 #[param(
     name = "faults",
@@ -32,7 +33,7 @@ impl FromStr for FaultKinds {
     }
 }
 
-/// One or more nodes by their names: `DB`, `DB, CACHE and NODE_2`.
+/// One or more nodes by name, such as `DB` or `DB, CACHE and NODE_2`.
 #[derive(Debug, Clone, Parameter)]
 #[param(
     name = "node_names",
@@ -75,13 +76,26 @@ fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
     Ok(effects.collect())
 }
 
-/// Expands the seed of the run into [a schedule](../how-to/find-bugs.md#random-faults) with each of these kinds, writes it as steps to the folder of the scenario, and injects it into the managed nodes. The time does not count waits for a leader, or for nodes to be ready again. The cluster must be healthy before, and is healed after. `--seed` repeats the schedule.
+/// Injects [a random schedule](../how-to/find-bugs.md#random-faults) with each of these kinds of faults into the managed nodes.
+/// The cluster must be healthy before the step, and is healed after it.
+/// Time spent waiting for a leader, or for nodes to be ready again, does not count towards the duration.
+/// Trellis writes the schedule as steps to the folder of the scenario, and `--seed` repeats it.
+///
+/// ```gherkin
+/// When I keep writing
+/// And I inject random kills and partitions for 30 seconds
+/// Then no acknowledged write is lost
+/// ```
 #[when(expr = "I inject random {faults} for {duration}")]
 async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -> StepResult {
     inject_in(world, Scope::Members, kinds, duration).await
 }
 
-/// The same with these [dependencies](../how-to/dependencies.md#random-faults) among the victims. For example `I inject random kills and cuts for 30 seconds, including DB`.
+/// Injects random faults into the managed nodes, and also into these [dependencies](../how-to/dependencies.md#random-faults).
+///
+/// ```gherkin
+/// When I inject random kills and cuts for 30 seconds, including DB
+/// ```
 #[when(expr = "I inject random {faults} for {duration}(,) including {node_names}")]
 async fn inject_including(
     world: &mut TrellisWorld,
@@ -92,7 +106,11 @@ async fn inject_including(
     inject_in(world, Scope::Including(nodes.0), kinds, duration).await
 }
 
-/// The same with no other victims than these members or dependencies. For example `I inject random power losses for 30 seconds, only on DB`.
+/// Injects random faults only into these nodes or dependencies.
+///
+/// ```gherkin
+/// When I inject random power losses for 30 seconds, only on DB
+/// ```
 #[when(expr = "I inject random {faults} for {duration}(,) only on {node_names}")]
 async fn inject_only(
     world: &mut TrellisWorld,

@@ -1,4 +1,4 @@
-//! Histories: phrases that run clients, and [judge what they saw](../how-to/find-bugs.md).
+//! Histories: These steps run concurrent clients, and [check the history](../how-to/find-bugs.md) of their operations for consistency.
 
 use std::{str::FromStr, time::Duration};
 
@@ -20,7 +20,8 @@ pub(super) const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
 
 parameter!(AnomalyName);
 
-/// A kind of violation of [keys](../how-to/find-bugs.md#read-a-violation), [transactions](../how-to/transactions.md#anomalies) or [logs](../how-to/logs.md#anomalies): `a stale read`, `a lost write`, `write skew`, `a skipped message`.
+/// A kind of consistency violation, such as `a stale read`, `a lost write`, `write skew` or `a skipped message`.
+/// The guides list the anomalies of [keys](../how-to/find-bugs.md#read-a-violation), [transactions](../how-to/transactions.md#anomalies) and [logs](../how-to/logs.md#anomalies).
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(name = "anomaly", regex = "(?:an? )?[a-z]+ (?:own )?[a-z]+")]
 pub(crate) struct AnomalyName(Anomaly);
@@ -95,13 +96,31 @@ pub(super) async fn start(
     kv.start_clients_of(kind, *clients, *shared).await
 }
 
-/// Tries each kind of operation, for at most 15 seconds, and then starts clients in the background. Each stays with one node, and reads, writes and swaps the shared keys with unique values. Every node that holds keys needs a client, and gets one more that only writes new keys, so that no later write hides their loss. For example `6 clients keep reading and writing 2 keys`.
+/// Starts clients in the background that read, write and compare-and-swap shared keys, with unique values.
+/// Trellis first tries each kind of operation, for up to 15 seconds.
+///
+/// Each client stays with one node, so you need at least one client for every node that holds keys.
+/// Each such node also gets an extra client that only writes new keys, so that a later write cannot hide a lost one.
+///
+/// ```gherkin
+/// When 6 clients keep reading and writing 2 keys
+/// And I inject random kills and pauses for 30 seconds
+/// Then the history is linearizable
+/// ```
 #[given(expr = "{count} client(s) keep reading and writing {count} key(s)")]
 async fn start_clients(world: &mut TrellisWorld, clients: Count, keys: Count) -> StepResult {
     start(world, ClientKind::Keys, clients, keys).await
 }
 
-/// Sets how long a client waits for an answer before the outcome is unknown; 3 seconds by default. The first client of each node, and the one that only writes, also outwait any pause of that node.
+/// Sets how long a client waits for a response before it records the outcome as unknown.
+/// The default is 3 seconds.
+/// If a node is paused, its first client and its client that only writes keep waiting until the pause is over.
+///
+/// ```gherkin
+/// When clients give up after 10 seconds
+/// And 6 clients keep reading and writing 2 keys
+/// Then the history is linearizable
+/// ```
 #[given(expr = "clients give up after {duration}")]
 fn give_up_after(world: &mut TrellisWorld, limit: Within) {
     world.extension_mut::<GiveUpAfter>().0 = Some(*limit);
@@ -110,13 +129,28 @@ fn give_up_after(world: &mut TrellisWorld, limit: Within) {
     }
 }
 
-/// Waits while the clients work. Fails if they were stopped.
+/// Waits for this long while the clients work.
+/// The step fails if the clients have been stopped.
+///
+/// ```gherkin
+/// When 6 clients keep reading and writing 2 keys
+/// And the clients work for 10 seconds
+/// Then the history is linearizable
+/// ```
 #[when(expr = "the clients work for {duration}")]
 async fn work_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     world.kv()?.let_clients_work(*duration).await
 }
 
-/// Waits until this many operations of the clients have succeeded that began during this step.
+/// Waits until this many more operations of the clients have succeeded.
+/// Only operations that begin during this step count.
+///
+/// ```gherkin
+/// When 6 clients keep reading and writing 2 keys
+/// And I kill the leader
+/// Then 100 more operations succeed within 30 seconds
+/// And the history is linearizable
+/// ```
 #[then(expr = "{count} more operation(s) succeed(s) within {duration}")]
 async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     world.passed(
@@ -127,13 +161,32 @@ async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within)
     )
 }
 
-/// Lets the clients work until their history has [enough evidence](../how-to/find-bugs.md#what-a-pass-needs), for at most 30 seconds, and stops them. Then checks that each operation can have taken effect at one moment between its call and its answer. A failure shows the operations that contradict each other. It does not find every lost write; add `no acknowledged write is lost`.
+/// Asserts that each operation of the clients can have taken effect at a single moment between its call and its response.
+/// The clients first keep working for up to 30 seconds, until their history has [enough evidence](../how-to/find-bugs.md#what-a-pass-needs), and are then stopped.
+/// A failure shows the operations that contradict each other.
+/// This check does not find every lost write, so add `no acknowledged write is lost`.
+///
+/// ```gherkin
+/// When 6 clients keep reading and writing 2 keys
+/// And I inject random kills and pauses for 30 seconds
+/// Then the history is linearizable
+/// And no acknowledged write is lost
+/// ```
 #[then(expr = "the history is linearizable")]
 async fn is_linearizable(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_linearizable(EVIDENCE_WITHIN).await?)
 }
 
-/// Stops the clients like `the history is linearizable`, and passes only if their history has this anomaly. For `a lost write` it reads everything like `no acknowledged write is lost`. Use it to show that a scenario can find a known weakness.
+/// Asserts that the history of the clients contains this anomaly.
+/// Use it to show that a scenario can find a known weakness.
+/// The step stops the clients as `the history is linearizable` does.
+/// For `a lost write`, it also reads everything back as `no acknowledged write is lost` does.
+///
+/// ```gherkin
+/// When 6 clients keep reading and writing 2 keys
+/// And I isolate a follower
+/// Then the history shows a stale read
+/// ```
 #[then(expr = "the history shows {anomaly}")]
 async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
     world.passed(

@@ -1,4 +1,4 @@
-//! Isolation: phrases that run [transactions](../how-to/transactions.md), and judge them.
+//! Isolation: These steps run concurrent [database transactions](../how-to/transactions.md), and check their isolation level.
 
 use std::str::FromStr;
 
@@ -16,7 +16,8 @@ use crate::{
 
 parameter!(IsolationName);
 
-/// An [isolation level](../how-to/transactions.md#levels): `read committed`, `snapshot isolated`, `serializable`, `strictly serializable`. The second and third can go on with `and see all earlier commits` or `and see their client's earlier commits`.
+/// An [isolation level](../how-to/transactions.md#levels): `read committed`, `snapshot isolated`, `serializable` or `strictly serializable`.
+/// After `snapshot isolated` or `serializable`, you can add `and see all earlier commits` or `and see their client's earlier commits`.
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(name = "isolation", regex = "[a-z][a-z' ]*")]
 pub(crate) struct IsolationName(Isolation);
@@ -43,13 +44,33 @@ declare! {
         .effects(|step| step.get::<IsolationName>(0).map(|_| Vec::new())),
 }
 
-/// Tries reads and appends, for at most 15 seconds, and then starts clients in the background. Each stays with one node, and runs transactions that append unique values to lists and read them. So many keys are in use at a time; a new one replaces each after 32 appends. For example `6 clients keep running transactions on 4 keys`.
+/// Starts clients in the background whose transactions read lists and append unique values to them.
+/// Trellis first tries reads and appends, for up to 15 seconds.
+/// Each client stays with one node.
+/// The given number of keys is in use at any time, and each key is replaced by a new one after 32 appends.
+///
+/// ```gherkin
+/// When 6 clients keep running transactions on 4 keys
+/// Then the transactions are serializable
+/// ```
 #[given(expr = "{count} client(s) keep running transactions on {count} key(s)")]
 async fn start_transactions(world: &mut TrellisWorld, clients: Count, keys: Count) -> StepResult {
     start(world, ClientKind::Transactions, clients, keys).await
 }
 
-/// Lets the clients work until their history has [enough evidence](../how-to/transactions.md#what-a-pass-needs), for at most 30 seconds, stops them, and reads all lists. A failure shows transactions of which each must come before the next, and the strongest level that holds. Only a level with real time forbids a lost last append; with another, add `no acknowledged write is lost`.
+/// Asserts that the transactions of the clients meet this isolation level.
+/// The clients first keep working for up to 30 seconds, until their history has [enough evidence](../how-to/transactions.md#what-a-pass-needs).
+/// Trellis then stops them, and reads all lists.
+/// A failure shows a cycle of transactions in which each must come before the next, and the strongest level that does hold.
+///
+/// Only a level that respects real time forbids losing the last append.
+/// With any other level, add `no acknowledged write is lost`.
+///
+/// ```gherkin
+/// When 6 clients keep running transactions on 4 keys
+/// Then the transactions are snapshot isolated
+/// And no acknowledged write is lost
+/// ```
 #[then(expr = "the transactions are {isolation}")]
 async fn are_isolated(world: &mut TrellisWorld, isolation: IsolationName) -> Verdict {
     let confirmed = world.kv()?.confirm_isolation(isolation.0, EVIDENCE_WITHIN);

@@ -1,4 +1,5 @@
-//! Keys: phrases that write, read and delete keys, and check that no write is lost.
+//! Keys: These steps write, read and delete keys, and check that no write is lost.
+//! In a step about one key, both the key and the value may contain a recorded `{{ name }}`.
 
 use std::time::Duration;
 
@@ -64,7 +65,13 @@ fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
         .collect())
 }
 
-/// Writes this many new keys, one after the other, each until a node acknowledges it. The deadline for the whole step is 30 seconds.
+/// Writes this many new keys, one after the other.
+/// Each write is retried until a node acknowledges it.
+/// The timeout for the whole step is 30 seconds.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// ```
 #[when(expr = "I write {count} key(s)")]
 async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     let kv = world.kv()?;
@@ -79,7 +86,11 @@ async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     kv.complete_within(&goal, WRITE_WITHIN, writes).await
 }
 
-/// Writes a value to a key until a node acknowledges it, for at most 30 seconds. Here and in the other steps about one key, the key and the value may have a recorded `{{ name }}`.
+/// Writes a value to a key, and retries for up to 30 seconds until a node acknowledges it.
+///
+/// ```gherkin
+/// When I write "blue" to key "colour"
+/// ```
 #[when(expr = "I write {string} to key {string}")]
 async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> StepResult {
     let (kv, key, value) = (world.kv()?, filled(world, &key), filled(world, &value));
@@ -88,7 +99,12 @@ async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> Step
     kv.complete_within(&goal, WRITE_WITHIN, write).await
 }
 
-/// Writes a value to a key through this node, once. Fails unless the node acknowledges it.
+/// Writes a value to a key through this node, without retrying.
+/// The step fails unless the node acknowledges the write.
+///
+/// ```gherkin
+/// When I write "blue" to key "colour" on NODE_1
+/// ```
 #[when(expr = "I write {string} to key {string} on {node}")]
 async fn write_key_on(
     world: &mut TrellisWorld,
@@ -106,7 +122,15 @@ async fn write_key_on(
     })
 }
 
-/// Deletes a key through this node, once. Fails unless the node acknowledges it. `no acknowledged write is lost` then fails if the key comes back; if no other key is left, it needs the same evidence as `reads nothing`.
+/// Deletes a key through this node, without retrying.
+/// The step fails unless the node acknowledges the delete.
+/// If the key comes back, a later `no acknowledged write is lost` fails.
+/// If no other key is left by then, that step must show that reads work, in the same way as `reads nothing`.
+///
+/// ```gherkin
+/// When I write "blue" to key "colour"
+/// And I delete key "colour" on NODE_1
+/// ```
 #[when(expr = "I delete key {string} on {node}")]
 async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
@@ -117,7 +141,13 @@ async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> 
     })
 }
 
-/// Reads a key from the node once, linearizably, and compares. Fails if the node refuses such a read, as followers may.
+/// Reads a key from the node once, with a linearizable read, and asserts that it has this value.
+/// The step fails if the node refuses such a read, as followers may do.
+///
+/// ```gherkin
+/// When I write "blue" to key "colour"
+/// Then key "colour" reads "blue" on NODE_1
+/// ```
 #[then(expr = "key {string} reads {string} on {node}")]
 async fn key_reads(
     world: &mut TrellisWorld,
@@ -128,7 +158,16 @@ async fn key_reads(
     expect_read(world, &key, Some(&expected), &node).await
 }
 
-/// The same for a key that was deleted, or never written. Unless an earlier step has read a value from that node, it also writes and reads the key `trellis-probe`, to show that reads work. If a fault is open by then, that key is written before the fault. On borrowed nodes to which no step has written, it fails instead.
+/// Reads a key from the node once, and asserts that it has no value, because it was deleted or never written.
+///
+/// A broken read would also find nothing.
+/// So Trellis writes and reads the key `trellis-probe` as well, unless an earlier step has read a value from that node.
+/// If a fault will be active during this step, Trellis writes that key before the fault.
+/// On borrowed nodes that no step has written to, the step fails instead of writing the key.
+///
+/// ```gherkin
+/// Then key "unused" reads nothing on NODE_1
+/// ```
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
     expect_read(world, &key, None, &node).await
@@ -168,32 +207,76 @@ async fn expect_read(
     ))
 }
 
-/// Reads every acknowledged key from the leader, linearizably. Then waits until every running node has the same keys and values at the same log entry, reads every acknowledged key from each of them, and compares. The time is for the reads from the leader and the wait together. With transactions or logs, it checks each append or message. Fails if no write was acknowledged, or a node is unreachable, refuses or redirects.
+/// Asserts that every acknowledged write has been replicated to every running node.
+/// Trellis first reads each key from the leader with a linearizable read, and waits until all running nodes have the same keys and values at the same log entry.
+/// The timeout covers these two phases together.
+/// It then reads each key from each node, and compares the values.
+///
+/// With transactions or logs, Trellis checks each append or message.
+/// The step fails if no write was acknowledged, or if a node is unreachable, refuses a read or redirects it.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// Then every node has every acknowledged write within 30 seconds
+/// ```
 #[then(expr = "every node has every acknowledged write within {duration}")]
 async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     require_reachable(world.cluster()?)?;
     world.passed(world.kv()?.confirm_everywhere(*within).await?)
 }
 
-/// Stops the background writer, if there is one, and the clients, like `the history is linearizable`. Then checks the same as `every node has every acknowledged write within {duration}`, with 30 seconds. Nodes that are unreachable, refuse reads, or are victims of an open fault are left out: a write that all others have is not lost.
+/// Asserts that every write which the system has acknowledged can still be read.
+/// The step first stops the background writer, and stops any clients as `the history is linearizable` does.
+/// It then works like `every node has every acknowledged write within 30 seconds`.
+/// However, it leaves out nodes that are unreachable, refuse reads or are under an active fault, because a write that all other nodes have is not lost.
+///
+/// ```gherkin
+/// When I keep writing
+/// And I restart all nodes one after the other
+/// Then no acknowledged write is lost
+/// ```
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
 }
 
-/// Reads every acknowledged key from the leader, linearizably, and compares it with the last acknowledged value. Follows a change of leader, for at most 15 seconds.
+/// Reads every acknowledged key from the leader with a linearizable read, and compares it with the last acknowledged value.
+/// If the leader changes, Trellis follows the new one for up to 15 seconds.
+///
+/// ```gherkin
+/// When I write 20 keys
+/// Then a linearizable read of every acknowledged key gives its value
+/// ```
 #[then(expr = "a linearizable read of every acknowledged key gives its value")]
 async fn linearizable(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_at_leader(READ_WITHIN).await?)
 }
 
-/// Starts a background writer, which writes new keys, one after the other, until a step stops it or the scenario ends. Failed writes do not fail the scenario, but if faults leave a majority in the end, one more must be acknowledged within 30 seconds, or `failover_within` and 15 more, unless `requests may keep failing`. Fails if there is a writer already.
+/// Starts a background writer, which writes one new key after the other until a step stops it or the scenario ends.
+/// The step fails if a writer is already running.
+///
+/// Failed writes do not fail the scenario, but the cluster must recover if the faults leave a majority of the nodes at the end.
+/// One more write must then be acknowledged within 30 seconds, or within `failover_within` plus 15 seconds.
+/// `requests may keep failing` turns that rule off.
+///
+/// ```gherkin
+/// When I keep writing
+/// And I kill the leader
+/// Then no acknowledged write is lost
+/// ```
 #[when(expr = "I keep writing")]
 fn keep_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.start_writing()
 }
 
-/// Stops the background writer after its current write. Fails if there is none, or if no write was acknowledged.
+/// Stops the background writer after its current write.
+/// The step fails if there is no writer, or if no write was acknowledged.
+///
+/// ```gherkin
+/// When I keep writing
+/// And the cluster runs for 5 seconds
+/// And I stop writing
+/// ```
 #[when(expr = "I stop writing")]
 async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.confirm_writer_works().await?;
@@ -209,7 +292,15 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Waits until this many writes that the background writer begins during this step are acknowledged. Fails if there is no writer.
+/// Waits until this many more writes of the background writer are acknowledged.
+/// Only writes that begin during this step count.
+/// The step fails if there is no writer.
+///
+/// ```gherkin
+/// When I keep writing
+/// And I kill the leader
+/// Then 10 more writes are acknowledged within 30 seconds
+/// ```
 #[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
 async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let kv = world.kv()?;
@@ -218,7 +309,15 @@ async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> 
     world.passed(kv.confirm_writes(&goal, *within, wait).await?)
 }
 
-/// Writes through every running node at the same time. Each node must refuse within the time, because it has no quorum or is not the leader. Fails if a node acknowledges the write, has stored it although it is not the leader, cannot be reached, or does not answer.
+/// Writes through every running node at the same time, and asserts that each node refuses in time.
+/// The reason must be that the node has no quorum, or is not the leader.
+/// The step fails if a node acknowledges the write, cannot be reached or does not respond.
+/// It also fails if a node says that it is not the leader, but stores the write anyway.
+///
+/// ```gherkin
+/// When I stop a majority of the nodes
+/// Then writes are refused within 20 seconds
+/// ```
 #[then(expr = "writes are refused within {duration}")]
 async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;
@@ -265,7 +364,12 @@ async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResul
     }
 }
 
-/// Writes one new key until a node acknowledges it.
+/// Writes one new key, and retries until a node acknowledges it.
+///
+/// ```gherkin
+/// When I kill the leader
+/// Then writes are accepted within 10 seconds
+/// ```
 #[then(expr = "writes are accepted within {duration}")]
 async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;

@@ -1,4 +1,5 @@
-//! Leaders: phrases about leaders, followers and voters. An application file [defines them](../reference/application-file.md#leaders); without its `replica.voters`, a quorum is a majority of the running nodes.
+//! Leaders: These steps check leaders, followers and voters, which [the application file defines](application-file.md#leaders).
+//! If the file has no `replica.voters`, a quorum is a majority of the running nodes.
 
 use std::sync::OnceLock;
 
@@ -31,7 +32,12 @@ declare! {
     "{count} node(s) has/have a vote within {duration}" => needs_kv(&[KvFeature::Voters]),
 }
 
-/// Waits until all running nodes answer one poll of the observer. Like the other phrases about all running nodes, it fails if a node is unreachable.
+/// Waits until all running nodes respond to the same poll.
+/// Like the other steps about all running nodes, it fails if a node is unreachable.
+///
+/// ```gherkin
+/// Then every node answers within 10 seconds
+/// ```
 #[then(expr = "every node answers within {duration}")]
 async fn all_answer(world: &mut TrellisWorld, within: Within) -> Verdict {
     let nodes = running(world)?;
@@ -40,7 +46,12 @@ async fn all_answer(world: &mut TrellisWorld, within: Within) -> Verdict {
     wait_for(world, needs, goal, within, &answer).await
 }
 
-/// Waits until all running nodes answer and follow one leader in one term, and a quorum of the voters agrees on it.
+/// Waits until all running nodes respond and follow the same leader in the same term.
+/// A quorum of the voters must agree on that leader.
+///
+/// ```gherkin
+/// Then the nodes agree on a leader within 10 seconds
+/// ```
 #[then(expr = "the nodes agree on a leader within {duration}")]
 async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
     let nodes = running(world)?;
@@ -49,14 +60,26 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
     wait_for(world, Needs::All(nodes.clone()), &goal, within, &agree).await
 }
 
-/// Waits until one node is the leader, as `the leader` finds it: a quorum of the voters agrees on it, or, without `replica.voters`, all running nodes answer and no other has the role.
+/// Waits until a quorum of the voters agrees on a leader, even if other nodes do not follow it yet.
+/// Without `replica.voters`, all running nodes must respond, and only one may have the leader role.
+/// `the leader` finds its node by the same rule.
+///
+/// ```gherkin
+/// Then a leader is agreed on within 10 seconds
+/// ```
 #[then(expr = "a leader is agreed on within {duration}")]
 async fn a_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let any = |view: &ReplicaView| view.leader.is_some();
     wait_for(world, Needs::AnyNode, "a leader", within, &any).await
 }
 
-/// Waits until a quorum of the voters agrees on a leader other than the former one. Fails if no earlier step named the leader.
+/// Waits until a quorum of the voters agrees on a leader other than the former one.
+/// An earlier step must have referred to `the leader`.
+///
+/// ```gherkin
+/// When I kill the leader
+/// Then another leader is agreed on within 10 seconds
+/// ```
 #[then(expr = "another leader is agreed on within {duration}")]
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let former = world.last_named_leader().await?;
@@ -74,7 +97,17 @@ async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     wait_for(world, Needs::AnyNode, &goal, within, &other).await
 }
 
-/// Waits until all running nodes answer one poll, and it finds no leader that a quorum of the voters agrees on. There may be one later. With an application file, a leader must have been seen before; without its `replica.leader` and `replica.voters`, no node may have the role.
+/// Waits for a moment at which all running nodes respond, and no quorum of the voters agrees on a leader.
+/// The nodes may still elect one later.
+///
+/// With an application file, Trellis must have seen a leader before, since a wrong definition of the role would otherwise pass.
+/// Unless the file has both `replica.leader` and `replica.voters`, no node may have the leader role.
+///
+/// ```gherkin
+/// Then the nodes agree on a leader within 10 seconds
+/// When I stop a majority of the nodes
+/// Then no leader is agreed on within 10 seconds
+/// ```
 #[then(expr = "no leader is agreed on within {duration}")]
 async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let goal = "the nodes to answer, and to have no leader that a quorum agrees on";
@@ -96,7 +129,11 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(evidence)
 }
 
-/// Waits for up to 15 seconds until there is a leader, as `the leader` finds it, and fails unless that is this node.
+/// Waits up to 15 seconds until there is a leader, and asserts that it is this node.
+///
+/// ```gherkin
+/// Then NODE_1 is the leader
+/// ```
 #[then(expr = "{node} is the leader")]
 async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let (name, seen) = (world.resolve(&node).await?, OnceLock::new());
@@ -118,7 +155,15 @@ async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     }
 }
 
-/// Waits until the node follows the leader that a quorum agrees on, in the highest term, and is not the leader itself.
+/// Waits until the node follows the leader that a quorum agrees on, in the highest term.
+/// The node must not be the leader itself.
+///
+/// ```gherkin
+/// When I kill the leader
+/// Then another leader is agreed on within 10 seconds
+/// When I start the former leader
+/// Then the former leader follows the leader within 10 seconds
+/// ```
 #[then(expr = "{node} follows the leader within {duration}")]
 async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -137,7 +182,16 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ver
     wait_with(world, KvFeature::Followers, needs, &goal, within, &follows).await
 }
 
-/// Waits until the node has the same keys and values as the leader, at the same log entry. The leader itself has always caught up. With an application file it compares only `replica.digest` and `replica.applied`, as far as the file has them.
+/// Waits until the node has the same keys and values as the leader, at the same log entry.
+/// The leader itself has always caught up.
+/// With an application file, Trellis compares only `replica.digest` and `replica.applied`, or whichever of the two the file defines.
+///
+/// ```gherkin
+/// When I stop NODE_3
+/// And I write 20 keys
+/// And I start NODE_3
+/// Then NODE_3 has caught up within 30 seconds
+/// ```
 #[then(expr = "{node} has caught up within {duration}")]
 async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -148,7 +202,12 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> V
     wait_with(world, KvFeature::Progress, needs, &goal, within, &same).await
 }
 
-/// Waits until all running nodes know the same set of this many voters. Voters that are down count.
+/// Waits until all running nodes report the same set of voters, and the set has this size.
+/// Voters that are down still count.
+///
+/// ```gherkin
+/// Then 3 nodes have a vote within 10 seconds
+/// ```
 #[then(expr = "{count} node(s) has/have a vote within {duration}")]
 async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     if *count == 0 {

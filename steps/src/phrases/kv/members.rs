@@ -1,4 +1,5 @@
-//! Members: phrases that change the voters of a running cluster. An application file needs [`[membership]`](../how-to/members-and-own-faults.md) for them.
+//! Members: These steps change the voters of a running cluster.
+//! They need [`[membership]`](../how-to/members-and-own-faults.md) in the application file.
 
 use cucumber::when;
 use trellis_domain::Operation;
@@ -15,14 +16,29 @@ declare! {
     "I remove {node} from the voters" => effects(|step| step.does(Operation::Kill, 0)),
 }
 
-/// Makes a running node a voter; start a new one first. Retries, for example after a change of leader, for 30 seconds or the `within` of the file.
+/// Makes a running node a voter, so start a new node first.
+/// If the request fails, for example because the leader changes, Trellis retries it for 30 seconds or the `within` of the application file.
+///
+/// ```gherkin
+/// When I start NODE_4
+/// And I add NODE_4 to the voters
+/// Then 4 nodes have a vote within 10 seconds
+/// ```
 #[when(expr = "I add {node} to the voters")]
 async fn add(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     world.kv()?.make_voter(&name).await
 }
 
-/// Removes a node in any state, with the same retries, and kills it unless it ends by itself. Steps about all nodes then leave it out. `I start {node}` makes it join again, with its data unless that was wiped.
+/// Removes a node from the cluster, whether it is running or not, and kills it unless it exits by itself.
+/// Trellis retries the request in the same way as when it adds a voter.
+/// Steps about all nodes then leave the node out.
+/// `I start {node}` makes it join again, with its old data unless you have wiped that.
+///
+/// ```gherkin
+/// When I remove NODE_3 from the voters
+/// Then 2 nodes have a vote within 10 seconds
+/// ```
 #[when(expr = "I remove {node} from the voters")]
 async fn remove(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

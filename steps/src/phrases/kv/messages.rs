@@ -1,4 +1,4 @@
-//! Messages: phrases that use [logs with offsets](../how-to/logs.md) and [queues](../how-to/queues.md), and judge the result.
+//! Messages: These steps test message brokers, which have [logs with offsets](../how-to/logs.md) or [queues](../how-to/queues.md).
 
 use cucumber::{given, then};
 use trellis_sessions::{
@@ -34,25 +34,57 @@ declare! {
         or_kv(KvFeature::Queues).counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, MESSAGES)]),
 }
 
-/// Tries two sends and two polls, for at most 15 seconds, and then starts clients in the background. Each stays with one node, sends unique values to the logs `log-1`, `log-2` and so on, and polls each log after the last offset that it has seen. For example `6 clients keep sending to and polling 2 logs`.
+/// Starts clients in the background that send unique messages to the logs `log-1`, `log-2` and so on.
+/// Each client stays with one node, and polls each log for the messages after the last offset that it has seen.
+/// Trellis first tries two sends and two polls, for up to 15 seconds.
+///
+/// ```gherkin
+/// When 6 clients keep sending to and polling 2 logs
+/// Then the logs are consistent
+/// ```
 #[given(expr = "{count} client(s) keep sending to and polling {count} log(s)")]
 async fn start_logs(world: &mut TrellisWorld, clients: Count, logs: Count) -> StepResult {
     start(world, ClientKind::Logs, clients, logs).await
 }
 
-/// Lets the clients work until their history has [enough evidence](../how-to/logs.md#what-a-pass-needs), for at most 30 seconds, stops them, and polls each log from each running node. Fails at a message that is lost, has vanished, or was skipped or reordered, and at an offset with two messages. Doubled messages are allowed.
+/// Asserts that no message was lost, skipped or reordered or has vanished, and that no offset has two messages.
+/// Duplicate messages are allowed.
+/// The clients first keep working for up to 30 seconds, until their history has [enough evidence](../how-to/logs.md#what-a-pass-needs).
+/// Trellis then stops them, and polls each log from each running node.
+///
+/// ```gherkin
+/// When 6 clients keep sending to and polling 2 logs
+/// And I restart NODE_1
+/// Then the logs are consistent
+/// ```
 #[then(expr = "the logs are consistent")]
 async fn are_consistent(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_logs(EVIDENCE_WITHIN).await?)
 }
 
-/// Tries an enqueue and its dequeue, for at most 15 seconds, and then starts clients in the background. Each stays with one node, and enqueues and dequeues unique values, so that about 100 wait in each of the queues `queue-1`, `queue-2` and so on. `no acknowledged write is lost` drains them. For example `4 clients keep enqueuing to and dequeuing from 2 queues`.
+/// Starts clients in the background that enqueue and dequeue unique messages in the queues `queue-1`, `queue-2` and so on.
+/// Each client stays with one node, and together they keep about 100 messages waiting in each queue.
+/// Trellis first tries to enqueue and dequeue one message, for up to 15 seconds.
+/// `no acknowledged write is lost` drains the queues.
+///
+/// ```gherkin
+/// When 4 clients keep enqueuing to and dequeuing from 2 queues
+/// Then no acknowledged write is lost
+/// ```
 #[given(expr = "{count} client(s) keep enqueuing to and dequeuing from {count} queue(s)")]
 async fn start_queues(world: &mut TrellisWorld, clients: Count, queues: Count) -> StepResult {
     start(world, ClientKind::Queues, clients, queues).await
 }
 
-/// Stops the clients, and polls their logs or drains their queues for the `redelivery_within` of the application, or else 30 seconds. Fails at a message with two offsets, or one that a queue has delivered twice or has invented. Leave it out for a system that promises each message at least once.
+/// Asserts that no message has two offsets in a log, and that no queue has delivered a message twice or invented one.
+/// Trellis stops the clients, and then polls their logs or drains their queues.
+/// It drains for the `redelivery_within` of the application, or else for 30 seconds.
+/// Leave this step out if your system promises only at-least-once delivery.
+///
+/// ```gherkin
+/// When 4 clients keep enqueuing to and dequeuing from 2 queues
+/// Then no message is doubled
+/// ```
 #[then(expr = "no message is doubled")]
 async fn none_doubled(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?)

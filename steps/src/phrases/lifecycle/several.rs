@@ -1,4 +1,4 @@
-//! Several nodes: phrases that stop, kill or pause nodes at one moment.
+//! Several nodes: These steps stop, kill or pause several nodes at the same moment.
 
 use std::str::FromStr;
 
@@ -15,7 +15,7 @@ use crate::{
 
 parameter!(NodeList);
 
-/// Two or more nodes, each as by `{node}`: `NODE_1 and NODE_2`, `the leader, NODE_4 and NODE_5`.
+/// Two or more nodes by name or role, such as `NODE_1 and NODE_2` or `the leader, NODE_4 and NODE_5`.
 #[derive(Debug, Clone, Parameter)]
 #[param(
     name = "node_list",
@@ -64,32 +64,54 @@ declare! {
     "I pause all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Pause)])),
 }
 
-/// Stops these nodes at the same time, each as by `I stop {node}`.
+/// Stops these nodes at the same time, in the same way as `I stop {node}`.
+///
+/// ```gherkin
+/// When I stop NODE_1 and NODE_2
+/// ```
 #[when(expr = "I stop {node_list}")]
 async fn stop(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     stop_nodes(world, &nodes.resolve(world).await?).await
 }
 
 /// Kills these nodes at the same time.
+///
+/// ```gherkin
+/// When I kill NODE_2 and NODE_3
+/// ```
 #[when(expr = "I kill {node_list}")]
 async fn kill(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     kill_nodes(world.cluster()?, &nodes.resolve(world).await?).await
 }
 
 /// Freezes these nodes at the same time.
+///
+/// ```gherkin
+/// When I pause NODE_1 and NODE_2
+/// ```
 #[when(expr = "I pause {node_list}")]
 async fn pause(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     pause_nodes(world.cluster()?, &nodes.resolve(world).await?).await
 }
 
-/// Kills all managed nodes that are not down at the same time. Fails if there is none.
+/// Kills all managed nodes at the same time.
+/// Nodes that are already down are skipped, and the step fails if that leaves none.
+///
+/// ```gherkin
+/// When I kill all nodes
+/// ```
 #[when(expr = "I kill all nodes")]
 async fn kill_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     kill_nodes(cluster, &some(cluster, |state| !state.is_down())?).await
 }
 
-/// Freezes all managed nodes that run at the same time. Fails if there is none.
+/// Freezes all running managed nodes at the same time.
+/// The step fails if no node is running.
+///
+/// ```gherkin
+/// When I pause all nodes
+/// ```
 #[when(expr = "I pause all nodes")]
 async fn pause_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;

@@ -1,4 +1,4 @@
-//! Answers: assertions about the last response, or the output of the last command.
+//! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::{gherkin::Step, then};
 use serde_json::Value;
@@ -13,7 +13,6 @@ use super::{
     ValueState,
     effects::{doc_string, of_answer, recalls, rows, searches, visible},
     last_answer::{answer_for_absence, known_value, last_answer, unread_answer, value_in_answer},
-    requests::BODY,
 };
 use crate::{
     phrase::{ConditionText, Effect, StepArguments, Topic, declare, unescape},
@@ -26,14 +25,14 @@ const SHOWN_CHARS_MAX: usize = 1_000;
 declare! {
     Topic::Values.phrase().passive();
     "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
-    "the answer has:" => effects(|step| of_answer(&rows(step)?)).example("| /count = 1 |"),
+    "the answer has:" => effects(|step| of_answer(&rows(step)?)),
     "the answer contains {string}" => effects(searches),
     "the answer does not contain {string}" => effects(|step| visible(&step.get::<String>(0)?).and(searches(step))),
     "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
     "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())),
-    "the answer is:" => effects(doc_string).example(BODY),
-    "the answer is, in any order:" => effects(doc_string).example("\"\"\"\n[\"a\", \"b\"]\n\"\"\""),
-    "the answer includes:" => effects(some_fields).example(BODY),
+    "the answer is:" => effects(doc_string),
+    "the answer is, in any order:" => effects(doc_string),
+    "the answer includes:" => effects(some_fields),
 }
 
 fn some_fields(step: &StepArguments) -> Result<Vec<Effect>, String> {
@@ -44,39 +43,79 @@ fn some_fields(step: &StepArguments) -> Result<Vec<Effect>, String> {
     doc_string(step)
 }
 
-/// Fails unless the answer of the last `I send` or `I run` meets the condition. `/` is the whole answer, such as a plain text; `status`, `headers/NAME` and `cookies/NAME` are its [other parts](requests.md#values-of-a-response). For example `the answer has /count = 3`.
+/// Asserts that the last response, or the output of the last command, meets a condition.
+/// The path `/` stands for the whole body, which is useful for plain text.
+/// Use `status`, `headers/NAME` and `cookies/NAME` for the [other parts of a response](requests.md#values-of-a-response).
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer has /total = 12
+/// ```
 #[then(expr = "the answer has {condition}")]
 async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
     let conditions = [condition.to_string()];
     check_answer(world, &conditions).await
 }
 
-/// The same for all conditions in the table, one in each row. All that are not met are shown.
+/// Asserts that the last response meets all conditions in the table, which has one condition in each row.
+/// A failure shows every condition that is not met.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer has:
+///   | /status = paid |
+///   | /total >= 10   |
+/// ```
 #[then(expr = "the answer has:")]
 async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let conditions = rows(step).map_err(StepError::mistake)?;
     check_answer(world, &conditions).await
 }
 
-/// Fails unless the text of the last answer has this part. It is the body, or the output and the error output of a command, as it was received: not parsed, and not filtered. For example `the answer contains "paid"`.
+/// Asserts that the last response contains this text.
+/// Trellis searches the body as it was received, without parsing or filtering it.
+/// After a command, it searches both the output and the error output.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer contains "paid"
+/// ```
 #[then(expr = "the answer contains {string}")]
 fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
     check_text(world, Relation::Contains, &text)
 }
 
-/// Fails if that text has this part.
+/// Asserts that the last response, or the output of the last command, does not contain this text.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer does not contain "cancelled"
+/// ```
 #[then(expr = "the answer does not contain {string}")]
 fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
     check_text(world, Relation::Lacks, &text)
 }
 
-/// Fails unless that text, without the blanks and line ends around it, is this one. For example `the answer is "PONG"`.
+/// Asserts that the last response, or the output of the last command, is exactly this text.
+/// Spaces and line breaks around the response are ignored.
+///
+/// ```gherkin
+/// When I send GET /ping to NODE_1
+/// Then the answer is "pong"
+/// ```
 #[then(expr = "the answer is {string}")]
 fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
     check_text(world, Relation::Is, &text)
 }
 
-/// Fails unless the answer of the last `I send` has this header, in any letter case, with this value. Several values have `, ` between them.
+/// Asserts that the last response has a header with this value.
+/// The name of the header is not case-sensitive.
+/// If the header has several values, they are joined with a comma and a space.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the header "Content-Type" of the answer is "application/json"
+/// ```
 #[then(expr = "the header {string} of the answer is {string}")]
 fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdict {
     let expected = world
@@ -97,7 +136,16 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdic
     }
 }
 
-/// Fails unless the last answer is the JSON below the step. The order of keys does not matter.
+/// Asserts that the last response equals the JSON in the doc string.
+/// The order of keys does not matter.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer is:
+///   """
+///   {"id": 7, "status": "paid", "total": 12}
+///   """
+/// ```
 #[then(expr = "the answer is:")]
 async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -106,7 +154,15 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     .await
 }
 
-/// The same, with lists in any order.
+/// Asserts that the last response equals the JSON in the doc string, ignoring the order of items in arrays.
+///
+/// ```gherkin
+/// When I send GET /categories to NODE_1
+/// Then the answer is, in any order:
+///   """
+///   ["tea", "coffee"]
+///   """
+/// ```
 #[then(expr = "the answer is, in any order:")]
 async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -122,7 +178,18 @@ async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdic
     .await
 }
 
-/// A partial match of JSON: objects may have more fields than those below the step, at any depth. Lists must have the same length and order. A failure shows the first difference.
+/// Asserts a partial match with the JSON in the doc string.
+/// Objects in the response may have additional fields, at any depth.
+/// Arrays must have the same length and order.
+/// A failure shows the first difference.
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// Then the answer includes:
+///   """
+///   {"status": "paid"}
+///   """
+/// ```
 #[then(expr = "the answer includes:")]
 async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {

@@ -1,4 +1,4 @@
-//! Requests in the background: phrases that send a request, let later steps inject a fault, and then await its response.
+//! Requests in the background: Use these steps to inject a fault while a request is in flight, and to check its response afterwards.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -15,7 +15,7 @@ use super::{
     exchanges::keep_exchange,
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::request_of,
-    requests::{BODY, accept, unanswered},
+    requests::{accept, unanswered},
 };
 use crate::{
     phrase::{
@@ -36,7 +36,7 @@ const AWAIT: Companion = Companion(&[
 declare! {
     Topic::Values.phrase();
     "I begin sending {request} to {node}" => effects(sends).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]),
-    "I begin sending {request} to {node}:" => effects(sends_body).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]).example(BODY),
+    "I begin sending {request} to {node}:" => effects(sends_body).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]),
 }
 
 declare! {
@@ -161,7 +161,15 @@ impl Pending {
     }
 }
 
-/// Sends a request once, and goes on without its response as soon as it is under way. Several such requests run concurrently, and later steps await them in the order in which they began.
+/// Sends one request, and continues as soon as it is under way, without waiting for the response.
+/// Several such requests run concurrently.
+/// Later steps must await them, in the order in which they began.
+///
+/// ```gherkin
+/// When I begin sending POST /orders to NODE_1
+/// And I kill NODE_2
+/// Then the answer arrives within 20 seconds
+/// ```
 #[when(expr = "I begin sending {request} to {node}")]
 async fn begin_sending(
     world: &mut TrellisWorld,
@@ -171,7 +179,15 @@ async fn begin_sending(
     begin(world, &request, &node, None).await
 }
 
-/// The same with the text or the form below as the body.
+/// Sends one request in the background, with a doc string or a form as its body.
+///
+/// ```gherkin
+/// When I begin sending POST /orders to NODE_1:
+///   """
+///   {"product": "tea"}
+///   """
+/// Then the answer arrives within 20 seconds
+/// ```
 #[when(expr = "I begin sending {request} to {node}:")]
 async fn begin_sending_body(
     world: &mut TrellisWorld,
@@ -216,13 +232,25 @@ async fn begin(
     Ok(())
 }
 
-/// Waits for the response to the oldest request in the background, and keeps it for `the answer has`. Any status but 2xx fails, and so does a broken connection.
+/// Waits for the response to the oldest request in the background, and keeps it for `the answer has`.
+/// The step fails if the status is not 2xx, or if the connection breaks.
+///
+/// ```gherkin
+/// When I begin sending POST /orders to NODE_1
+/// Then the answer arrives within 20 seconds
+/// And the answer has /id
+/// ```
 #[then(expr = "the answer arrives within {duration}")]
 async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_answer(world, *within, None).await
 }
 
-/// The same for a response that must have this status.
+/// Waits for the response to the oldest request in the background, and asserts that it has this status.
+///
+/// ```gherkin
+/// When I begin sending POST /orders to NODE_1
+/// Then the answer arrives within 20 seconds, expecting 201
+/// ```
 #[then(expr = "the answer arrives within {duration}, expecting {int}")]
 async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32) -> Verdict {
     await_answer(world, *within, Some(status)).await
@@ -244,7 +272,14 @@ async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option
     world.passed(pending.evidence())
 }
 
-/// Waits until the oldest request in the background has a response with any status, or its connection breaks. A response is kept for `the answer has`.
+/// Waits until the oldest request in the background gets a response with any status, or its connection breaks.
+/// If there is a response, it is kept for `the answer has`.
+///
+/// ```gherkin
+/// When I begin sending POST /orders to NODE_1
+/// And I kill NODE_1
+/// Then the request ends within 5 seconds
+/// ```
 #[then(expr = "the request ends within {duration}")]
 async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;
@@ -259,7 +294,14 @@ async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.passed(pending.evidence())
 }
 
-/// Fails if the oldest request in the background has ended, or ends in this time. After a fault, this shows that the fault has met the request.
+/// Asserts that the oldest request in the background is still open, and stays open for this long.
+/// After a fault, this shows that the fault really affects the request.
+///
+/// ```gherkin
+/// When I isolate NODE_1
+/// And I begin sending POST /orders to NODE_1
+/// Then no answer arrives for 2 seconds
+/// ```
 #[then(expr = "no answer arrives for {duration}")]
 async fn hangs(world: &mut TrellisWorld, time: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;

@@ -1,6 +1,7 @@
-//! Commands: phrases that run programs of this machine against nodes.
+//! Commands: These steps run a program on your machine, such as a command-line client, against a node.
 //!
-//! There is no shell, and the path of a program begins at the folder of the application file, or else at the current one. `{{ node.NAME.address }}` stands for the address of the port `NAME`; all other variables of the application file can be used, too.
+//! A relative path to the program is looked up beside the application file, and then in the current folder.
+//! A command can use all variables of the application file, such as `{{ node.NAME.address }}` for the address of the port `NAME`.
 
 use std::time::Duration;
 
@@ -25,15 +26,13 @@ use crate::{
 
 /// How long a command may take.
 const DONE_WITHIN: Duration = Duration::from_secs(30);
-/// The doc string of examples.
-const INPUT: &str = "\"\"\"\nselect 1;\n\"\"\"";
 
 declare! {
     Topic::Values.phrase();
     "I run {string} on {node}" => effects(runs).also(|_| Ok(OwnEffect::GetsAnswer)),
     "I run {string} on {node}, expecting exit code {int}" => effects(runs).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I run {string} on {node}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)).example(INPUT),
-    "I run {string} on {node}, expecting exit code {int}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)).example(INPUT),
+    "I run {string} on {node}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)),
+    "I run {string} on {node}, expecting exit code {int}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)),
     "{string} succeeds on {nodes} with {condition} within {duration}" => effects(awaits_output).also(|_| Ok(OwnEffect::GetsAnswer)),
     "{string} succeeds on {nodes} within {duration}" => effects(|step| {
         awaitable(step, 1)?;
@@ -58,13 +57,25 @@ fn awaits_output(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok([runs(step)?, of_answer(&[condition])?].concat())
 }
 
-/// Runs a program of this machine against the node, and keeps its output for `the answer has`: JSON, or lines such as `role:master` as a table. Any exit code but 0 fails, and so does a command that takes 30 seconds. There is no shell: `|` and `&&` are plain arguments, so write `sh -c '..'` for them. For example `I run "redis-cli -p {{ node.client.port }} ping" on NODE_1`.
+/// Runs a command on your machine against the node, and keeps its output for `the answer has`.
+/// The output is read as JSON, and lines such as `role:master` become the fields of a JSON object.
+/// The step fails if the exit code is not 0, or if the command takes more than 30 seconds.
+/// The command does not run in a shell, so write `sh -c '..'` if you need `|` or `&&`.
+///
+/// ```gherkin
+/// When I run "redis-cli -p {{ node.client.port }} ping" on NODE_1
+/// Then the answer is "PONG"
+/// ```
 #[when(expr = "I run {string} on {node}")]
 async fn run(world: &mut TrellisWorld, command: String, node: NodeRef) -> StepResult {
     run_command(world, &command, &node, 0, None).await
 }
 
-/// The same for a command that must end with this exit code.
+/// Runs a command against the node, and asserts that it ends with this exit code.
+///
+/// ```gherkin
+/// When I run "test -e {{ node.data }}/lock" on NODE_1, expecting exit code 1
+/// ```
 #[when(expr = "I run {string} on {node}, expecting exit code {int}")]
 async fn run_expecting(
     world: &mut TrellisWorld,
@@ -75,7 +86,15 @@ async fn run_expecting(
     run_command(world, &command, &node, code, None).await
 }
 
-/// Runs a command with the lines below as its standard input, such as SQL.
+/// Runs a command against the node, with the doc string as its standard input.
+/// Use it for SQL, or for a series of client commands.
+///
+/// ```gherkin
+/// When I run "redis-cli -p {{ node.client.port }}" on NODE_1:
+///   """
+///   set colour blue
+///   """
+/// ```
 #[when(expr = "I run {string} on {node}:")]
 async fn run_input(
     world: &mut TrellisWorld,
@@ -86,7 +105,14 @@ async fn run_input(
     run_command(world, &command, &node, 0, step.docstring.as_deref()).await
 }
 
-/// The same for a command that must end with this exit code.
+/// Runs a command with the doc string as its standard input, and asserts that it ends with this exit code.
+///
+/// ```gherkin
+/// When I run "psql -v ON_ERROR_STOP=1 postgres://postgres@{{ node.client.address }}" on NODE_1, expecting exit code 3:
+///   """
+///   select * from missing;
+///   """
+/// ```
 #[when(expr = "I run {string} on {node}, expecting exit code {int}:")]
 async fn run_input_expecting(
     world: &mut TrellisWorld,
@@ -143,7 +169,13 @@ async fn run_command(
     Err(super::requests::unexpected(&client, &shown))
 }
 
-/// Repeats a command until its exit code is 0 on this many nodes; for one node, it runs against no other. A run may take the whole time. For example `"pg_isready -p {{ node.client.port }}" succeeds on every node within 10 seconds`.
+/// Repeats a command until it ends with exit code 0 on the given nodes.
+/// If the step names a single node, the command runs against that node only.
+/// One run of the command may take up the whole timeout.
+///
+/// ```gherkin
+/// Then "redis-cli -p {{ node.client.port }} ping" succeeds on every node within 10 seconds
+/// ```
 #[then(expr = "{string} succeeds on {nodes} within {duration}")]
 async fn succeeds(
     world: &mut TrellisWorld,
@@ -159,7 +191,12 @@ async fn succeeds(
     await_claim(world, &values, claim.among(kind), *within).await
 }
 
-/// The same until its output also meets the condition. That output is kept for `the answer has`. For example `"redis-cli -p {{ node.client.port }} llen jobs" succeeds on NODE_1 with / = 0 within 10 seconds`.
+/// Repeats a command until it ends with exit code 0 and its output meets the condition.
+/// If the step names a single node, the output is kept for `the answer has`.
+///
+/// ```gherkin
+/// Then "redis-cli -p {{ node.client.port }} llen jobs" succeeds on NODE_1 with / = 0 within 10 seconds
+/// ```
 #[then(expr = "{string} succeeds on {nodes} with {condition} within {duration}")]
 async fn output_meets(
     world: &mut TrellisWorld,

@@ -1,4 +1,4 @@
-//! Comparisons: phrases that compare a watched value between nodes, or over time.
+//! Comparisons: These steps compare a watched value between nodes, or over time.
 
 use cucumber::then;
 use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier, ValueRef};
@@ -70,13 +70,23 @@ async fn wait(
     await_claim(world, &values, claim, *within).await
 }
 
-/// Waits until all running nodes have the same value at the same time; `null` is no value. For example `the nodes agree on status/leader within 10 seconds`.
+/// Waits until all running nodes have the same value at the same time.
+/// Nodes that all report `null` do not count as agreeing.
+///
+/// ```gherkin
+/// Then the nodes agree on status/leader within 10 seconds
+/// ```
 #[then(expr = "the nodes agree on {value} within {duration}")]
 async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Same, within).await
 }
 
-/// The same for the nodes of one kind.
+/// Waits until all running nodes of one kind have the same value at the same time.
+///
+/// ```gherkin
+/// Given a cluster of 2 data and 3 sentinel nodes
+/// Then the sentinel nodes agree on master/port within 10 seconds
+/// ```
 #[then(expr = "the {node_kind} nodes agree on {value} within {duration}")]
 async fn agree_in_kind(
     world: &mut TrellisWorld,
@@ -89,13 +99,21 @@ async fn agree_in_kind(
     await_claim(world, &values, claim, *within).await
 }
 
-/// Waits until no two running nodes have the same value. For example `every node has a different status/id within 10 seconds`.
+/// Waits until no two running nodes have the same value.
+///
+/// ```gherkin
+/// Then every node has a different status/id within 10 seconds
+/// ```
 #[then(expr = "every node has a different {value} within {duration}")]
 async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Different, within).await
 }
 
-/// Waits until the highest value is at most this much more than the lowest. For example `status/height differs by at most 2 between nodes within 30 seconds`.
+/// Waits until the highest and the lowest value among the nodes differ by at most this much.
+///
+/// ```gherkin
+/// Then status/height differs by at most 2 between nodes within 30 seconds
+/// ```
 #[then(expr = "{value} differs by at most {count} between nodes within {duration}")]
 async fn spread(
     world: &mut TrellisWorld,
@@ -106,13 +124,27 @@ async fn spread(
     wait(world, &value, Comparison::Within(*count), within).await
 }
 
-/// Waits until the values of all running nodes add up to this. For example `metric connections adds up to 3 over all nodes within 10 seconds`.
+/// Waits until the sum of the values of all running nodes equals this number.
+///
+/// ```gherkin
+/// Then metric connections adds up to 3 over all nodes within 10 seconds
+/// ```
 #[then(expr = "{value} adds up to {count} over all nodes within {duration}")]
 async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: Within) -> Verdict {
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is this much higher than it was [before the preceding `When` and its `And` steps](../explanation/effects.md). A counter that appears has risen from 0. After a wait, `on exactly 0 nodes` counts from its own beginning. With `exactly`, it watches for the whole time, unless that is all nodes. For example `status/height rises by 3 on every node within 60 seconds`.
+/// Waits until the value is this much higher than it was [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// A counter that did not exist before counts from 0.
+///
+/// With `exactly`, Trellis watches for the whole time, because another node could still follow.
+/// That is not necessary if the number covers all nodes.
+/// If another step has waited since the `When`, a claim `on exactly 0 nodes` counts only from its own beginning.
+///
+/// ```gherkin
+/// When I send POST /orders to NODE_1
+/// Then metric orders_total rises by 1 on NODE_1 within 5 seconds
+/// ```
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,

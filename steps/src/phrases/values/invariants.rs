@@ -1,6 +1,9 @@
-//! Invariants: phrases about values that must hold for some time, or until the scenario ends.
+//! Invariants: An *invariant* is a condition that must stay true for some time, or until the scenario ends.
 //!
-//! Each node is polled five times a second at its own pace, and once more before a node is taken down. A breach that involves several nodes is confirmed by asking them again. An invariant also fails if it cannot be checked for 5 seconds because a running node gives no usable answer, and no fault explains that. One about `the leader` is about the node that leads when its step begins, and fails if another node takes over.
+//! Trellis polls each node five times a second, and once more before it takes a node down.
+//! If a breach involves several nodes, Trellis asks them again to confirm it.
+//! An invariant also fails if a running node gives no usable response for 5 seconds, unless a fault explains that.
+//! An invariant about `the leader` follows the node that leads when the step begins, and fails if another node takes over.
 
 use std::time::Duration;
 
@@ -78,13 +81,26 @@ impl Extension for Invariants {
     }
 }
 
-/// Sets how long the invariants of later steps may be unknown, those of a chain too, for systems whose nodes stop answering during an election or without a quorum. For example `nodes may be silent for 20 seconds`.
+/// Sets how long later invariants tolerate nodes that do not respond.
+/// Use it if your nodes stop responding during an election, or while they have no quorum.
+/// It also applies to invariants about a chain.
+///
+/// ```gherkin
+/// When nodes may be silent for 20 seconds
+/// Then from now on, at most 1 node has status/role = leader
+/// ```
 #[given(expr = "nodes may be silent for {duration}")]
 fn allow_silence(world: &mut TrellisWorld, duration: Within) {
     world.attempt.steps.silence_max = Some(*duration);
 }
 
-/// Polls for this long, and fails as soon as the condition is false. With `no node`, it must never be true. For example `for 5 seconds, no node has status/role = leader`.
+/// Polls the nodes for this long, and fails as soon as the claim is false.
+/// With `no node`, the condition must never be true on any node.
+///
+/// ```gherkin
+/// When I stop a majority of the nodes
+/// Then for 5 seconds, no node has status/role = leader
+/// ```
 #[then(expr = "for {duration}, {nodes} has/have {condition}")]
 async fn has_always(
     world: &mut TrellisWorld,
@@ -107,7 +123,14 @@ async fn has_always(
     world.passed(evidence)
 }
 
-/// Checks the condition from now on until after the last step. It must be seen to be true at least once. When it is false, the scenario fails, with the step that was running and the values of all nodes. For example `from now on, at most 1 node has status/role = leader`.
+/// Keeps checking the claim in the background until the scenario ends.
+/// Trellis must see it to be true at least once, and checks it once more after the last step.
+/// If the claim becomes false, the scenario fails and shows the step that was running and the values of all nodes.
+///
+/// ```gherkin
+/// Then from now on, at most 1 node has status/role = leader
+/// When I restart all nodes one after the other
+/// ```
 #[then(expr = "from now on, {nodes} has/have {condition}")]
 async fn has_from_now_on(
     world: &mut TrellisWorld,
@@ -119,7 +142,13 @@ async fn has_from_now_on(
     keep_true(world, values, claim, takeover).await
 }
 
-/// Compares every poll with the highest value that each node had, until the scenario ends. A metric may reset when its node restarts, any other value may not. For example `from now on, status/height never falls on any node`.
+/// Asserts until the scenario ends that no node reports a lower value than it has reported before.
+/// A metric may reset when its node restarts, but other values may not.
+///
+/// ```gherkin
+/// Then from now on, status/height never falls on any node
+/// When I restart NODE_2
+/// ```
 #[then(expr = "from now on, {value} never falls on any node")]
 async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
     let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;

@@ -1,4 +1,4 @@
-//! Load: phrases that send requests at a constant rate.
+//! Load: These steps send requests at a constant rate in the background, and check their latency and errors.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +18,6 @@ use super::{
     ValueState,
     effects::{body, request},
     outgoing::request_of,
-    requests::BODY,
 };
 use crate::{
     phrase::{
@@ -38,17 +37,17 @@ const SENDING: Companion = Companion(&["I keep sending"]);
 declare! {
     Topic::Values.phrase();
     "I keep sending {request} {count} times a second" => effects(sends).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD, SENDING]).example(BODY),
+    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second, expecting {int}" => effects(sends).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second, expecting {int}:" =>
-        effects(sends_body).counts_as(&[LOAD, SENDING]).example(BODY),
+        effects(sends_body).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second to {nodes}" => effects(aims).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second to {nodes}:" =>
-        effects(aims_body).counts_as(&[LOAD, SENDING]).example(BODY),
+        effects(aims_body).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second to {nodes}, expecting {int}" =>
-        effects(aims).counts_as(&[LOAD, SENDING]).variant(),
+        effects(aims).counts_as(&[LOAD, SENDING]),
     "I keep sending {request} {count} times a second to {nodes}, expecting {int}:" =>
-        effects(aims_body).counts_as(&[LOAD, SENDING]).example(BODY).variant(),
+        effects(aims_body).counts_as(&[LOAD, SENDING]),
     "no request has failed" => companions(&[(Position::Earlier, SENDING)]),
     "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
     "the cluster runs for {duration}" => passive(),
@@ -157,13 +156,36 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request in turn to the running nodes that have its port, until the scenario ends, whether or not earlier ones were answered. The step itself waits for the first success, for 10 seconds at most. The scenario fails in the end if more than half of the requests failed or could not be sent, unless `the slowest of` states a lower share, or if Trellis could not keep the rate. Failures that [a fault excuses](../explanation/excuses.md) do not count. In the end a request must succeed within one failover; after a fault, one on each healthy node. A node that never succeeded is named, also in a pass. `{{ sequence }}` is a number that no other request has. For example `I keep sending GET /health 20 times a second`.
+/// Sends the request at a constant rate until the scenario ends.
+/// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses.
+/// The step itself waits up to 10 seconds for the first success.
+/// Write `{{ sequence }}` for a number that is different in each request.
+///
+/// The scenario fails at its end if more than half of the requests failed or could not be sent, unless `the slowest of` asks for a lower share of successes.
+/// Failures that [a fault excuses](../explanation/excuses.md) do not count.
+/// The scenario also fails if Trellis could not keep up the rate.
+///
+/// After the last step, one more request must succeed within the time of one failover.
+/// If there was a fault, that applies to each healthy node.
+/// Trellis names any node on which no request succeeded, even if the scenario passes.
+///
+/// ```gherkin
+/// When I keep sending GET /products 20 times a second
+/// And the cluster runs for 30 seconds
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     start(world, &request, rate, None, None, None).await
 }
 
-/// The same with the text below as the body.
+/// Sends a request with a body at a constant rate, until the scenario ends.
+///
+/// ```gherkin
+/// When I keep sending POST /orders 20 times a second:
+///   """
+///   {"cart": "cart-{{ sequence }}", "product": "tea"}
+///   """
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second:")]
 async fn keep_sending_body(
     world: &mut TrellisWorld,
@@ -174,7 +196,11 @@ async fn keep_sending_body(
     start(world, &request, rate, None, None, Some(step)).await
 }
 
-/// Sends such load, and takes only this status for a success. For example `I keep sending GET /missing 20 times a second, expecting 404`.
+/// Sends the request at a constant rate, and counts only this status as a success.
+///
+/// ```gherkin
+/// When I keep sending GET /missing 20 times a second, expecting 404
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second, expecting {int}")]
 async fn keep_expecting(
     world: &mut TrellisWorld,
@@ -185,7 +211,14 @@ async fn keep_expecting(
     start(world, &request, rate, None, Some(status), None).await
 }
 
-/// The same with the text below as the body.
+/// Sends a request with a body at a constant rate, and counts only this status as a success.
+///
+/// ```gherkin
+/// When I keep sending POST /products 20 times a second, expecting 400:
+///   """
+///   {"name": "tea", "price": -1}
+///   """
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second, expecting {int}:")]
 async fn keep_sending_body_expecting(
     world: &mut TrellisWorld,
@@ -197,7 +230,13 @@ async fn keep_sending_body_expecting(
     start(world, &request, rate, None, Some(status), Some(step)).await
 }
 
-/// Sends such load only to one node, or to every node of a kind. A node keeps its load when it is upgraded to another kind, or loses its role. For example `I keep sending GET /products 20 times a second to the proxy node`.
+/// Sends the request at a constant rate to a single node, or to every node of one kind.
+/// A node keeps receiving the load when it is upgraded to another kind, or loses its role.
+///
+/// ```gherkin
+/// Given a cluster of 2 api and 1 proxy nodes
+/// When I keep sending GET /products 20 times a second to the proxy node
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}")]
 async fn keep_sending_to(
     world: &mut TrellisWorld,
@@ -208,7 +247,14 @@ async fn keep_sending_to(
     start(world, &request, rate, Some(nodes), None, None).await
 }
 
-/// The same with the text below as the body.
+/// Sends a request with a body at a constant rate to a single node, or to every node of one kind.
+///
+/// ```gherkin
+/// When I keep sending POST /orders 20 times a second to NODE_1:
+///   """
+///   {"cart": "cart-{{ sequence }}", "product": "tea"}
+///   """
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}:")]
 async fn keep_sending_body_to(
     world: &mut TrellisWorld,
@@ -220,7 +266,11 @@ async fn keep_sending_body_to(
     start(world, &request, rate, Some(nodes), None, Some(step)).await
 }
 
-/// Sends load to these nodes, and takes only this status for a success.
+/// Sends the request at a constant rate to these nodes, and counts only this status as a success.
+///
+/// ```gherkin
+/// When I keep sending GET /admin 20 times a second to NODE_1, expecting 401
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}")]
 async fn keep_expecting_of(
     world: &mut TrellisWorld,
@@ -232,7 +282,14 @@ async fn keep_expecting_of(
     start(world, &request, rate, Some(nodes), Some(status), None).await
 }
 
-/// The same with the text below as the body.
+/// Sends a request with a body at a constant rate to these nodes, and counts only this status as a success.
+///
+/// ```gherkin
+/// When I keep sending POST /orders 20 times a second to NODE_1, expecting 201:
+///   """
+///   {"cart": "cart-{{ sequence }}", "product": "tea"}
+///   """
+/// ```
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}:")]
 async fn keep_sending_body_expecting_of(
     world: &mut TrellisWorld,
@@ -295,7 +352,15 @@ async fn start(
     load.report(answered)
 }
 
-/// Declares that the cluster may not recover, as after the loss of its quorum. The requests of `I keep sending` and `I keep writing` need no success in the end, and a fault excuses the failures of all nodes for as long as it lasts.
+/// Declares that the cluster is not expected to recover, for example after it has lost its quorum.
+/// `I keep sending` and `I keep writing` then need no successful request at the end.
+/// A fault also excuses failed requests on all nodes for as long as it lasts.
+///
+/// ```gherkin
+/// When I keep sending GET /products 20 times a second
+/// And requests may keep failing
+/// And I stop a majority of the nodes
+/// ```
 #[when(expr = "requests may keep failing")]
 fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
     if let Some(kv) = world.observations()?.kv() {
@@ -308,7 +373,12 @@ fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
     Ok(())
 }
 
-/// Waits while background work continues. For example `the cluster runs for 30 seconds`.
+/// Waits for this long, while load and other background work continue.
+///
+/// ```gherkin
+/// When I keep sending GET /products 20 times a second
+/// And the cluster runs for 30 seconds
+/// ```
 #[when(expr = "the cluster runs for {duration}")]
 async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     let context = current_load(world)?.context;
@@ -321,7 +391,20 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     Ok(())
 }
 
-/// Evaluates all requests of `I keep sending` that are due by now. One that failed, could not be sent or is overdue counts as too slow; one that can still be in time is awaited if the result depends on it. Every running node that the load is meant for must have had a request, and there must be so many that one may be too slow: 100 for 99 %, and at least 10. The limit may not exceed the 10 seconds for which a request waits. A failure names the slow nodes, or Trellis if its own lateness leaves the result unknown. For example `the slowest of 99.9 % of answers took less than 200 ms`.
+/// Asserts a latency percentile over all requests of `I keep sending` that are due by now.
+/// A request counts as too slow if it failed, could not be sent or is overdue.
+/// Trellis waits for an open request if it can still be in time and the result depends on it.
+/// The limit may be at most 10 seconds, which is the timeout of a request.
+///
+/// There must be enough requests that one of them may be too slow: 100 for 99 %, and never fewer than 10.
+/// Every running node that the load is meant for must have received a request.
+/// A failure names the slow nodes, or says that Trellis itself was too late to know the result.
+///
+/// ```gherkin
+/// When I keep sending GET /products 20 times a second
+/// And the cluster runs for 30 seconds
+/// Then the slowest of 99 % of answers took less than 200 ms
+/// ```
 #[then(expr = "the slowest of {percent} of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
     let load = current_load(world)?;
@@ -330,7 +413,16 @@ async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> 
     world.passed(load.report(checked)?)
 }
 
-/// Fails if a request of `I keep sending` has failed, timed out, or found no running node. It waits for the requests that have no answer yet. No fault excuses a failure, so aim the load at a node that stays up, such as a proxy. Every running node that the load is meant for must have had a request.
+/// Asserts that no request of `I keep sending` has failed, timed out, or found no running node.
+/// The step waits for the requests that are still open.
+/// Faults do not excuse failures here, so aim the load at a node that stays up, such as a proxy.
+/// Every running node that the load is meant for must have received a request.
+///
+/// ```gherkin
+/// When I keep sending GET /products 20 times a second to NODE_1
+/// And I restart NODE_2
+/// Then no request has failed
+/// ```
 #[then(expr = "no request has failed")]
 async fn none_failed(world: &mut TrellisWorld) -> Verdict {
     let load = current_load(world)?;

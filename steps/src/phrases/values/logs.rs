@@ -1,4 +1,5 @@
-//! Logs: phrases about the output of managed nodes, and the log files that their application names. Stopped nodes count, too.
+//! Logs: These steps search the output of managed nodes, and the log files that the application file names.
+//! They include nodes that are stopped.
 
 use std::{fmt::Write as _, future::pending, io, path::Path};
 
@@ -187,7 +188,14 @@ fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
     )
 }
 
-/// Waits until this many nodes have logged the text since [before the preceding `When` and its `And` steps](../explanation/effects.md). With `exactly`, it watches for the whole time, unless that is all nodes. For example `NODE_2 logs "became leader" within 10 seconds`.
+/// Waits until the given nodes have logged the text.
+/// Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// With `exactly`, Trellis watches for the whole time, unless the number covers all nodes.
+///
+/// ```gherkin
+/// When I restart NODE_2
+/// Then NODE_2 logs "listening" within 10 seconds
+/// ```
 #[then(expr = "{nodes} log(s) {string} within {duration}")]
 async fn logs_within(
     world: &mut TrellisWorld,
@@ -236,7 +244,13 @@ async fn logs_within(
     passed(world, &search)
 }
 
-/// Fails unless this many nodes have logged the text in this scenario. For example `no node has logged "data loss"`. Colour codes are ignored. A log that is unreadable or incomplete does not show that a text is absent.
+/// Asserts that the given nodes have logged the text at some time in this scenario.
+/// Colour codes are ignored.
+/// If a log is unreadable or incomplete, Trellis cannot confirm that the text is absent from it.
+///
+/// ```gherkin
+/// Then no node has logged "data loss"
+/// ```
 #[then(expr = "{nodes} has/have logged {string}")]
 async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> Verdict {
     let logging = logging_among(world, &nodes)?;
@@ -248,7 +262,12 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
     Err(failure(&search, &logging, "expected"))
 }
 
-/// Counts the lines that the node has logged in this scenario and that match the regular expression. For example `NODE_1 has logged 3 or less lines matching "term [0-9]+"`. Fails if its log is unreadable or incomplete.
+/// Counts the lines in the node's log that match a regular expression, over the whole scenario.
+/// The step fails if the log is unreadable or incomplete, unless it already has enough lines for `or more`.
+///
+/// ```gherkin
+/// Then NODE_1 has logged 3 or less lines matching "term [0-9]+"
+/// ```
 #[then(expr = "{node} has logged {amount} line(s) matching {string}")]
 async fn has_logged_lines(
     world: &mut TrellisWorld,
@@ -317,7 +336,14 @@ fn pattern(text: &str) -> Result<Regex, String> {
     Regex::new(text).map_err(|error| format!("the pattern is not valid: {error}"))
 }
 
-/// Reads the logs for this long, and fails when a node logs the text. Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md), unless a step has waited or asked the nodes since. For example `for 5 seconds, no node logs "election"`.
+/// Reads the logs for this long, and fails as soon as a node logs the text.
+/// Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// If another step has waited or asked the nodes since then, only later lines count.
+///
+/// ```gherkin
+/// When I restart a follower
+/// Then for 5 seconds, no node logs "election"
+/// ```
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
     Marks::note_window(world);

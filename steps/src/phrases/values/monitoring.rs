@@ -1,4 +1,4 @@
-//! Monitoring: phrases about the metrics that a Prometheus server has collected.
+//! Monitoring: These steps check the metrics that [a Prometheus server](../how-to/monitoring.md) has collected.
 
 use cucumber::then;
 use trellis_scenario::Query;
@@ -16,13 +16,23 @@ declare! {
     }),
 }
 
-/// Fails if a series of the PromQL query has reached the threshold since the cluster was ready, or if there is no data. Waits for the next successful scrape of every running node first; a node that stays silent counts as a breach. For example `the query "rate(errors{cluster='$cluster'}[10s])" stays below 5`.
+/// Asserts that no series of the PromQL query has reached the threshold since the cluster became ready.
+/// The step fails if the query has no data.
+/// It first waits for the next successful scrape of every running node, and a node that stays silent counts as a breach.
+///
+/// ```gherkin
+/// Then the query "rate(errors{cluster='$cluster'}[10s])" stays below 5
+/// ```
 #[then(expr = "the query {string} stays below {float}")]
 async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) -> Verdict {
     mostly_stays_below(world, query, threshold, Percent(100.0)).await
 }
 
-/// The same, but the threshold may be breached for the rest of the time.
+/// Asserts that the PromQL query has stayed below the threshold for at least this share of the time.
+///
+/// ```gherkin
+/// Then the query "queue_length{cluster='$cluster'}" stays below 100 for 95 % of the time
+/// ```
 #[then(expr = "the query {string} stays below {float} for {percent} of the time")]
 async fn mostly_stays_below(
     world: &mut TrellisWorld,

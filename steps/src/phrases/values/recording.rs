@@ -1,4 +1,4 @@
-//! Recorded answers: phrases that keep a value of the last answer for later steps.
+//! Recorded answers: These steps save a value of the last response for later steps.
 
 use cucumber::when;
 use serde_json::Value;
@@ -38,13 +38,29 @@ pub(crate) fn reads_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
     Ok(recalls(&text).collect())
 }
 
-/// Records a value of the last answer. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record /id of the answer as "order"`.
+/// Saves a value of the last response under a name.
+/// Later steps, tables and bodies refer to the value as `{{ name }}`.
+///
+/// ```gherkin
+/// When I send POST /orders to NODE_1
+/// And I record /id of the answer as "order"
+/// And I send GET /orders/{{ order }} to NODE_2
+/// ```
 #[when(expr = "I record {value} of the answer as {string}")]
 async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     record(world, &value.to_string(), name, false).await
 }
 
-/// The same for a secret, such as a token. No later message shows it, or a string in it.
+/// Saves a secret from the last response, such as a token.
+/// No later message shows the value, or any string inside it.
+///
+/// ```gherkin
+/// When I send POST /login to NODE_1
+/// And I record /token of the answer as secret "token"
+/// And requests carry these headers:
+///   | header        | value              |
+///   | Authorization | Bearer {{ token }} |
+/// ```
 #[when(expr = "I record {value} of the answer as secret {string}")]
 async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     expect_secret(world);
@@ -53,7 +69,13 @@ async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String)
     Ok(())
 }
 
-/// Records a header of the last response, such as `Location` or `ETag`. [Reports leave it out](requests.md#secrets).
+/// Saves a header of the last response, such as `Location` or `ETag`.
+/// A header may hold a token, so [reports leave the value out](requests.md#secrets).
+///
+/// ```gherkin
+/// When I send GET /orders/7 to NODE_1
+/// And I record the header "ETag" of the answer as "version"
+/// ```
 #[when(expr = "I record the header {string} of the answer as {string}")]
 async fn record_header(world: &mut TrellisWorld, header: String, name: String) -> StepResult {
     record(world, &format!("headers/{header}"), name, false).await

@@ -1,4 +1,5 @@
-//! Requests: phrases that send [requests](requests.md) to nodes. They need an application with a port called `http`.
+//! Requests: These steps send [HTTP requests](requests.md) to nodes.
+//! A request goes to the application's port called `http`, unless it names another port.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,29 +22,44 @@ use crate::{
 
 /// How long a node may take to answer a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// The doc string of examples.
-pub(super) const BODY: &str = "\"\"\"\n{\"colour\": \"blue\"}\n\"\"\"";
 
 declare! {
     Topic::Values.phrase();
     "I send {request} to {node}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I send {request} to {node}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
+    "I send {request} to {node}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)),
     "I send {request} to {node}, expecting {int}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)).example(BODY),
+    "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)),
     "requests carry these headers:" =>
         effects(|step| header_rows(step).map(|_| Vec::new()))
-        .example("| header | value            |\n| Accept | application/json |")
         .passive(),
     "requests keep cookies" => passive(),
 }
 
-/// Sends a request to the node, once, and keeps the answer for `the answer has`. Any status but 2xx fails, and so does no answer within 10 seconds. For example `I send GET /health to NODE_1`.
+/// Sends one request to the node, and keeps the response for assertions such as `the answer has`.
+/// The step fails if the status is not 2xx, or if no response arrives within 10 seconds.
+///
+/// ```gherkin
+/// When I send GET /health to NODE_1
+/// ```
 #[when(expr = "I send {request} to {node}")]
 async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
     send_request(world, &request, &node, None, None).await
 }
 
-/// The same with the text below as the body; JSON, unless a header or the media type of the doc string sets another content type. A table with the columns `field` and `value` is sent as a form, in which `file(PATH)` uploads a file.
+/// Sends one request with the doc string as its body, and expects a 2xx status.
+/// The body is sent as JSON, unless a header or the media type of the doc string sets another content type.
+/// To send a form, write a table with the columns `field` and `value` instead.
+/// In a form, the value `file(PATH)` uploads a file.
+///
+/// ```gherkin
+/// When I send POST /products to NODE_1:
+///   """
+///   {"name": "tea", "price": 4}
+///   """
+/// And I send POST /login to NODE_1:
+///   | field | value    |
+///   | user  | customer |
+/// ```
 #[when(expr = "I send {request} to {node}:")]
 async fn send_body(
     world: &mut TrellisWorld,
@@ -54,7 +70,12 @@ async fn send_body(
     send_request(world, &request, &node, None, Some(step)).await
 }
 
-/// Sends a request to the node, once, and fails unless it is answered with this status. An expected redirect is not followed. For example `I send GET /missing to NODE_1, expecting 404`.
+/// Sends one request, and asserts that the response has this status code.
+/// If you expect a redirect, Trellis does not follow it.
+///
+/// ```gherkin
+/// When I send GET /missing to NODE_1, expecting 404
+/// ```
 #[when(expr = "I send {request} to {node}, expecting {int}")]
 async fn send_expecting(
     world: &mut TrellisWorld,
@@ -65,7 +86,14 @@ async fn send_expecting(
     send_request(world, &request, &node, Some(status), None).await
 }
 
-/// The same with the text below as the body.
+/// Sends one request with a body, and asserts that the response has this status code.
+///
+/// ```gherkin
+/// When I send POST /products to NODE_1, expecting 400:
+///   """
+///   {"name": "tea", "price": -1}
+///   """
+/// ```
 #[when(expr = "I send {request} to {node}, expecting {int}:")]
 async fn send_body_expecting(
     world: &mut TrellisWorld,
@@ -173,7 +201,17 @@ pub(super) fn unexpected(client: &NodeClient, shown: &str) -> StepError {
     }
 }
 
-/// Adds headers to the requests of `I send` from now on. Each replaces one of its name. The table has the columns `header` and `value`; `env(NAME)` at the end of a value, as in `Bearer env(TOKEN)`, reads an environment variable, which no message shows.
+/// Adds headers to the requests of later steps, including load.
+/// Each row replaces an earlier header of the same name.
+/// A value may end in `env(NAME)`, as in `Bearer env(TOKEN)`, to read an environment variable.
+/// Trellis never shows the value of that variable in a message.
+///
+/// ```gherkin
+/// When requests carry these headers:
+///   | header | value            |
+///   | Accept | application/json |
+/// And I send GET /products to NODE_1
+/// ```
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     for [name, value] in header_rows(step).map_err(StepError::mistake)? {
@@ -203,7 +241,17 @@ fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
     Ok(rows)
 }
 
-/// From now on, requests send the cookies that earlier responses of any node have set, as for the session of a login. Written again, the step forgets all cookies.
+/// Makes later requests send the cookies that responses have set, as a browser does after a login.
+/// The cookies are shared between all nodes.
+/// Write the step again to forget all cookies.
+///
+/// ```gherkin
+/// When requests keep cookies
+/// And I send POST /login to NODE_1:
+///   | field | value    |
+///   | user  | customer |
+/// And I send GET /orders to NODE_1
+/// ```
 #[given(expr = "requests keep cookies")]
 fn keep_cookies(world: &mut TrellisWorld) {
     world.extension_mut::<ValueState>().cookies = Some(Arc::default());

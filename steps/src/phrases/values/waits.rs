@@ -1,4 +1,4 @@
-//! Repeated requests: phrases that wait for a response.
+//! Repeated requests: These steps poll nodes until they give the expected response.
 
 use std::time::Duration;
 
@@ -13,7 +13,6 @@ use super::{
     exchanges::keep_exchange,
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::request_of,
-    requests::BODY,
 };
 use crate::{
     phrase::{ConditionText, NodesRef, OwnEffect, RequestText, Topic, Within, declare},
@@ -26,11 +25,15 @@ declare! {
     "{nodes} answer(s) {request} with {condition} within {duration}" => effects(answers_with).also(|_| Ok(OwnEffect::GetsAnswer)),
     "{nodes} answer(s) {request} with {condition} within {duration}:" =>
         effects(|step| Ok([answers_with(step)?, body(step)?].concat()))
-        .also(|_| Ok(OwnEffect::GetsAnswer))
-        .example(BODY),
+        .also(|_| Ok(OwnEffect::GetsAnswer)),
 }
 
-/// Repeats a GET or HEAD request until this many nodes answer with this status. With a successful status, the filter of a named request must give neither `false` nor `null`. For example `every node answers GET /health with 200 within 10 seconds`.
+/// Repeats a GET or HEAD request until the nodes respond with this status.
+/// If you expect a successful status from a named request that has a filter, the filter must also give neither `false` nor `null`.
+///
+/// ```gherkin
+/// Then every node answers GET /health with 200 within 10 seconds
+/// ```
 #[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
@@ -52,7 +55,13 @@ async fn answer_within(
     await_claim(world, &values, claim.among(kind), *within).await
 }
 
-/// Polls until the responses of this many nodes meet the condition. If the step names one node, that response is kept for `the answer has`. The request is a GET, a HEAD, `rpc`, or one that the application file names. For example `NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds`.
+/// Repeats a request until the responses of the nodes meet the condition.
+/// The request must be a GET, a HEAD, an `rpc` call, or a named request of the application file.
+/// If the step names a single node, its response is kept for `the answer has`.
+///
+/// ```gherkin
+/// Then NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds
+/// ```
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}")]
 async fn answer_meets(
     world: &mut TrellisWorld,
@@ -73,7 +82,15 @@ async fn answer_meets(
     .await
 }
 
-/// The same with the text below as the body, such as a query.
+/// Repeats a request with a body, such as a query, until the responses of the nodes meet the condition.
+/// In the example, `sql` is a named request of the application file.
+///
+/// ```gherkin
+/// Then every node answers sql with / = 2 within 10 seconds:
+///   """
+///   select count(*) from orders
+///   """
+/// ```
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}:")]
 async fn answer_to_body_meets(
     world: &mut TrellisWorld,

@@ -1,4 +1,4 @@
-//! Values: phrases about the values that the application file watches.
+//! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
 use cucumber::{gherkin::Step, then, when};
 use trellis_apps::{__private::existence_of, Claim, Condition, Quantifier};
@@ -18,7 +18,7 @@ declare! {
     Topic::Values.phrase();
     "{nodes} has/have {condition}" => effects(has),
     "{nodes} has/have {condition} within {duration}" => effects(has_within),
-    "{nodes} has/have all of these within {duration}:" => effects(has_all_within).example("| status/term >= 1 |"),
+    "{nodes} has/have all of these within {duration}:" => effects(has_all_within),
     "I record {value} of {node} as {string}" => passive().effects(|step| {
         let mentions = vec![Effect::Mentions(step.get(1)?)];
         Ok([reads(step)?, mentions, records(step, 2)?].concat())
@@ -60,7 +60,11 @@ pub(super) async fn claim_with_role(
     Ok((values, claim.map_err(StepError::mistake)?.among(kind)))
 }
 
-/// Asks the running nodes now. For example `exactly 1 node has status/role = leader`.
+/// Asks the running nodes now, and asserts that they meet the condition.
+///
+/// ```gherkin
+/// Then exactly 1 node has status/role = leader
+/// ```
 #[then(expr = "{nodes} has/have {condition}")]
 async fn has_now(world: &mut TrellisWorld, nodes: NodesRef, condition: ConditionText) -> Verdict {
     let (values, mut claim) = claim(world, &nodes, &[condition.to_string()]).await?;
@@ -68,7 +72,12 @@ async fn has_now(world: &mut TrellisWorld, nodes: NodesRef, condition: Condition
     world.passed(world.interruptible(proof).await??.evidence)
 }
 
-/// Waits until the condition holds on this many nodes at the same time. `no node` and `at most` would pass at once, and are refused before the run. For example `every node has status/height >= 10 within 30 seconds`.
+/// Waits until the given nodes meet the condition at the same time.
+/// The check refuses `no node` and `at most` here, because the step would pass at once.
+///
+/// ```gherkin
+/// Then every node has status/height >= 10 within 30 seconds
+/// ```
 #[then(expr = "{nodes} has/have {condition} within {duration}")]
 async fn has_in_time(
     world: &mut TrellisWorld,
@@ -80,7 +89,14 @@ async fn has_in_time(
     await_claim(world, &values, claim, *within).await
 }
 
-/// The same for all conditions in the table, one in each row.
+/// Waits until the given nodes meet all conditions in the table at the same time.
+/// The table has one condition in each row.
+///
+/// ```gherkin
+/// Then NODE_2 has all of these within 30 seconds:
+///   | status/role = follower |
+///   | status/term >= 2       |
+/// ```
 #[then(expr = "{nodes} has/have all of these within {duration}:")]
 async fn has_all_in_time(
     world: &mut TrellisWorld,
@@ -93,7 +109,14 @@ async fn has_all_in_time(
     await_claim(world, &values, claim, *within).await
 }
 
-/// Records a value of a node. Later steps, tables and bodies refer to it as `{{ name }}`. For example `I record status/term of the leader as "term"`.
+/// Saves a value of a node under a name.
+/// Later steps, tables and bodies refer to the value as `{{ name }}`.
+///
+/// ```gherkin
+/// When I record status/term of the leader as "term"
+/// And I kill the leader
+/// Then every node has status/term > {{ term }} within 10 seconds
+/// ```
 #[when(expr = "I record {value} of {node} as {string}")]
 async fn record(
     world: &mut TrellisWorld,

@@ -57,6 +57,7 @@ fn a_run_keeps_the_phrases_that_fit_the_project_up_to_date() {
     trellis.ok(&["init", "sleep"]);
     let phrases = read(&trellis, GLUE);
     assert!(phrases.contains("I pause {node}") && !phrases.contains("wallet {string}"));
+    assert!(phrases.contains("\n/// When I pause NODE_2\n/// And I resume NODE_2\n"));
     let is_updated = || {
         let printed = trellis.call(&["test", "--list", "features/sleep.feature"]);
         printed.assert(0, &[]);

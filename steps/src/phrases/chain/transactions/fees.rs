@@ -1,4 +1,4 @@
-//! Fees: phrases about transactions at the limit of validity.
+//! Fees: These steps test transactions that are only just valid, or only just invalid.
 
 use std::{slice, time::Duration};
 
@@ -63,7 +63,13 @@ declare! {
         .effects(recalls),
 }
 
-/// Submits a transaction by which the wallet pays itself, with the lowest fee that the node accepts now. The wallet pays that fee, even with a sponsor. Later steps call the transaction by this name.
+/// Submits a transaction in which the wallet pays itself, with the lowest fee that the node accepts now.
+/// The wallet pays that fee even if there is a sponsored fee account.
+/// Later steps refer to the transaction by the given name.
+///
+/// ```gherkin
+/// When I submit an exactly funded self-transfer from wallet "ALICE" via NODE_1 as "EXACT"
+/// ```
 #[when(
     expr = "I submit an exactly funded self-transfer from wallet {string} via {node} as {string}"
 )]
@@ -71,7 +77,14 @@ async fn exact(world: &mut TrellisWorld, from: String, node: NodeRef, alias: Str
     underfunded(world, 0, from, node, alias).await
 }
 
-/// The same with a fee that is too low by this much. The node may refuse the transaction, or accept and drop it; the journal notes which. Its outputs stay available.
+/// Submits a transaction in which the wallet pays itself, with a fee that is too low by this amount.
+/// The node may refuse it, or accept it and drop it later, and the event log notes the response.
+/// The outputs that it would spend stay available to the wallet.
+///
+/// ```gherkin
+/// When I submit a self-transfer underfunded by 1 LGO from wallet "ALICE" via NODE_1 as "CHEAP"
+/// Then transaction "CHEAP" is not included for 3 blocks in 60 seconds
+/// ```
 #[when(
     expr = "I submit a self-transfer underfunded by {int} LGO from wallet {string} via {node} as {string}"
 )]
@@ -116,7 +129,12 @@ async fn underfunded(
     Ok(())
 }
 
-/// Waits until this self-transfer is included, and the wallet has exactly its fee less than before it, on the chain that a majority of its node's group has.
+/// Waits until a self-transfer is included in the majority chain, and the wallet has lost exactly the fee of that transaction.
+///
+/// ```gherkin
+/// When I submit an exactly funded self-transfer from wallet "ALICE" via NODE_1 as "EXACT"
+/// Then wallet "ALICE" is debited exactly the fee of transaction "EXACT" in 60 seconds
+/// ```
 #[then(expr = "wallet {string} is debited exactly the fee of transaction {string} in {duration}")]
 async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: Within) -> Verdict {
     let (named, payer) = (
@@ -146,7 +164,13 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
     })?)
 }
 
-/// Fails unless the node reports the prices with which a chain begins for its genesis block: 1 for execution and 1 for storage, or `values.genesis_gas_prices`. A Logos node knows them only until a later block is final.
+/// Asserts that the node reports the initial gas prices for its genesis block.
+/// These are 1 for execution and 1 for storage, unless the application file sets `values.genesis_gas_prices`.
+/// Write this step early, because a Logos node knows these prices only until a later block is final.
+///
+/// ```gherkin
+/// Then gas prices on NODE_1 at the genesis block equal the genesis gas prices
+/// ```
 #[then(expr = "gas prices on {node} at the genesis block equal the genesis gas prices")]
 async fn genesis_prices(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -157,7 +181,12 @@ async fn genesis_prices(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     world.passed(Evidence::new([name], 1, Duration::ZERO)?)
 }
 
-/// Submits a transfer without inputs, which is invalid on any chain, and keeps the answer of the node. Later steps call it by this name.
+/// Submits a transfer without inputs, which is invalid on any chain, and keeps the response of the node.
+/// Later steps refer to the transaction by the given name.
+///
+/// ```gherkin
+/// When I submit a stateless-invalid transfer transaction "EMPTY" to NODE_1
+/// ```
 #[when(expr = "I submit a stateless-invalid transfer transaction {string} to {node}")]
 async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let node = world.resolve(&node).await?;
@@ -173,7 +202,13 @@ async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) 
     note_answer(world, &node, &alias, answer)
 }
 
-/// Fails unless the node refused the transaction when an earlier step submitted it as an invalid one. An error of a gateway or of the credentials is no refusal.
+/// Asserts that the node refused an invalid transaction when an earlier step submitted it.
+/// An error from a gateway, or about the credentials, does not count as a refusal.
+///
+/// ```gherkin
+/// When I submit a stateless-invalid transfer transaction "EMPTY" to NODE_1
+/// Then transaction "EMPTY" is rejected during preverification
+/// ```
 #[then(expr = "transaction {string} is rejected during preverification")]
 fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
     let problem = match recorded_transaction(world, &alias)?.answer {

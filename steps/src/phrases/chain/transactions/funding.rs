@@ -1,4 +1,4 @@
-//! Funding: phrases that move the funds of nodes, and that let the wallet of a node build transactions.
+//! Funding: These steps move the funds of nodes, and let a node build transactions with its own funding wallet.
 
 use std::time::Duration;
 
@@ -56,8 +56,7 @@ declare! {
         needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
         .effects(|step| {
             Ok(transfers(step)?.into_iter().flat_map(Transfer::effects).collect())
-        })
-        .example("| amount | funding_wallets | recipient_wallet | node   | alias |\n| 100    | ALICE           | BOB              | NODE_1 | TX_1  |"),
+        }),
     "I drain wallet {string} into {string}" =>
         needs_chain(&[ChainFeature::Wallets])
         .effects(|step| {
@@ -159,7 +158,12 @@ fn transfers(step: &Step) -> Result<Vec<Transfer>, String> {
         .collect()
 }
 
-/// Submits one transaction, which later steps call by this name, that pays this many outputs of this value each to the funding wallet of the node.
+/// Submits one transaction that pays several outputs of the same value to the funding wallet of the node.
+/// Later steps refer to the transaction by the given name.
+///
+/// ```gherkin
+/// When wallet "ALICE" sends 5 notes of 100 LGO to NODE_1 funding wallet as "TOP_UP"
+/// ```
 #[when(
     expr = "wallet {string} sends {int} notes of {int} LGO to {node} funding wallet as {string}"
 )]
@@ -179,7 +183,13 @@ async fn top_up(
     submit(world, &payer, &built, &alias).await
 }
 
-/// Has the node choose outputs of its funding wallet, and sign and submit a payment, which later steps call by this name. That wallet pays the fee.
+/// Asks the node to choose outputs from its funding wallet, and to sign and submit a payment.
+/// The funding wallet also pays the fee.
+/// Later steps refer to the transaction by the given name.
+///
+/// ```gherkin
+/// When I fund a transaction paying 100 LGO from NODE_1 wallet to wallet "BOB" as "TX_1"
+/// ```
 #[when(
     expr = "I fund a transaction paying {int} LGO from {node} wallet to wallet {string} as {string}"
 )]
@@ -195,7 +205,13 @@ async fn fund(
     transfer.record(world, answer)
 }
 
-/// The same this many times, with the names `PREFIX_1` and so on. A payment that the node refuses is requested again after each new block, and at least this often, until its time is over.
+/// Asks the node to make several payments from its funding wallet, which get the names `PREFIX_1`, `PREFIX_2` and so on.
+/// If the node refuses a payment, Trellis asks again after the next block or the given interval, whichever comes first.
+/// The timeout applies to each payment separately.
+///
+/// ```gherkin
+/// When I fund 3 transactions paying 100 LGO from NODE_1 wallet to wallet "BOB" retrying every 2 seconds for 60 seconds each as prefix "TX"
+/// ```
 #[when(
     expr = "I fund {int} transactions paying {int} LGO from {node} wallet to wallet {string} retrying every {int} seconds for {int} seconds each as prefix {string}"
 )]
@@ -230,7 +246,16 @@ async fn fund_many(
     Ok(())
 }
 
-/// Has nodes fund, sign and submit all payments of a table at the same time. Its columns are `amount`, `funding_wallets` (comma-separated; the first gets the change), `recipient_wallet`, `node`, and `alias`, the name for later steps.
+/// Asks nodes to fund, sign and submit all payments in the table at the same time.
+/// `funding_wallets` may list several wallets separated by commas, of which the first gets the change.
+/// `alias` is the name of the transaction in later steps.
+///
+/// ```gherkin
+/// When I concurrently fund the following transfers:
+///   | amount | funding_wallets | recipient_wallet | node   | alias |
+///   | 100    | ALICE           | BOB              | NODE_1 | TX_1  |
+///   | 50     | BOB             | ALICE            | NODE_2 | TX_2  |
+/// ```
 #[when(expr = "I concurrently fund the following transfers:")]
 async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let transfers = transfers(step).map_err(StepError::mistake)?;
@@ -241,13 +266,25 @@ async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult 
     Ok(())
 }
 
-/// Submits transactions that move all outputs of the first wallet to the second, less their fees. Waits up to 60 seconds or 14 block times for its pending transactions first, and with the dialect `logos-qa` also for these. Outputs that cannot pay their fee stay, with a note.
+/// Moves all funds of the first wallet to the second wallet, minus the fees.
+/// The step first waits up to 60 seconds or 14 block times for pending transactions of the first wallet.
+/// With the dialect `logos-qa`, it also waits until its own transactions are in blocks.
+/// Outputs that are too small to pay their fee stay behind, and Trellis notes that.
+///
+/// ```gherkin
+/// When I drain wallet "ALICE" into "BOB"
+/// ```
 #[when(expr = "I drain wallet {string} into {string}")]
 async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult {
     drain_all(world, vec![wallet(world, &from).await?], &to).await
 }
 
-/// The same for all wallets of the node, including its funding wallet; with the dialect `logos-qa`, only for that one.
+/// Drains all wallets of the node, including its funding wallet, into another wallet.
+/// With the dialect `logos-qa`, it drains only the funding wallet.
+///
+/// ```gherkin
+/// When I drain all NODE_1 wallets into "BOB"
+/// ```
 #[when(expr = "I drain all {node} wallets into {string}")]
 async fn drain_node(world: &mut TrellisWorld, node: NodeRef, to: String) -> StepResult {
     let node = world.resolve(&node).await?;

@@ -1,4 +1,4 @@
-//! Inclusion: phrases about whether a named transaction is in a mempool or in a block.
+//! Inclusion: These steps check whether a named transaction is in a mempool or in a block.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use trellis_sessions::{
     chain::{ChainFeature, Witnesses},
 };
 
-use super::{NODE_NAMES, node_names, recalls};
+use super::{node_names, recalls};
 use crate::{
     phrase::{Effect, NodeRef, OwnEffect, Recorded, Topic, ValueText, Within, declare},
     phrases::{
@@ -57,8 +57,7 @@ declare! {
             let nodes = node_names(step)?;
             let mentions = |node| Effect::Mentions(NodeRef::Named(node));
             Ok([recalls(step)?, nodes.into_iter().map(mentions).collect()].concat())
-        })
-        .example(NODE_NAMES),
+        }),
     "transaction {string} is not pending in mempool of all nodes in {duration}" =>
         needs_chain(&[ChainFeature::Mempool])
         .effects(recalls),
@@ -95,7 +94,13 @@ async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) ->
     world.name_transaction(&alias, id)
 }
 
-/// Waits until the transaction is in a block on the chain of the node. A mempool, or a block of another branch, does not count.
+/// Waits until the transaction is in a block on the chain of the node.
+/// It is not enough for the transaction to be in a mempool, or in a block of another branch.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// Then transaction "TX_1" is included on NODE_2 in 60 seconds
+/// ```
 #[then(expr = "transaction {string} is included on {node} in {duration}")]
 async fn included(
     world: &mut TrellisWorld,
@@ -135,7 +140,13 @@ async fn one_finalized(
     verdict(world, &alias, id, Claim::OnChainOf(&name), waited.await).await
 }
 
-/// Waits until all transactions whose names begin with this text are in final blocks of the node. Two names for one transaction fail the step.
+/// Waits until all transactions whose names begin with this text are in final blocks of the node.
+/// The step fails if two of the names refer to the same transaction.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// Then all transactions with prefix "TX" are finalized on NODE_2 in 2 minutes
+/// ```
 #[then(expr = "all transactions with prefix {string} are finalized on {node} in {duration}")]
 async fn finalized(
     world: &mut TrellisWorld,
@@ -173,7 +184,14 @@ async fn finalized(
     }
 }
 
-/// Checks for this long that the transaction is in no block on the chain of any running node. It is an [invariant](../explanation/evidence.md#invariants): a node may be silent for 10 seconds, or as `nodes may be silent for` says.
+/// Asserts for this long that no running node has the transaction in a block of its chain.
+/// As with any [invariant](../explanation/evidence.md#invariants), a node may be silent for 10 seconds, or for the time that `nodes may be silent for` allows.
+/// If Trellis could not read some blocks, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
+///
+/// ```gherkin
+/// When I submit invalid transfer transaction "FORGED" to NODE_1
+/// Then transaction "FORGED" is not included in 10 seconds
+/// ```
 #[then(expr = "transaction {string} is not included in {duration}")]
 async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
@@ -187,7 +205,14 @@ async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -
     verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
-/// Checks, until the best chain is this many blocks higher, that the transaction is in no block on the chain of any running node. The blocks must come within the time.
+/// Asserts that no running node has the transaction on its chain while the best chain grows by this many blocks.
+/// The blocks must arrive within the timeout.
+/// If Trellis could not read some blocks, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
+///
+/// ```gherkin
+/// When I submit invalid transfer transaction "FORGED" to NODE_1
+/// Then transaction "FORGED" is not included for 3 blocks in 60 seconds
+/// ```
 #[then(expr = "transaction {string} is not included for {int} blocks in {duration}")]
 async fn not_included_for(
     world: &mut TrellisWorld,
@@ -206,7 +231,16 @@ async fn not_included_for(
     verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
-/// Waits until the transaction is in the mempools of all nodes in a table with the column `node_name`, at the same time. If the step before submitted it, the mempool that a node listed right after that counts too. Fails as soon as the transaction is final.
+/// Waits until all nodes in the table have the transaction in their mempools at the same time.
+/// A block can take it out quickly, so if the previous step submitted the transaction, the mempool that a node listed right after that counts too.
+/// The step fails as soon as the transaction is final.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// Then transaction "TX_1" is pending in mempool of nodes in 10 seconds:
+///   | node_name |
+///   | NODE_1    |
+/// ```
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
 async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
     let nodes = node_names(step).map_err(StepError::mistake)?;
@@ -236,7 +270,12 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     verdict(world, &alias, id, Claim::Pending, waited).await
 }
 
-/// Waits until the transaction is in the mempool of no running node.
+/// Waits until no running node has the transaction in its mempool.
+///
+/// ```gherkin
+/// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
+/// Then transaction "TX_1" is not pending in mempool of all nodes in 60 seconds
+/// ```
 #[then(expr = "transaction {string} is not pending in mempool of all nodes in {duration}")]
 async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
@@ -247,7 +286,13 @@ async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) ->
     verdict(world, &alias, id, Claim::Absent, waited).await
 }
 
-/// Checks, until the best chain is this many blocks higher, that the transaction is in the mempool of no running node. The blocks must come within the time.
+/// Asserts that no running node has the transaction in its mempool while the best chain grows by this many blocks.
+/// The blocks must arrive within the timeout.
+///
+/// ```gherkin
+/// When I submit invalid transfer transaction "FORGED" to NODE_1
+/// Then transaction "FORGED" remains not pending in mempool of all nodes for 3 blocks in 60 seconds
+/// ```
 #[then(
     expr = "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}"
 )]
