@@ -159,9 +159,8 @@ impl KvSession {
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
         let reads = KeyReads::new(FinalReads::new(&self.store, Purpose::Copies, within))?;
         let read = Box::pin(reads.everywhere());
-        let evidence = self.store.waiter.interruptible(read).await??;
-        self.verdict(Claim::NothingLost, Ok(evidence))?;
-        Ok(reads.keys.len())
+        drop(self.store.waiter.interruptible(read).await??);
+        self.verdict(Claim::NothingLost, Ok(reads.keys.len()))
     }
 
     /// Like [`KvSession::verify_everywhere`], for an assertion, and also of lists and logs. The evidence is one read of each key from each running node.
@@ -269,7 +268,7 @@ impl KvSession {
     }
 
     /// The judgement as the result of a step.
-    fn verdict(&self, claim: Claim, evidence: StepResult<Evidence>) -> StepResult<Evidence> {
+    fn verdict<E>(&self, claim: Claim, evidence: StepResult<E>) -> StepResult<E> {
         match self.judge(claim, evidence) {
             Judgement::Refuted(found) => {
                 // A cut can explain missing messages, but no other anomaly of a log.

@@ -9,7 +9,7 @@ use trellis_domain::NodeHandle;
 use trellis_report::Finding;
 
 use super::{KvSession, recorder::record_of};
-use crate::{StepError, StepResult};
+use crate::StepError;
 
 /// The most lost writes whose times a finding has.
 const MARKED_MAX: usize = 200;
