@@ -57,6 +57,14 @@ pub enum ClientKind {
     Queues,
 }
 
+/// All kinds, in the order of their declaration.
+pub const CLIENT_KINDS: [ClientKind; 4] = [
+    ClientKind::Keys,
+    ClientKind::Transactions,
+    ClientKind::Logs,
+    ClientKind::Queues,
+];
+
 /// For messages: what clients of this `kind` do, and what they share.
 pub fn words_of(kind: ClientKind) -> (&'static str, &'static str) {
     match kind {

@@ -52,6 +52,6 @@ pub use violation::{Anomaly, Violation};
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::history::words_of;
+    pub use crate::history::{CLIENT_KINDS, words_of};
     pub use crate::judge::{Claim, Found, Judgement, anomalies, judge};
 }

@@ -29,7 +29,9 @@ pub use waiter::Waiter;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::chain::search::Sought;
-    pub use trellis_consistency::__private::{Claim, Found, Judgement, anomalies, judge, words_of};
+    pub use trellis_consistency::__private::{
+        CLIENT_KINDS, Claim, Found, Judgement, anomalies, judge, words_of,
+    };
 
     pub use crate::app::needed_nodes;
     pub use crate::chain::driver::{

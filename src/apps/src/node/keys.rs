@@ -20,10 +20,10 @@ use node_http::Connections;
 use serde_json::Value;
 use thiserror::Error;
 use trellis_clock::timeout;
-use trellis_consistency::{ClientKind, ListAction};
+use trellis_consistency::ClientKind;
 
 use self::{
-    call::Call,
+    call::{Call, probe},
     classify::{Class, Doubt, Said, classify},
     requests::Outcome,
 };
@@ -231,16 +231,5 @@ impl NodeClient {
             ))),
             Class::Unknown(_) => Err(KeyError::NoAnswer(text())),
         }
-    }
-}
-
-/// The first operation of a new driver, which changes nothing.
-fn probe(driver: &DriverCommand) -> Value {
-    let (log, after) = (PROBE_LOG, None);
-    match driver.kinds[0] {
-        ClientKind::Transactions => Call::Transaction(&[ListAction::read(PROBE_KEY)]).to_json(),
-        ClientKind::Logs => Call::Poll { log, after }.to_json(),
-        ClientKind::Queues => Call::Dequeue { queue: PROBE_KEY }.to_json(),
-        _ => PROBE.to_json(),
     }
 }

@@ -1,13 +1,8 @@
 //! The clients that a plan has, and those that its expectations need.
 
-use crate::kv::{ClientKind, ReplicatedKv};
+use trellis_sessions::__private::CLIENT_KINDS;
 
-const KINDS: [ClientKind; 4] = [
-    ClientKind::Keys,
-    ClientKind::Transactions,
-    ClientKind::Logs,
-    ClientKind::Queues,
-];
+use crate::kv::{ClientKind, ReplicatedKv};
 
 /// What the workloads and expectations of a plan do with a history.
 #[derive(Debug, Clone, Default)]
@@ -24,7 +19,7 @@ pub(crate) struct HistoryUse {
 impl HistoryUse {
     /// The state before any workload, for an application with this port.
     pub(crate) fn of(port: &dyn ReplicatedKv) -> Self {
-        let lacking = KINDS.map(|it| port.lacks(it.into()).map(|needed| (it, needed)));
+        let lacking = CLIENT_KINDS.map(|it| port.lacks(it.into()).map(|needed| (it, needed)));
         Self {
             has_port: true,
             lacking: lacking.into_iter().flatten().collect(),
@@ -34,7 +29,7 @@ impl HistoryUse {
 
     /// Whether the application serves clients of any kind.
     pub(crate) fn serves_any(&self) -> bool {
-        self.has_port && self.lacking.len() < KINDS.len()
+        self.has_port && self.lacking.len() < CLIENT_KINDS.len()
     }
 
     pub(crate) fn mistake(&self) -> Option<&'static str> {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use minijinja::value::Serde;
-use trellis_consistency::{ClientKind, ListAction};
+use trellis_consistency::{__private::CLIENT_KINDS, ListAction};
 
 use super::{Checked, Checker};
 use crate::{
@@ -119,14 +119,10 @@ impl Checker<'_> {
                 )
             }
         };
-        let all = [
-            ClientKind::Keys,
-            ClientKind::Transactions,
-            ClientKind::Logs,
-            ClientKind::Queues,
-        ];
-        let kinds = all.into_iter().zip(served).filter(|it| it.1);
-        let kinds: Vec<ClientKind> = kinds.map(|it| it.0).collect();
+        let offers = CLIENT_KINDS.into_iter().zip(served);
+        let kinds: Vec<_> = offers
+            .filter_map(|(kind, is_served)| is_served.then_some(kind))
+            .collect();
         if kinds.is_empty() || (has_cas || has_delete) && !served[0] {
             let span = self.span_of(&raw.span(), "keys");
             return Err(self.at(

@@ -4,10 +4,10 @@ use minijinja::value::Serde;
 use serde_json::{Value, json};
 use trellis_consistency::{ClientKind, ListAction, Offset};
 
-use super::{KeyError, classify::Operation};
+use super::{KeyError, PROBE, PROBE_KEY, PROBE_LOG, classify::Operation};
 use crate::{
     data::{escape::OPERANDS, template::Variables},
-    file::keys::{KeyRequests, ops_json},
+    file::keys::{DriverCommand, KeyRequests, ops_json},
     request::Request,
 };
 
@@ -162,5 +162,17 @@ impl Call<'_> {
             }
             Self::Dequeue { queue } => json!({ "op": "dequeue", "queue": queue }),
         }
+    }
+}
+
+/// The first operation of a new driver, which changes nothing.
+pub(super) fn probe(driver: &DriverCommand) -> Value {
+    let log = PROBE_LOG;
+    match driver.kinds[0] {
+        ClientKind::Keys => PROBE.to_json(),
+        ClientKind::Transactions => Call::Transaction(&[ListAction::read(PROBE_KEY)]).to_json(),
+        ClientKind::Logs => Call::Poll { log, after: None }.to_json(),
+        ClientKind::Queues => Call::Dequeue { queue: PROBE_KEY }.to_json(),
+        kind => unreachable!("{kind:?} has no probe"),
     }
 }
