@@ -68,7 +68,7 @@ pub(crate) fn restored_lines_are_not_new(trellis: &TrellisCommand) {
         Then NODE_1 has logged 3 or less lines matching "opened""#;
     let script = "echo opened >>data/a.log";
     check(trellis, script, "", &[STOP, restore], None);
-    let exactly = restore.replace(" or less", "");
+    let exactly = restore.replace("3 or less", "exactly 3");
     check(
         trellis,
         script,

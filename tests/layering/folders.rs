@@ -44,16 +44,7 @@ const ORDERS: &[(&str, &[&str])] = &[
     (
         "src/sessions/src",
         &[
-            "error",
-            "durability",
-            "needs",
-            "tally",
-            "waiter",
-            "probes",
-            "program",
-            "kv",
-            "chain",
-            "app",
+            "error", "needs", "tally", "waiter", "probes", "program", "kv", "chain", "app",
             "registry",
         ],
     ),

@@ -50,9 +50,4 @@ pub mod __private {
         operations::require_all,
         run::dependency_as,
     };
-
-    /// Says which power loss in `cluster` or its dependencies may have left unsynced writes, if any.
-    pub fn incomplete_power_loss(cluster: &crate::Cluster) -> Option<String> {
-        cluster.timeline().view().incomplete_power_loss.clone()
-    }
 }

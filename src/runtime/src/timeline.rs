@@ -96,10 +96,6 @@ impl Timeline {
         self.change(|view, _| view.failover = Some(within));
     }
 
-    pub(crate) fn set_incomplete_power_loss(&self, problem: String) {
-        self.change(|view, _| view.incomplete_power_loss = Some(problem));
-    }
-
     /// Enters the states of the nodes.
     pub(crate) fn follow(&self, inventory: &SharedInventory) {
         // Read under the lock, so that concurrent calls cannot enter older states after newer ones.

@@ -6,7 +6,6 @@
 
 mod app;
 pub mod chain;
-mod durability;
 mod error;
 pub mod kv;
 mod legacy;
@@ -40,7 +39,6 @@ pub mod __private {
     };
     pub use crate::chain::epochs::{ChainClock, TimeUnit};
     pub use crate::chain::finality::settle_finality;
-    pub use crate::durability::require_complete_power_losses;
     pub use crate::error::{
         background_failure, error_of_panic, fail_in_background, fail_with_all, not_ready,
     };

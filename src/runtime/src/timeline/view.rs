@@ -21,8 +21,6 @@ pub struct TimelineView {
     version: u64,
     /// The time of a failover, if the application declares it.
     pub(crate) failover: Option<Duration>,
-    /// Says which power loss may have left unsynced writes, if any.
-    pub(crate) incomplete_power_loss: Option<String>,
     /// The instant of its time zero, if it belongs to a cluster.
     pub(crate) epoch: Option<Epoch>,
 }

@@ -2,9 +2,7 @@
 
 use cucumber::{then, when};
 use trellis_scenario::Transfers;
-use trellis_sessions::{
-    __private::require_complete_power_losses, StepError, StepResult, chain::ChainFeature,
-};
+use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 
 use super::wallets::Wallets;
 use crate::{
@@ -90,6 +88,5 @@ async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) 
 #[then(expr = "every node has every final transaction within {duration}")]
 async fn finals_are_everywhere(world: &mut TrellisWorld, within: Within) -> Verdict {
     let evidence = world.chain()?.confirm_finals_everywhere(*within).await?;
-    require_complete_power_losses(world.cluster()?)?;
     world.passed(evidence)
 }

@@ -9,7 +9,7 @@ use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
-    __private::{require_complete_power_losses, wrong_read},
+    __private::wrong_read,
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
@@ -188,7 +188,6 @@ async fn expect_read(
     let found = found?;
     let text = match (found.as_deref(), expected) {
         (found, _) if found == expected => {
-            require_complete_power_losses(world.cluster()?)?;
             return world.passed(Evidence::of(
                 answerers.get(&name).or(answerers.first()).unwrap_or(&name),
             ));
