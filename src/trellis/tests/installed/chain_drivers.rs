@@ -267,6 +267,27 @@ fn in_python_a_table_gets_its_genesis_block_from_the_driver() {
 }
 
 #[test]
+fn in_python_a_mempool_that_cannot_be_read_refutes_nothing() {
+    if !has_python() {
+        return;
+    }
+    let pending = "is pending in mempool of nodes in 5 seconds:\n| node_name |\n| NODE_1 |";
+    let gone = "is not pending in mempool of all nodes in 5 seconds";
+    let unread = &["kind: inconclusive", "expected a list of ids"][..];
+    for (filter, claim, code, parts) in [
+        (".id", pending, 1, unread),
+        (".id", gone, 1, unread),
+        ("[.id]", pending, 1, &["kind: violation"]),
+        ("[.id]", gone, 0, &["1 passed"]),
+    ] {
+        let trellis = with_file(&format!("{TINY}mempool = 'GET /head | {filter}'"));
+        trellis.write("apps/tiny.py", include_str!("chain_drivers/tiny.py"));
+        let steps = format!("{WALLETS}\n{PAYS}\nAnd transaction \"rent\" {claim}");
+        assert_steps(&trellis, &steps, code, parts);
+    }
+}
+
+#[test]
 fn in_python_the_driver_of_the_manual_passes_the_payments_of_litecoind() {
     if !has_python() || !has(&["litecoind", "-version"], "apt-get install litecoind") {
         return;

@@ -267,6 +267,8 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     let waited = chain
         .confirm_unless(is_over, each, &goal, *within, is_pending)
         .await;
+    let is_open = |node: &NodeName| nodes.contains(node) && !listed.contains(node);
+    let waited = require_mempools(world, waited, is_open, |node| !node.has_pending(&id)).await;
     verdict(world, &alias, id, Claim::Pending, waited).await
 }
 
@@ -283,6 +285,7 @@ async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) ->
     let is_gone = |view: &ChainView| all_mempools_known(view) && !pending_anywhere(view, &id);
     let chain = world.chain()?;
     let waited = chain.confirm(Witnesses::All, &goal, *within, is_gone).await;
+    let waited = require_mempools(world, waited, |_| true, |node| node.has_pending(&id)).await;
     verdict(world, &alias, id, Claim::Absent, waited).await
 }
 
@@ -309,6 +312,42 @@ async fn remains_not_pending(
     let checked =
         chain.confirm_never_for_blocks(&what, blocks, *within, all_mempools_known, breach);
     verdict(world, &alias, id, Claim::Absent, checked.await).await
+}
+
+/// Makes a failed wait inconclusive if the mempool of a node that it `concerns` is unknown, and no known one `refutes` the claim.
+async fn require_mempools(
+    world: &TrellisWorld,
+    waited: StepResult<Evidence>,
+    concerns: impl Fn(&NodeName) -> bool,
+    refutes: impl Fn(&NodeView) -> bool,
+) -> StepResult<Evidence> {
+    let chain = world.chain()?;
+    let (Err(error), Some(seen)) = (&waited, chain.chain().latest()) else {
+        return waited;
+    };
+    let mut unread = None;
+    for node in chain.cluster().running() {
+        match seen
+            .snapshot
+            .node(node.name().as_str())
+            .filter(|_| concerns(node.name()))
+        {
+            Some(view) if view.mempool.is_none() => unread = Some(node),
+            Some(view) if refutes(view) => return waited,
+            _ => {}
+        }
+    }
+    let Some(node) = unread.filter(|_| error.kind() == Some(VerdictKind::Violation)) else {
+        return waited;
+    };
+    // The observer does not keep the reason.
+    let why = match world.interruptible(chain.source(&node)?.mempool()).await? {
+        Ok(_) => format!("{} did not list it in the last poll", node.name()),
+        Err(cause) => cause.to_string(),
+    };
+    Err(StepError::inconclusive(format!(
+        "cannot read the mempool: {why}\n{error}"
+    )))
 }
 
 fn is_included(view: &ChainView, id: &TxId, node: &str) -> bool {
