@@ -393,7 +393,9 @@ fn check_program(command: &NodeCommand) -> Result<(), DynError> {
     if command.program.is_some() {
         return Ok(());
     }
-    let image = command.image.as_deref().unwrap_or_default();
+    let Some(image) = &command.image else {
+        return Err("its application has neither `program` nor `image`; set one of them".into());
+    };
     let detail = format!(
         "its application has only the image {image:?}, and the backend {BACKEND:?} runs programs"
     );
