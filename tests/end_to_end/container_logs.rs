@@ -62,13 +62,14 @@ pub(crate) fn unnamed_files_are_searched(trellis: &TrellisCommand) {
 pub(crate) fn restored_lines_are_not_new(trellis: &TrellisCommand) {
     let restore = r#"When I create a snapshot "first" of NODE_1
         And I start NODE_1
+        And I restart NODE_1
         And I stop NODE_1
         And I restore NODE_1 from snapshot "first" of NODE_1
         And I start NODE_1
-        Then NODE_1 has logged 3 or less lines matching "opened""#;
+        Then NODE_1 has logged 4 or less lines matching "opened""#;
     let script = "echo opened >>data/a.log";
     check(trellis, script, "", &[STOP, restore], None);
-    let exactly = restore.replace("3 or less", "exactly 3");
+    let exactly = restore.replace("4 or less", "exactly 4");
     check(
         trellis,
         script,
