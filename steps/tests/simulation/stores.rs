@@ -260,6 +260,48 @@ fn a_first_write_with_a_sign_of_an_error_counts_only_if_it_is_read_back() {
 }
 
 #[test]
+fn a_page_in_place_of_a_written_value_blames_nobody() {
+    const PAGE: &str = "<html>Sign in";
+    let app = CLIENT.replacen(" | .value", "", 1);
+    let reads_page = format!("Then key 'user' reads '{PAGE}' on NODE_1");
+    for (steps, expected) in [
+        (format!("{WRITTEN}\n{READS}"), Inconclusive),
+        (
+            format!("When I write '{PAGE}' to key 'user'\n{reads_page}"),
+            Pass,
+        ),
+        (reads_page, Pass),
+    ] {
+        let steps = format!("Given a cluster of 1 node\n{steps}");
+        let outcome = play(&steps, &app, |request| {
+            Response::ok(if request.path == "/read/user" {
+                PAGE
+            } else {
+                ""
+            })
+        });
+        assert_eq!(outcome.verdict, expected, "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_key_of_the_error_filter_that_a_response_had_is_not_misspelt() {
+    let app = format!("error = '.errors'{CLIENT}");
+    let steps = format!("Given a cluster of 1 node\n{WRITTEN}\n{READS}");
+    for (write, expected) in [(r#"{"errors": null}"#, Violation), ("{}", Inconclusive)] {
+        let outcome = play(&steps, &app, move |request| {
+            let is_read = request.path.starts_with("/read/");
+            Response::ok(if is_read {
+                r#"{"error": "not found"}"#
+            } else {
+                write
+            })
+        });
+        assert_eq!(outcome.verdict, expected, "{outcome:?}");
+    }
+}
+
+#[test]
 fn only_a_fault_that_excuses_failures_explains_a_missing_message() {
     for (fault, expected) in [
         ("I isolate NODE_2", Pass),

@@ -2,7 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, atomic::AtomicU64},
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 
 use minijinja::Value;
@@ -41,6 +44,8 @@ pub(crate) struct ClusterState {
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
     pub(crate) usual: UsualResponses,
+    /// Whether a response had the keys that the filter `error` reads, so that they are not misspelt.
+    pub(crate) has_error_keys: AtomicBool,
     missing_keys: Mutex<MissingKeys>,
     /// Held while one client finds out how a missing key is reported, so that the others need not.
     pub(crate) learning: tokio::sync::Mutex<()>,
@@ -76,6 +81,7 @@ impl ClusterState {
             drivers: Drivers::default(),
             reader: ValueReader::default(),
             usual: UsualResponses::default(),
+            has_error_keys: AtomicBool::default(),
             missing_keys: Mutex::default(),
             learning: tokio::sync::Mutex::default(),
             doubts: Mutex::default(),

@@ -1,6 +1,9 @@
 //! The key `error` of an application file: a filter that says whether a response is an error.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use serde_json::Value;
 use trellis_clock::timeout;
@@ -10,7 +13,7 @@ use super::{
     error_body::{Fields, Sign, is_empty},
 };
 use crate::data::{
-    filter::Filter,
+    filter::{Filter, keys_in},
     json,
     text::{TextForm, shortened},
 };
@@ -44,7 +47,7 @@ impl ErrorFilter {
         self.written.reads(name)
     }
 
-    /// Whether `body` is an error.
+    /// Whether `body` is an error. `has_seen_keys` is set once a response has all the keys that the filter reads.
     ///
     /// # Errors
     /// The filter is evidently wrong, and would hide all errors.
@@ -53,11 +56,16 @@ impl ErrorFilter {
         body: &str,
         form: TextForm,
         within: Duration,
+        has_seen_keys: &AtomicBool,
     ) -> Result<bool, RequestError> {
+        if !has_seen_keys.load(Ordering::Relaxed) && self.finds_keys_in(body) {
+            has_seen_keys.store(true, Ordering::Relaxed);
+        }
         if self.is_set_for(body, form, within).await? {
             return Ok(true);
         }
-        if Sign::of(body).is_some_and(|it| it.is_all_of(body))
+        if !has_seen_keys.load(Ordering::Relaxed)
+            && Sign::of(body).is_some_and(|it| it.is_all_of(body))
             && let Some(key) = self.lenient.misspelt_in(body)
         {
             return Err(failed(format!(
@@ -65,6 +73,12 @@ impl ErrorFilter {
             )));
         }
         Ok(false)
+    }
+
+    fn finds_keys_in(&self, body: &str) -> bool {
+        // The plain search comes first, because most responses to load need not be parsed.
+        let has = |name: &str| body.contains(name) && keys_in(body).contains(name);
+        self.lenient.keys.iter().all(|key| has(&key.name))
     }
 
     async fn is_set_for(

@@ -75,8 +75,10 @@ impl NodeClient {
             return Ok(());
         }
         let body = received.body();
+        let has_seen_keys = &self.cluster.has_error_keys;
         if let Some(error) = &self.file.error
-            && Box::pin(error.matches(body, received.form_for(request), within)).await?
+            && Box::pin(error.matches(body, received.form_for(request), within, has_seen_keys))
+                .await?
         {
             // A filter can ask for the error itself. No filter makes an operation of it.
             received.answer.is_success =
@@ -121,6 +123,10 @@ impl NodeClient {
                 (Purpose::Ready | Purpose::Step, Sign::Page | Sign::Line, _) => return false,
                 // Taken for a value or for a missing key, even the first error would blame the store.
                 (Purpose::Lookup, Sign::Message | Sign::Flag, _) => return true,
+                // A scenario that only reads may find pages that were stored before it.
+                (Purpose::Lookup, Sign::Page, _) if self.cluster.missing_keys().has_written() => {
+                    return true;
+                }
                 _ if sign.is_all_of(body) => return true,
                 (Purpose::Ready, ..) => return false,
                 // A node may add its troubles to its status, as etcd does while it has no leader.

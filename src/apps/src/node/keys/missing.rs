@@ -79,6 +79,11 @@ impl MissingKeys {
         Some(learned.is_some_and(|it| is_same(&it.replace(NEVER_WRITTEN, key), &message.wording)))
     }
 
+    /// Whether the scenario has written or deleted any key.
+    pub(crate) fn has_written(&self) -> bool {
+        !self.keys.is_empty()
+    }
+
     fn is_deleted(&self, key: &str) -> bool {
         self.keys.get(key) == Some(&false)
     }
@@ -210,7 +215,7 @@ impl NodeClient {
             }
         }
         // Borrowed nodes are changed only by a scenario that writes to them anyway.
-        let may_write = self.node().is_managed() || !self.cluster.missing_keys().keys.is_empty();
+        let may_write = self.node().is_managed() || self.cluster.missing_keys().has_written();
         if !may_write || call.kind() != ClientKind::Keys {
             return None;
         }
