@@ -231,6 +231,9 @@ pub trait NodeControl: NodeOperations {
     /// Waits until the log of the node has all that it has written to its own log files so far.
     async fn read_log_files(&self, _node: &NodeName) {}
 
+    /// From now on, also reads unnamed log files before an operation can destroy them, even if that delays the operation.
+    fn keep_log_files(&self) {}
+
     /// Runs `command` to its end in the place of a stopped node, with its folders. The output goes to the existing file `output`, not to the log of the node.
     ///
     /// # Errors

@@ -41,7 +41,7 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
+    phrase::{Effect, EffectClaim, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
     world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
     world::{StepKey, Windows},
@@ -255,7 +255,10 @@ impl Planner<'_> {
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
-            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
+            OwnEffect::Ends(_)
+            | OwnEffect::ReadsAbsence(_)
+            | OwnEffect::Claims(EffectClaim::Rises(_) | EffectClaim::NeverRises(_)) => {}
+            OwnEffect::Claims(_) | OwnEffect::SearchesLogs => self.plan.judges_logs = true,
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::OnPort(port, effect) => {

@@ -87,6 +87,11 @@ impl TrellisWorld {
         }
         let boot = Arc::clone(&self.suite.run).boot(plan, self.attempt.journal.clone());
         let owned = tokio::spawn(boot).await??;
+        if self.attempt.plan.judges_logs {
+            for cluster in owned.all() {
+                cluster.keep_log_files();
+            }
+        }
         parts.wallets = std::mem::take(&mut self.draft.wallets);
         self.add_session(Holders::default());
         self.take_over(owned, parts, &ports);

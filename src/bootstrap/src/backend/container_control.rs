@@ -3,7 +3,10 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -30,6 +33,7 @@ use crate::{
 pub struct ContainerControl {
     cluster: Box<dyn ContainerCluster>,
     nodes: PlacedNodes<Node>,
+    keeps_log_files: Arc<AtomicBool>,
     /// Whether everything was removed. Locked during the removal.
     removed: tokio::sync::Mutex<bool>,
 }
@@ -55,6 +59,7 @@ impl ContainerControl {
         Self {
             cluster: Box::new(cluster),
             nodes: PlacedNodes::default(),
+            keeps_log_files: Arc::default(),
             removed: tokio::sync::Mutex::new(false),
         }
     }
@@ -105,7 +110,7 @@ impl ContainerControl {
             }
         }
         Ok(Node {
-            logs: ContainerLogs::new(Arc::clone(&backend)),
+            logs: ContainerLogs::new(Arc::clone(&backend), Arc::clone(&self.keeps_log_files)),
             backend,
             config: Mutex::default(),
             data: OnceLock::new(),
@@ -313,6 +318,10 @@ impl NodeControl for ContainerControl {
         Ok(())
     }
 
+    fn keep_log_files(&self) {
+        self.keeps_log_files.store(true, Ordering::Relaxed);
+    }
+
     async fn read_log_files(&self, name: &NodeName) {
         if let Ok(node) = self.nodes.find(NodeAction::Collect, name) {
             node.logs.read().await;
@@ -402,6 +411,8 @@ impl NodeControl for ContainerControl {
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
+        // The last look for panics delays no step.
+        self.keep_log_files();
         self.for_each_node(|node| async move { node.logs.before_stop().await })
             .await;
         let errors = self.end_all().await;

@@ -16,11 +16,24 @@ impl Cluster {
         self.read_log_files_of(&self.managed_names()).await;
     }
 
+    /// From now on, reads unnamed log files before an operation can destroy them. That slows down the restart of a container.
+    pub fn keep_log_files(&self) {
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.control().keep_log_files();
+        }
+    }
+
+    /// The managed nodes whose application has `alarms.fail`.
+    pub(crate) fn nodes_with_alarms(&self) -> Vec<NodeName> {
+        let mut nodes = self.managed_names();
+        nodes.retain(|node| !self.inner.logs.alarms_of(node).fails.is_empty());
+        nodes
+    }
+
     /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
-        let mut nodes = self.managed_names();
-        nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
+        let nodes = self.nodes_with_alarms();
         self.read_log_files_of(&nodes).await;
         for node in nodes {
             let log = log_file(&logs.folder, &node);

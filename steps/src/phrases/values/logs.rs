@@ -46,7 +46,7 @@ declare! {
         let is_zero = step.get::<NodesRef>(0)?.is_zero();
         Ok(OwnEffect::Claims(if is_zero { EffectClaim::LogsNowhere } else { EffectClaim::Logs }))
     }),
-    "{nodes} has/have logged {string}" => effects(searches),
+    "{nodes} has/have logged {string}" => effects(searches).also(|_| Ok(OwnEffect::SearchesLogs)),
     "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
         let text = log_text(step, 2)?;
         visible(&text)?;
@@ -55,7 +55,7 @@ declare! {
             return Err("every log has 0 or more lines; expect at least 1".to_owned());
         }
         Ok(recalls(&text).chain([Effect::Mentions(step.get(0)?)]).collect())
-    }),
+    }).also(|_| Ok(OwnEffect::SearchesLogs)),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
         takes_time(step, 0)?;

@@ -1,6 +1,7 @@
 //! When the log files of a container or pod are read.
 //!
-//! Each read is a download. So unnamed files are read only on request, and at the last moment before they may be lost.
+//! Each read is a download. So unnamed files are read only on request and at the end.
+//! A scenario that judges logs also reads them at the last moment before they may be lost.
 
 use std::{
     sync::{
@@ -20,10 +21,12 @@ pub(crate) struct ContainerLogs {
     source: ContainerFiles,
     /// Whether its data was replaced since its last start.
     is_restored: AtomicBool,
+    /// Whether the scenario judges logs.
+    is_judged: Arc<AtomicBool>,
 }
 
 impl ContainerLogs {
-    pub(crate) fn new(node: Arc<dyn ContainerNode>) -> Self {
+    pub(crate) fn new(node: Arc<dyn ContainerNode>, is_judged: Arc<AtomicBool>) -> Self {
         let log = node.process().run().log().path().to_owned();
         Self {
             files: LogFiles::new(log, Selection::default()),
@@ -32,7 +35,13 @@ impl ContainerLogs {
                 placed: SystemTime::now(),
             },
             is_restored: AtomicBool::new(false),
+            is_judged,
         }
+    }
+
+    /// Whether its files are worth the delay of a stop, a kill or a start.
+    async fn is_needed(&self) -> bool {
+        self.is_judged.load(Ordering::Relaxed) || self.files.has_names().await
     }
 
     pub(crate) async fn follow(&self) {
@@ -48,7 +57,8 @@ impl ContainerLogs {
         let node = &self.source.node;
         let has_crashed = node.process().run().exited().now_or_never().is_some();
         // It takes another pod to read an ended one, which would delay each restart of a node that has no log files.
-        if !node.is_ephemeral() || has_crashed || self.files.has_any().await {
+        let is_wanted = self.is_needed().await && (!node.is_ephemeral() || has_crashed);
+        if is_wanted || self.files.has_any().await {
             self.files.finish(&self.source).await;
         }
         self.files.close().await;
@@ -66,7 +76,7 @@ impl ContainerLogs {
     }
 
     pub(crate) async fn before_stop(&self) {
-        if self.source.node.is_ephemeral() {
+        if self.source.node.is_ephemeral() && self.is_needed().await {
             self.read().await;
         }
     }
@@ -74,7 +84,7 @@ impl ContainerLogs {
     /// Freezes a pod while it is read, so that it neither logs more nor gains time to save its data.
     pub(crate) async fn before_kill(&self) {
         let node = &self.source.node;
-        if node.is_ephemeral() && node.pending(0).await.is_none() {
+        if node.is_ephemeral() && self.is_needed().await && node.pending(0).await.is_none() {
             let paused = self.files.between_reads(node.process().send(Signal::Pause));
             if matches!(paused.await, Ok(true)) {
                 self.files.finish(&self.source).await;
@@ -86,7 +96,7 @@ impl ContainerLogs {
     pub(crate) async fn after_end(&self) {
         // A power loss may be about to undo the last lines.
         let is_supervised = matches!(self.source.node.supervisor().await, Ok(Some(_)));
-        if is_supervised || self.files.has_names().await {
+        if is_supervised && self.is_needed().await || self.files.has_names().await {
             self.read().await;
         }
     }
