@@ -115,6 +115,21 @@ impl Filter {
         Some(&key.name)
     }
 
+    /// Like [`Filter::misspelt_in`], but also for a key that has a default.
+    pub(crate) fn any_misspelt_in(&self, text: &str) -> Option<&str> {
+        let present = keys_in(text);
+        let has_look_alike = |key: &str| {
+            present
+                .iter()
+                .any(|it| !self.reads(it) && keys::is_similar(it, key))
+        };
+        let ends_key = |it: char| !it.is_alphanumeric() && it != '_';
+        let paths = self.code.split('.').skip(1);
+        paths
+            .filter_map(|path| path.split(ends_key).next())
+            .find(|key| !key.is_empty() && !present.contains(key) && has_look_alike(key))
+    }
+
     /// Whether the answer `text`, with these `present` keys, has `key` where the filter reads it.
     ///
     /// It lacks the key only if that may be misspelt: the filter needs its value, or the answer has a similar one. Otherwise the result is `None`.

@@ -17,7 +17,7 @@ impl ChainClient {
             .map_err(|_| values::unexpected("a list of ids", &result))?;
         // With `// []` or `[]?`, a misspelt key makes every block look empty.
         let filter = request.filter.as_ref().filter(|_| ids.is_empty());
-        match filter.and_then(|it| it.misspelt_in(received.body())) {
+        match filter.and_then(|it| it.any_misspelt_in(received.body())) {
             Some(key) => Err(ChainError::Unexpected(format!(
                 "its filter reads `{key}`, but the response has only a similar key"
             ))),

@@ -36,7 +36,7 @@ fn the_check_knows_the_nodes_wallets_and_transactions_of_a_composite_step() {
         And transaction "poker" is included on NODE_1 in 5 seconds
         When zone "chess" relays 1 LGO from "ALICE" to "CAROL" as "prize""#;
     let problems = [
-        "unknown node",
+        "known nodes: NODE_1",
         "known: chess",
         "known wallets: ALICE",
         "src/zones.rs:",
