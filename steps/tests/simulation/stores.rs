@@ -287,15 +287,18 @@ fn a_page_in_place_of_a_written_value_blames_nobody() {
 #[test]
 fn a_key_of_the_error_filter_that_a_response_had_is_not_misspelt() {
     let app = format!("error = '.errors'{CLIENT}");
-    let steps = format!("Given a cluster of 1 node\n{WRITTEN}\n{READS}");
-    for (write, expected) in [(r#"{"errors": null}"#, Violation), ("{}", Inconclusive)] {
+    let absent = "Then key 'other' reads nothing on NODE_1";
+    let steps = format!("Given a cluster of 1 node\n{WRITTEN}\n{absent}");
+    for (field, expected) in [
+        (r#""errors": null, "put""#, Pass),
+        (r#""put""#, Inconclusive),
+    ] {
+        let mut store = Store {
+            missing: r#"{"error": "not found"}"#,
+            ..Store::default()
+        };
         let outcome = play(&steps, &app, move |request| {
-            let is_read = request.path.starts_with("/read/");
-            Response::ok(if is_read {
-                r#"{"error": "not found"}"#
-            } else {
-                write
-            })
+            Response::ok(store.respond(request).replace(r#""put""#, field))
         });
         assert_eq!(outcome.verdict, expected, "{outcome:?}");
     }
