@@ -47,6 +47,27 @@ const LATER_SUPPORT: [(&str, &str); 2] = [
     ),
 ];
 
+/// Applications without wallets, and the claims about transactions that they have supported since the release.
+const WITHOUT_WALLETS: [(&[&str], &[&str]); 2] = [
+    (
+        &["ethereum", "logos", "substrate"],
+        &[
+            "all transactions with prefix {string} are finalized on {node} in {duration}",
+            "transaction {string} is included on {node} in {duration}",
+            "transaction {string} is not included for {int} blocks in {duration}",
+            "transaction {string} is not included in {duration}",
+        ],
+    ),
+    (
+        &["logos"],
+        &[
+            "transaction {string} is not pending in mempool of all nodes in {duration}",
+            "transaction {string} is pending in mempool of nodes in {duration}:",
+            "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}",
+        ],
+    ),
+];
+
 /// Phrases that say nearly the same as another one, which is listed in their place.
 const UNLISTED: [&str; 4] = [
     "the clients work for {duration}",
@@ -55,10 +76,11 @@ const UNLISTED: [&str; 4] = [
     "wallet {string} has exactly {int} outputs and {int} LGO in {duration}",
 ];
 
-/// Phrases that the release accepted but did not list, with their topic.
-const LATER_LISTED: ([&str; 3], &str) = (
+/// Phrases that the release listed for other applications than those that accept them, with their topic.
+const MISLISTED: ([&str; 4], &str) = (
     [
         "I cut the power of all nodes with {outcome}",
+        "the next new leader {crash}",
         "the next new leader {crash} within {duration}",
         "{node} {crash} when it next logs {string} within {duration}",
     ],
@@ -82,10 +104,10 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
     for (column, app) in apps.iter().enumerate() {
         let topics = topics(&trellis.ok(&["steps", "--app", app]));
         for row in rows.iter().filter(|it| !UNLISTED.contains(&&*it.phrase)) {
-            let is_listed = matches!(row.marks[column], '+' | 'l')
-                || LATER_SUPPORT.contains(&(app, &row.phrase));
-            let released = if LATER_LISTED.0.contains(&&*row.phrase) {
-                (row.marks[column] == 'a').then_some(LATER_LISTED.1)
+            let is_listed =
+                matches!(row.marks[column], '+' | 'l') || has_later_support(app, &row.phrase);
+            let released = if MISLISTED.0.contains(&&*row.phrase) {
+                matches!(row.marks[column], '+' | 'a').then_some(MISLISTED.1)
             } else {
                 is_listed.then_some(&*row.topic)
             };
@@ -121,7 +143,7 @@ fn the_check_accepts_phrases_for_the_same_applications() {
             let is_idle = IDLE_UPGRADES.0.contains(&app.as_str())
                 && IDLE_UPGRADES.1.contains(&row.phrase.as_str());
             let released = matches!(row.marks[column], '+' | 'a') && !is_idle
-                || LATER_SUPPORT.contains(&(app, &row.phrase));
+                || has_later_support(app, &row.phrase);
             let today = problems(&checker, row).is_subset(common);
             if today != released {
                 changes.push(format!("{}\t{app}\t{released}\t{today}", row.phrase));
@@ -161,6 +183,13 @@ fn own_step(_: &mut trellis::TrellisWorld) {}
 fn a_later_phrase_does_not_make_the_step_of_a_program_ambiguous() {
     let problems = Checker::universal().problems(&[CLUSTER, REPLACED]);
     assert_eq!(problems, BTreeSet::new());
+}
+
+fn has_later_support(app: &str, phrase: &str) -> bool {
+    LATER_SUPPORT.contains(&(app, phrase))
+        || WITHOUT_WALLETS
+            .iter()
+            .any(|(apps, phrases)| apps.contains(&app) && phrases.contains(&phrase))
 }
 
 #[track_caller]

@@ -2,14 +2,22 @@
 
 use trellis_sessions::chain::ChainFeature;
 
-use crate::world::{Definition, SuiteApp};
+use crate::{
+    phrase::KEY_VALUE,
+    world::{Definition, SuiteApp},
+};
 
 impl Definition {
     /// Whether `app` has the subjects, the features and the kinds of nodes that this phrase needs.
     pub(crate) fn is_usable_with(&self, app: &SuiteApp) -> bool {
         let subjects = app.subjects();
         let is_kind = |parameter| matches!(parameter, "node_kind" | "node_kinds");
+        // A phrase of another topic may need a leader too.
+        let needs_store = self
+            .declaration
+            .is_some_and(|it| !it.kv_features.is_empty());
         self.subjects().iter().all(|it| subjects.contains(it))
+            && (!needs_store || subjects.contains(&KEY_VALUE))
             && self.lacking_in(app).is_none()
             && (!self.parameters().any(is_kind) || app.file().kinds().next().is_some())
     }

@@ -128,7 +128,7 @@ fn found<'a>(all: &'a [Listed], words: &str) -> Vec<&'a Listed> {
         .iter()
         .filter(|it| has(&it.expression) || rank(it).is_some())
         .collect();
-    found.sort_by_key(|it| rank(it).unwrap_or(usize::MAX));
+    found.sort_by_key(|it| (!has(&it.expression), rank(it).unwrap_or(usize::MAX)));
     let mut related = [0, 0];
     found.retain(|it| {
         let count = &mut related[usize::from(it.is_usable)];

@@ -13,7 +13,13 @@ fn steps_are_those_that_the_applications_of_the_project_can_use() {
         all.contains("  I kill {node}\n      I kill NODE_1\n"),
         "{all}"
     );
-    for absent in ["leader is agreed", "wallet", "{node_kind}", "this project"] {
+    for absent in [
+        "leader is agreed",
+        "new leader",
+        "wallet",
+        "{node_kind}",
+        "this project",
+    ] {
         assert!(!all.contains(absent), "{absent} is in:\n{all}");
     }
     trellis
@@ -48,16 +54,18 @@ fn a_search_finds_synonyms_and_prints_meanings() {
         ("wait", "the cluster runs for {duration}"),
         ("latency", "the links of {node} have {duration} delay"),
         ("member", "I add {node} to the voters"),
-        (
-            "resume",
-            "When I pause NODE_2\n          And I resume NODE_2\n",
-        ),
+        ("resume", "When I pause NODE_2 And I resume NODE_2"),
         ("gracefully", "Stops a node gracefully"),
     ] {
         trellis
             .call(&["steps", word, "--app", "openraft-kv"])
             .assert(0, &[phrase]);
     }
+    assert!(
+        trellis
+            .ok(&["steps", "partition"])
+            .starts_with("  I partition")
+    );
     assert!(!trellis.ok(&["steps"]).contains("the clients work for"));
     trellis
         .call(&["steps", "the", "clients", "work"])
@@ -71,8 +79,8 @@ fn help_lists_the_commands_in_groups_with_one_line_each() {
         trellis.call(&[argument]).assert(
             0,
             &[
-                "Write and run tests:\n  init           Writes the first files",
-                "\n  logs           Prints the log of a node\n  stop ",
+                "Write and run tests: init Writes the first files",
+                "logs Prints the log of a node stop Stops",
                 "--config",
             ],
         );

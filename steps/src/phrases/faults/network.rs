@@ -167,8 +167,8 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult
     disturb(world, NetworkFault::Cut { from, to }).await
 }
 
-/// Delays each packet to and from the node, by at most 60 seconds.
-/// A round trip is therefore delayed twice.
+/// Delays each packet to and from the node, so a round trip is delayed twice.
+/// The delay may be at most 60 seconds.
 /// The step replaces an earlier delay of the same node.
 ///
 /// ```gherkin
