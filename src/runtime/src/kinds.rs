@@ -2,6 +2,7 @@
 
 use std::slice;
 
+use futures::FutureExt as _;
 use trellis_bootstrap::BootstrapError;
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName, Operation};
@@ -19,7 +20,7 @@ impl Cluster {
         fleet.assign_kind(name, kind)
     }
 
-    /// Stops a managed node if it runs, starts it as `kind` with its data and addresses, and waits until it is ready. Then the setup of `kind` runs, unless it has run before.
+    /// Stops a managed node if it runs, migrates it, starts it as `kind` with its data and addresses, and waits until it is ready. Then the setup of `kind` runs, unless it has run before.
     ///
     /// # Errors
     /// See [`Cluster::restart`]. A kind that is unknown or has other ports is refused before the node is stopped.
@@ -40,6 +41,13 @@ impl Cluster {
         self.timeline().explain_downtime(name, "upgrade");
         // The new kind may have other alarms.
         self.inner.logs.catch_up().await;
+        // The backend reports the end of each command of a migration like that of the node.
+        // So only an end that it has reported by now is that of the old process.
+        let stopped = self.node(name)?;
+        if let Some(report) = fleet.control().exited(name).now_or_never() {
+            self.journal().node_ended(&stopped, &report);
+        }
+        self.journal().close_incarnation(&stopped);
         let announced = self.announce(permit.operation(), name).await;
         let begun = Instant::now();
         let instance = fleet.launch_as(name, kind).await.map_err(failed)?;

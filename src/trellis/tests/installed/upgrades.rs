@@ -104,9 +104,27 @@ fn an_upgrade_migrates_the_files_and_the_data_of_each_node_once() {
 }
 
 #[test]
+fn the_end_of_a_migrated_node_is_still_noticed() {
+    let file = RELEASES.replace(
+        "exec sleep 1000",
+        "until test -e $1/end; do sleep 0.1; done",
+    );
+    let steps = r#"Given a cluster of 1 node
+        When I restart NODE_1 as "new"
+        And I run "touch {{ node.data }}/end" on NODE_1
+        Then NODE_1 ends by itself within 30 seconds"#;
+    assert_steps(&with_file(&file), steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn a_migration_that_fails_or_cannot_run_is_reported() {
     let steps = "Given a cluster of 1 node\nWhen I restart NODE_1 as broken";
-    let parts = ["cannot migrate NODE_1", "exit code 3", "unknown format"];
+    let parts = [
+        "cannot migrate NODE_1",
+        "exit code 3",
+        "unknown format",
+        "kind: inconclusive",
+    ];
     assert_steps(&with_file(RELEASES), steps, 1, &parts);
     for (old, new, message) in [
         (

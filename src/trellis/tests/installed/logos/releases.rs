@@ -46,12 +46,18 @@ fn an_upgraded_node_gets_the_files_of_its_release_also_after_a_snapshot() {
         When I create a snapshot 'old' of NODE_1\n{upgrade}\n{PAYS}"
     );
     let trellis = with_two_releases();
-    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+    let passes = |steps: &str| {
+        trellis.write_scenario(steps);
+        trellis
+            .call(&["test", "--snapshots", "kept"])
+            .assert(0, &["1 passed"]);
+    };
+    passes(&steps);
     let steps = format!(
         "{MINE}\nAnd I will initialize started nodes from snapshot 'old' source NODE_1
         And a cluster of 1 node\n{upgrade}"
     );
-    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+    passes(&steps);
 }
 
 #[test]
