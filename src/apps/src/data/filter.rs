@@ -115,13 +115,13 @@ impl Filter {
         Some(&key.name)
     }
 
-    /// Like [`Filter::misspelt_in`], but also for a key that has a default.
+    /// Like [`Filter::misspelt_in`], but also for a key that has a default, or is as short as `tx`.
     pub(crate) fn any_misspelt_in(&self, text: &str) -> Option<&str> {
         let present = keys_in(text);
         let has_look_alike = |key: &str| {
             present
                 .iter()
-                .any(|it| !self.reads(it) && keys::is_similar(it, key))
+                .any(|it| !self.reads(it) && strsim::osa_distance(it, key) == 1)
         };
         let ends_key = |it: char| !it.is_alphanumeric() && it != '_';
         let paths = self.code.split('.').skip(1);

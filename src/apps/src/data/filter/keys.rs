@@ -293,7 +293,7 @@ fn compares([operator, operand]: [&str; 2]) -> bool {
     }
 }
 
-pub(super) fn is_similar(one: &str, other: &str) -> bool {
+fn is_similar(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|it| it.to_lowercase().replace('_', ""));
     one.len().max(other.len()) >= SIMILAR_CHARS_MIN && strsim::osa_distance(&one, &other) <= 1
 }

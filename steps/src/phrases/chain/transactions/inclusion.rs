@@ -87,7 +87,7 @@ async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) ->
         return Err(StepError::mistake(format!(
             "{value} of the answer is not a transaction id: {}\n\
              expected 64 hexadecimal digits; select them with a pointer such as /hash, \
-             or with a filter such as `scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
+             or with a filter such as `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
             trellis_apps::shown(&found)
         )));
     };
