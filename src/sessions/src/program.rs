@@ -37,7 +37,7 @@ impl Program {
     }
 
     /// Whether it is an executable file, at its path or on `search_path`.
-    pub(crate) fn is_on(&self, search_path: Option<&OsStr>) -> bool {
+    pub fn is_on(&self, search_path: Option<&OsStr>) -> bool {
         if self.name.components().count() > 1 {
             return is_program(&self.name);
         }

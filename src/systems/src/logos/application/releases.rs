@@ -1,27 +1,35 @@
 //! The releases of an application file: that at its top, and one for each kind that runs differently.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, env, sync::Arc, time::Duration};
 
 use trellis_apps::{__private::runs_alike, AppFile};
 use trellis_bootstrap::{__private::Document, Provisioning as _, assign_kind};
 use trellis_domain::{KindName, NodeName};
-use trellis_sessions::{StepResult, chain::Pace};
+use trellis_sessions::{Program, StepResult, chain::Pace};
 
 use super::LogosApp;
 use crate::logos::{
     check,
     costs::{CostSchedule, Costs},
     pace,
-    release::{CONFIG, Release},
+    release::{CONFIG, DEPLOYMENT_SOURCE, Release},
 };
 
 pub(super) fn of(file: &AppFile) -> BTreeMap<Option<KindName>, Release> {
-    let differs = |kind: &&KindName| file.kind(kind).is_ok_and(|own| !runs_alike(file, own));
+    let differs = |kind: &&KindName| file.kind(kind).is_ok_and(|own| has_own_release(file, own));
     let kinds = file.kinds().filter(differs).cloned().map(Some);
     kinds
         .chain([None])
         .map(|kind| (kind, Release::default()))
         .collect()
+}
+
+/// A program that is only in an image cannot write its configuration here, so its kind gets that of the top of the file.
+fn has_own_release(file: &AppFile, kind: &AppFile) -> bool {
+    let is_installed = |program| Program::named(program, "").is_on(env::var_os("PATH").as_deref());
+    let is_only_in_image = kind.image.is_some() && !kind.program.as_ref().is_some_and(is_installed);
+    let has_own_deployment = kind.value(DEPLOYMENT_SOURCE) != file.value(DEPLOYMENT_SOURCE);
+    !runs_alike(file, kind) && (has_own_deployment || !is_only_in_image)
 }
 
 impl LogosApp {

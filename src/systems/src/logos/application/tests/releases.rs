@@ -121,3 +121,13 @@ fn the_recorded_files_keep_their_names() {
         assert!(!config.contains("static_keys"), "{config}");
     }
 }
+
+#[test]
+fn a_kind_whose_program_is_only_in_its_image_shares_the_first_release() {
+    let kinds = "kinds.boxed = { image = 'node:2', program = '/only/in/the/image' }
+        kinds.installed = { image = 'node:2', program = 'sh' }";
+    let text = crate::logos::FILE.replace("kinds = { validator = {}, executor = {} }", kinds);
+    let app = LogosApp::new(AppFile::parse(Path::new("logos.toml"), &text).unwrap());
+    let kinds: Vec<_> = app.release_kinds().map(ToString::to_string).collect();
+    assert_eq!(kinds, ["installed"]);
+}
