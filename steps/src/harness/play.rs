@@ -58,7 +58,8 @@ pub async fn play(
     let suite = harness.open_suite(&options, settings, backend, checked.plans);
     let suite = Arc::new(suite.await?);
     let mut world = TrellisWorld::of(Arc::clone(&suite));
-    let context = Context::new(suite, false, String::new(), Board::new(Screen::silent()));
+    // The folder of a passed scenario is kept too, so that the caller can judge its history.
+    let context = Context::new(suite, true, String::new(), Board::new(Screen::silent()));
     let failure = run(Arc::new(context), scenario, &mut world, on_step).await;
     Ok((world.journal().clone(), failure))
 }
