@@ -101,3 +101,24 @@ fn a_node_that_fails_its_final_reads_is_stored_as_silent() {
         assert_eq!(stored.header["silent"], json!(["NODE_1"]), "{case}");
     }
 }
+
+#[test]
+fn a_few_slow_errors_after_the_deadline_do_not_decide() {
+    let steps = "Given a cluster of 1 node
+        When I write 'a' to key 'user'
+        Then every node has every acknowledged write within 1 second";
+    for (mut errors, value, expected) in [
+        (3, "a", Verdict::Pass),
+        (3, "older", Verdict::Violation),
+        (u32::MAX, "a", Verdict::Inconclusive),
+    ] {
+        let outcome = play(steps, CLIENT, move |request| {
+            if request.path == "/read/user" && errors > 0 {
+                errors -= 1;
+                return Response::new(503, "busy").after(Duration::from_millis(2_500));
+            }
+            Response::ok(json!({"value": value}))
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
+    }
+}

@@ -10,12 +10,17 @@ use super::{KvError, final_reads::Purpose, store::Store};
 const STALLED_AFTER: Duration = Duration::from_secs(2);
 /// A node that refuses so many reads in a row, and for that long, does not merely shed load.
 const REFUSALS_MIN: u32 = 8;
+/// One slow operation can use up that time, so this many must also have failed in a row.
+const FAILURES_MIN: u32 = 5;
+/// The same without a response, where each attempt may cost a whole timeout.
+const UNANSWERED_MIN: u32 = 2;
 
 pub(super) struct Retry {
     /// None for operations that must succeed, whose refusal is an error like any other.
     pub(super) purpose: Option<Purpose>,
     pub(super) deadline: Instant,
     until: Instant,
+    failures: u32,
     /// The number of the last refusals in a row, and the time of the first.
     refusals: Option<(u32, Instant)>,
 }
@@ -26,6 +31,7 @@ impl Retry {
             purpose,
             deadline,
             until: deadline.max(Instant::now() + STALLED_AFTER),
+            failures: 0,
             refusals: None,
         }
     }
@@ -43,7 +49,13 @@ impl Retry {
         self.refusals = is_refusal.then_some((count + 1, since));
         let refuses =
             self.refusals.is_some() && count >= REFUSALS_MIN && now - since >= STALLED_AFTER;
-        if refuses || now >= self.until || matches!(error, KvError::Client(_)) {
+        self.failures += 1;
+        let failures_min = match error {
+            KvError::Unreachable(_) => UNANSWERED_MIN,
+            _ => FAILURES_MIN,
+        };
+        let is_stalled = now >= self.until && self.failures >= failures_min;
+        if refuses || is_stalled || matches!(error, KvError::Client(_)) {
             return Err(error);
         }
         Ok(())
