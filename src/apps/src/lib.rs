@@ -52,6 +52,7 @@ pub mod __private {
         template::{SEQUENCE, check_functions},
         text::conceal_token,
     };
+    pub use crate::file::chain::{has_mempool, mines_for_owner};
     pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
     pub use crate::file::kinds::runs_alike;
     pub use crate::file::lookup::{copied_from, read_beside};
@@ -60,7 +61,9 @@ pub mod __private {
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
             driver::{ChainDriverError, ChainProgram},
+            mempool, mine_for, submit,
             transfers::{ChainOutput, ChainTransfer},
+            transfers_of,
         },
         client::{
             Transport, failure_of_load,

@@ -58,7 +58,6 @@ pub trait Provisioning: Send + Sync + 'static {
     ///
     /// # Errors
     /// A command that failed.
-    #[doc(hidden)]
     async fn migrate(
         &self,
         node: &NodePlan,

@@ -167,8 +167,7 @@ pub trait ChainSource: Send + Sync + 'static {
         })
     }
 
-    /// Whether the next call of `network_identity` continues a search for the genesis block.
-    #[doc(hidden)]
+    /// Whether it still searches for the genesis block, so that asking for its network again may reveal more.
     fn is_searching_genesis(&self) -> bool {
         false
     }

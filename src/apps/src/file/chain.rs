@@ -115,18 +115,6 @@ impl ChainTable {
         self.mine.is_some()
     }
 
-    /// Whether `mine` uses `owner`.
-    #[doc(hidden)]
-    pub fn mines_for_owner(&self) -> bool {
-        self.mines_for_owner
-    }
-
-    /// Whether it has `mempool`.
-    #[doc(hidden)]
-    pub fn has_mempool(&self) -> bool {
-        self.mempool.is_some()
-    }
-
     /// The names of the ports that its requests use.
     pub fn ports(&self) -> impl Iterator<Item = &str> {
         let optional = [
@@ -158,4 +146,14 @@ impl ChainTable {
             _ => None,
         }
     }
+}
+
+/// Whether `mine` uses `owner`.
+pub fn mines_for_owner(table: &ChainTable) -> bool {
+    table.mines_for_owner
+}
+
+/// Whether `table` has `mempool`.
+pub fn has_mempool(table: &ChainTable) -> bool {
+    table.mempool.is_some()
 }

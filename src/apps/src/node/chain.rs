@@ -245,28 +245,6 @@ impl ChainClient {
         values::number("a number", &self.ask(request, &[]).await?).map(Some)
     }
 
-    /// The ids of the pending transactions; `None` without a request for them.
-    #[doc(hidden)]
-    pub async fn mempool(&self) -> Asked<Option<Vec<String>>> {
-        let Some(request) = &self.table.mempool else {
-            return Ok(None);
-        };
-        let result = self.ask(request, &[]).await?;
-        let ids = serde::Deserialize::deserialize(&result).map(Some);
-        ids.map_err(|_| values::unexpected("a list of ids", &result))
-    }
-
-    /// Sends a signed transaction, and returns the result if that is a text.
-    #[doc(hidden)]
-    pub async fn submit(&self, transaction: &str) -> Asked<Option<String>> {
-        let absent = || ChainError::Unexpected("the [chain] table has no `submit`".to_owned());
-        let request = self.table.submit.as_ref().ok_or_else(absent)?;
-        let operands = [("transaction", transaction.into())];
-        let received = self.send(request, &operands, Duration::ZERO).await?;
-        let result = confirmed(request, received).await?;
-        Ok(result.as_str().map(str::to_owned))
-    }
-
     /// Mines `blocks` blocks.
     pub async fn mine(&self, blocks: u32) -> Asked<()> {
         self.mine_with_answer(blocks).await.map(drop)
@@ -275,27 +253,7 @@ impl ChainClient {
     /// As [`ChainClient::mine`], and returns the beginning of the last answer.
     #[doc(hidden)]
     pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
-        self.mine_for(blocks, "").await
-    }
-
-    /// As [`ChainClient::mine_with_answer`], with a reward for `owner`.
-    #[doc(hidden)]
-    pub async fn mine_for(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
-        let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
-        let request = self.table.mine.as_ref().ok_or_else(absent)?;
-        let (calls, count) = if self.table.mines_many {
-            (blocks.min(1), blocks)
-        } else {
-            (blocks, 1)
-        };
-        let mut answer = None;
-        for _ in 0..calls {
-            let operands = [("count", count.into()), ("owner", owner.into())];
-            let received = self.send(request, &operands, MINE_EACH * count).await?;
-            answer = Some(shown(&received));
-            confirmed(request, received).await?;
-        }
-        Ok(answer)
+        mine_for(self, blocks, "").await
     }
 
     async fn flag(&self, request: &Request) -> Asked<bool> {
@@ -424,4 +382,48 @@ fn as_text(value: Value) -> String {
         Value::String(text) => text,
         other => json::json_text(&other),
     }
+}
+
+/// The ids of the pending transactions; `None` without a request for them.
+pub async fn mempool(client: &ChainClient) -> Asked<Option<Vec<String>>> {
+    let Some(request) = &client.table.mempool else {
+        return Ok(None);
+    };
+    let result = client.ask(request, &[]).await?;
+    let ids = serde::Deserialize::deserialize(&result).map(Some);
+    ids.map_err(|_| values::unexpected("a list of ids", &result))
+}
+
+/// Sends a signed transaction, and returns the result if that is a text.
+pub async fn submit(client: &ChainClient, transaction: &str) -> Asked<Option<String>> {
+    let absent = || ChainError::Unexpected("the [chain] table has no `submit`".to_owned());
+    let request = client.table.submit.as_ref().ok_or_else(absent)?;
+    let operands = [("transaction", transaction.into())];
+    let received = client.send(request, &operands, Duration::ZERO).await?;
+    let result = confirmed(request, received).await?;
+    Ok(result.as_str().map(str::to_owned))
+}
+
+/// As [`ChainClient::mine_with_answer`], with a reward for `owner`.
+pub async fn mine_for(client: &ChainClient, blocks: u32, owner: &str) -> Asked<Option<String>> {
+    let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
+    let request = client.table.mine.as_ref().ok_or_else(absent)?;
+    let (calls, count) = if client.table.mines_many {
+        (blocks.min(1), blocks)
+    } else {
+        (blocks, 1)
+    };
+    let mut answer = None;
+    for _ in 0..calls {
+        let operands = [("count", count.into()), ("owner", owner.into())];
+        let received = client.send(request, &operands, MINE_EACH * count).await?;
+        answer = Some(shown(&received));
+        confirmed(request, received).await?;
+    }
+    Ok(answer)
+}
+
+/// The inputs and outputs of the transactions in `block`, if the filter gives them.
+pub fn transfers_of(block: &ChainBlock) -> Option<&[transfers::ChainTransfer]> {
+    block.transfers.as_deref()
 }

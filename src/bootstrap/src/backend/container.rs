@@ -96,13 +96,11 @@ pub trait ContainerNode: Send + Sync + 'static {
     }
 
     /// Whether the files outside its data folder vanish as soon as it ends, as those of a pod do.
-    #[doc(hidden)]
     fn is_ephemeral(&self) -> bool {
         false
     }
 
     /// As [`NodeProcess::download`], also for the data of an ended node. It may overlap other calls.
-    #[doc(hidden)]
     async fn download(
         &self,
         path: &Path,

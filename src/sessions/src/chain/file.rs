@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use trellis_apps::{
-    __private::{ChainProgram, GENESIS_VALUE},
+    __private::{ChainProgram, GENESIS_VALUE, has_mempool, mines_for_owner},
     ChainTable, FileApp,
 };
 use trellis_bootstrap::Application;
@@ -228,7 +228,7 @@ impl ChainApp for FileChain {
             }
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
-            ChainFeature::Mempool => return entry(self.table.has_mempool(), "mempool"),
+            ChainFeature::Mempool => return entry(has_mempool(&self.table), "mempool"),
             ChainFeature::NodeFunding => "payments that a node funds",
             ChainFeature::GasPrices => "gas prices",
             ChainFeature::Dialing | ChainFeature::RefusingPeers => "changes of peers",
@@ -297,7 +297,7 @@ impl ChainDeployment for FileChain {
         blocks: u32,
         owner: &Owner,
     ) -> StepResult<Option<String>> {
-        let pays_owner = self.table.mines_for_owner();
+        let pays_owner = mines_for_owner(&self.table);
         if !pays_owner
             && self
                 .accounts

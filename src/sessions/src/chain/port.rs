@@ -82,7 +82,6 @@ pub trait ChainApp: Send + Sync + 'static {
     }
 
     /// Checks that nodes of `kinds`, which are all that a scenario names, accept a chain with `options`.
-    #[doc(hidden)]
     fn check_kinds(&self, options: &ChainOptions, kinds: &[KindName]) -> StepResult {
         let _ = (options, kinds);
         Ok(())

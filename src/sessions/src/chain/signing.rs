@@ -96,7 +96,6 @@ pub trait ChainWallets: Send + Sync + 'static {
     ) -> StepResult<BuiltTransaction>;
 
     /// Called once, when the observation of the chain begins.
-    #[doc(hidden)]
     fn attach(&self, session: &ChainSession) {
         let _ = session;
     }

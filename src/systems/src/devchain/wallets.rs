@@ -85,7 +85,10 @@ impl DevchainWallets {
         let driver = ProgramDriver::new(program, move |_, _, inputs| {
             let keys = inputs.iter().filter_map(|input| {
                 let wallet = wallets.wallet(input.account.as_ref()?);
-                Some((input.owner.as_str(), wallet.secret_key()))
+                Some((
+                    input.owner.as_str(),
+                    devchain::__private::secret_key(&wallet),
+                ))
             });
             Ok(json!({"keys": keys.collect::<BTreeMap<_, _>>()}))
         });

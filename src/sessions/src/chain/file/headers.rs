@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{__private::ChainTransfer, ChainClient, ChainError, RequestError};
+use trellis_apps::{
+    __private::{ChainTransfer, transfers_of},
+    ChainClient, ChainError, RequestError,
+};
 use trellis_chain::{
     __private::Refusal, Block, BlockId, IdError, Output, SourceError, SourceErrorKind, Transaction,
 };
@@ -100,7 +103,7 @@ impl Headers {
                 outputs: Vec::new(),
             })
         };
-        let transactions = match (&found.transfers, &found.transactions) {
+        let transactions = match (transfers_of(&found), &found.transactions) {
             (Some(transfers), _) => Some(transfers.iter().map(|it| self.transfer(it)).collect()),
             (None, Some(ids)) => Some(ids.iter().map(transaction).collect::<Asked<_>>()),
             (None, None) => None,

@@ -15,6 +15,7 @@ use std::{
 
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
+use trellis_apps::__private::mine_for;
 use trellis_chain::{
     __private::NO_BLOCK, Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry,
     Freshness, Head, Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
@@ -75,7 +76,7 @@ impl FileSource {
     }
 
     pub(super) async fn mine(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
-        let mined = self.headers.client.mine_for(blocks, owner).await;
+        let mined = mine_for(&self.headers.client, blocks, owner).await;
         mined.map_err(|error| self.headers.error("mine", error))
     }
 
