@@ -6,7 +6,7 @@ pub mod exit_status;
 mod ledger_entry;
 pub(crate) mod log_files;
 pub mod node_log;
-mod node_run;
+pub(crate) mod node_run;
 mod placed_nodes;
 mod saved_copies;
 #[doc(hidden)]

@@ -191,6 +191,9 @@ impl ReadinessBarrier<'_> {
         };
         let report = Box::new(with_refused_calls(control, node, report).await);
         let node = node.name().clone();
+        if control.is_disrupted(&node) {
+            return Err(BootstrapError::Disrupted { node, report });
+        }
         Err(BootstrapError::Exited { node, report })
     }
 

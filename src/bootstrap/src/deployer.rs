@@ -263,6 +263,11 @@ pub trait NodeControl: NodeOperations {
     /// Cancel-safe.
     async fn exited(&self, node: &NodeName) -> ExitReport;
 
+    /// Whether the environment has caused the end that [`NodeControl::exited`] reports, as in an eviction. Such an end is no fault of the system.
+    fn is_disrupted(&self, _node: &NodeName) -> bool {
+        false
+    }
+
     /// Whether the process of the node has ended or got a fatal signal. That is known before [`NodeControl::exited`] has its report.
     #[doc(hidden)]
     fn is_ending(&self, _node: &NodeName) -> bool {

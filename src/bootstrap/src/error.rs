@@ -11,7 +11,7 @@ use trellis_domain::{
 
 use crate::{
     AttachError, DynError, ExitReport, ForeignListener, Missing, NodeReadiness, PatchError,
-    ProviderError, ValidationError, disruption::is_disruption,
+    ProviderError, ValidationError,
 };
 
 /// A failed start of a cluster. All started resources have been removed.
@@ -246,6 +246,15 @@ pub enum BootstrapError {
         /// The command and its output.
         source: DynError,
     },
+    /// The environment ended a node before it was ready, as in an eviction.
+    #[error("{node} ended before it was ready: {report}")]
+    #[non_exhaustive]
+    Disrupted {
+        /// The node.
+        node: NodeName,
+        /// The reason and the end of its log.
+        report: Box<ExitReport>,
+    },
 }
 
 impl BootstrapError {
@@ -257,9 +266,6 @@ impl BootstrapError {
                 .downcast_ref()
                 .map_or(VerdictKind::Mistake, Self::verdict_kind),
             Self::Membership { .. } => VerdictKind::Violation,
-            Self::Exited { report, .. } if is_disruption(&report.status) => {
-                VerdictKind::Environment
-            }
             // Until a cluster has run, a broken node looks the same as a wrong command line or probe.
             Self::Exited { .. }
             | Self::NotReady { .. }
@@ -289,6 +295,7 @@ impl BootstrapError {
             | Self::Address { .. }
             | Self::PortTaken { .. }
             | Self::DiskFull { .. }
+            | Self::Disrupted { .. }
             | Self::Cancelled(_)
             | Self::Stalled(_) => VerdictKind::Environment,
         }

@@ -15,7 +15,6 @@ mod compatibility;
 mod delegate;
 mod deployer;
 mod discovery;
-mod disruption;
 mod error;
 mod faults;
 mod fleet;
@@ -103,8 +102,8 @@ pub mod __private {
         FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, lost_end_reason,
         naming_advice, unnamed_logs, unread_reason, unsearched_reason,
     };
+    pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};
     pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
-    pub use crate::disruption::{disruption, is_disruption};
     pub use crate::patch::{
         copy::{in_order, with_needed_copies},
         document::Document,

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::time::{MissedTickBehavior, interval, timeout};
-use trellis_bootstrap::{__private::is_disruption, Probe, Progress, in_one_line};
+use trellis_bootstrap::{Probe, Progress, in_one_line};
 use trellis_domain::{NodeHandle, NodeState, Ownership};
-use trellis_runtime::Cluster;
+use trellis_runtime::{__private::is_disrupted, Cluster};
 
 use crate::server::last_lines;
 
@@ -25,7 +25,7 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
                 before.state == node.state && before.incarnation == node.incarnation
             });
             if !is_known {
-                let mut text = describe_state(node);
+                let mut text = describe_state(&cluster, node);
                 for line in last_lines(&cluster, node).await {
                     text = format!("{text}\n  | {line}");
                 }
@@ -36,9 +36,11 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
     }
 }
 
-fn describe_state(node: &NodeHandle) -> String {
+fn describe_state(cluster: &Cluster, node: &NodeHandle) -> String {
     match (&node.state, &node.instance) {
-        (NodeState::Exited(status), _) if is_disruption(status) => format!("{node} was {status}"),
+        (NodeState::Exited(status), _) if is_disrupted(cluster, node) => {
+            format!("{node} was {status}")
+        }
         (NodeState::Exited(status), _) => format!("{node} ended by itself: {status}"),
         (state, Some(instance)) if state.is_running() => format!("{node} is {state} ({instance})"),
         (state, _) => format!("{node} is {state}"),

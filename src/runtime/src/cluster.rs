@@ -339,7 +339,8 @@ impl Cluster {
         let nodes = self.inner.inventory.snapshot();
         for node in nodes.nodes().filter(|node| node.is_managed()) {
             if let Some(report) = control.exited(node.name()).now_or_never() {
-                self.inner.journal.node_ended(node, &report);
+                let is_disrupted = control.is_disrupted(node.name());
+                self.inner.journal.node_ended(node, &report, is_disrupted);
             }
             if let Some(error) = control.log_error(node.name()) {
                 let subject = format!("the log of {}", node.name());

@@ -41,3 +41,9 @@ pub async fn collect_data(cluster: &Cluster, target: &Path) -> Vec<ProviderError
     }
     errors
 }
+
+/// Whether the environment has ended `node`, as in an eviction.
+pub fn is_disrupted(cluster: &Cluster, node: &NodeHandle) -> bool {
+    let fleet = cluster.inner.fleet.as_ref();
+    fleet.is_some_and(|fleet| fleet.control().is_disrupted(node.name()))
+}

@@ -45,7 +45,8 @@ impl Cluster {
         // So only an end that it has reported by now is that of the old process.
         let stopped = self.node(name)?;
         if let Some(report) = fleet.control().exited(name).now_or_never() {
-            self.journal().node_ended(&stopped, &report);
+            let is_disrupted = fleet.control().is_disrupted(name);
+            self.journal().node_ended(&stopped, &report, is_disrupted);
         }
         self.journal().close_incarnation(&stopped);
         let announced = self.announce(permit.operation(), name).await;

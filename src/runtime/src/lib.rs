@@ -43,7 +43,7 @@ pub use trellis_bootstrap::SharedInventory;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::inspection::{all_clusters, all_nodes, collect_data, report_logs};
+    pub use crate::inspection::{all_clusters, all_nodes, collect_data, is_disrupted, report_logs};
     pub use crate::{
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},

@@ -36,6 +36,7 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
             report = control.exited(&node) => report,
             _ = changes.wait_for(started_again) => continue,
         };
+        let is_disrupted = control.is_disrupted(&node);
         let report = with_refused_calls(&*control, &handle, report).await;
         let marked = inventory.update(|nodes| {
             let now = nodes.node(&node)?;
@@ -46,7 +47,7 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
         });
         record.update();
         // After the state, which a step may read once the journal reports the end.
-        journal.node_ended(&handle, &report);
+        journal.node_ended(&handle, &report, is_disrupted);
         if marked.is_err() || changes.wait_for(started_again).await.is_err() {
             return;
         }

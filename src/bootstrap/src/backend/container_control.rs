@@ -389,6 +389,11 @@ impl NodeControl for ContainerControl {
             .await
     }
 
+    fn is_disrupted(&self, name: &NodeName) -> bool {
+        let node = self.nodes.find(NodeAction::Launch, name);
+        node.is_ok_and(|node| node.run().is_disrupted())
+    }
+
     async fn exited(&self, name: &NodeName) -> ExitReport {
         match self.nodes.find(NodeAction::Launch, name) {
             Ok(node) => node.run().exited().await,

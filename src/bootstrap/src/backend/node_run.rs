@@ -5,7 +5,10 @@ use std::{
     os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
     process::ExitStatus,
-    sync::OnceLock,
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -125,6 +128,7 @@ pub struct NodeRun {
     log_error: OnceLock<String>,
     /// How its end was requested first. Locked while a signal is sent, so that the end is not evaluated earlier.
     end_request: Mutex<Option<Signal>>,
+    is_disrupted: AtomicBool,
     phase: watch::Sender<Phase>,
     shutdown: watch::Sender<Option<Shutdown>>,
 }
@@ -153,6 +157,7 @@ impl NodeRun {
             log: CopiedLog::new(log),
             log_error: OnceLock::new(),
             end_request: Mutex::new(None),
+            is_disrupted: AtomicBool::new(false),
             phase: watch::Sender::default(),
             shutdown: watch::Sender::default(),
         }
@@ -187,6 +192,10 @@ impl NodeRun {
         matches!(*self.phase.borrow(), Phase::Running(_))
     }
 
+    pub(super) fn is_disrupted(&self) -> bool {
+        self.is_disrupted.load(Ordering::Relaxed)
+    }
+
     /// Fails if the node is running.
     pub fn check_stopped(&self) -> Result<(), DynError> {
         match &*self.phase.borrow() {
@@ -210,6 +219,7 @@ impl NodeRun {
         let begun = self.log.begin().await;
         begun.map_err(|error| self.log_failure(&error))?;
         *self.end_request.lock().await = None;
+        self.is_disrupted.store(false, Ordering::Relaxed);
         self.phase.send_replace(Phase::Running(instance));
         Ok(())
     }
@@ -218,18 +228,6 @@ impl NodeRun {
     pub async fn ended_without_kill(&self) {
         let mut request = self.end_request.lock().await;
         request.take_if(|signal| *signal == Signal::Kill);
-    }
-
-    /// Whether its end was requested since its last start.
-    #[doc(hidden)]
-    pub async fn is_end_requested(&self) -> bool {
-        self.end_request.lock().await.is_some()
-    }
-
-    /// Records, before [`NodeRun::finish`], that the backend was already removing the node when its end was requested.
-    #[doc(hidden)]
-    pub async fn ended_from_outside(&self) {
-        *self.end_request.lock().await = None;
     }
 
     /// Records the end, after `copying` has completed the log.
@@ -378,4 +376,20 @@ impl NodeRun {
     fn log_failure(&self, error: &io::Error) -> DynError {
         format!("{}: {}", self.log.path().display(), in_one_line(error)).into()
     }
+}
+
+/// Whether the end of the node was requested since its last start.
+pub async fn is_end_requested(run: &NodeRun) -> bool {
+    run.end_request.lock().await.is_some()
+}
+
+/// Records, before [`NodeRun::finish`], that the backend was already removing the node when its end was requested.
+pub async fn forget_end_request(run: &NodeRun) {
+    *run.end_request.lock().await = None;
+}
+
+/// Records that the engine or cluster of the node has terminated it for `reason`. Returns the end for [`NodeRun::finish`].
+pub fn record_disruption(run: &NodeRun, reason: &str) -> RunEnd {
+    run.is_disrupted.store(true, Ordering::Relaxed);
+    RunEnd::because(format!("terminated from outside: {reason}"))
 }

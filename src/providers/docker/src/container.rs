@@ -19,7 +19,7 @@ use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use quick_async_trait::async_trait;
 use tokio::{fs::File, io::AsyncWriteExt as _};
 use trellis_bootstrap::{
-    __private::disruption,
+    __private::{is_end_requested, record_disruption},
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -178,7 +178,7 @@ impl Container {
         }
         let mut end = match state {
             Ok(state) => self.end_with_cause(state).await,
-            Err(reason) => disruption(&reason),
+            Err(reason) => record_disruption(&self.run, &reason),
         };
         if let Some(advice) = self.advice_on_success.get()
             && end == RunEnd::of_code(0)
@@ -189,12 +189,13 @@ impl Container {
     }
 
     async fn end_with_cause(&self, state: ContainerState) -> RunEnd {
-        if !self.run.is_end_requested().await
+        if !is_end_requested(&self.run).await
             && let Some(signal) = fatal_signal(&self.docker, &self.name, &state).await
         {
-            return disruption(&format!(
-                "another client of Docker sent signal {signal} to its container"
-            ));
+            return record_disruption(
+                &self.run,
+                &format!("another client of Docker sent signal {signal} to its container"),
+            );
         }
         end_of(state)
     }

@@ -244,6 +244,7 @@ fn not_ready(pod: &Pod) -> Option<String> {
         }
         PodState::Running(_) => "is not ready".to_owned(),
         PodState::Ended(end) => format!("has ended: {}", end.status),
+        PodState::Removed(reason) => format!("has ended: {reason}"),
     };
     Some(format!("pod {} {why}", pod.name_any()))
 }

@@ -27,7 +27,7 @@ use tokio::{
 };
 use tracing::warn;
 use trellis_bootstrap::{
-    __private::is_disruption,
+    __private::{forget_end_request, record_disruption},
     DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -190,20 +190,23 @@ impl NodePod {
             }
         });
         let end = self.until_ended(&name).await;
-        // An eviction may fail a claim, and so begin the teardown, before the watch reports it.
-        let is_evicted = is_disruption(&end.status) && !self.current().is_deleted;
-        if is_evicted {
-            self.run.ended_from_outside().await;
-        }
         self.disconnect_helper().await;
         self.run.finish(end, log).await;
     }
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
         let Err(reason) = self.pods.started(pod).await else {
-            let has_started = self.pods.removed(pod).now_or_never().is_none();
-            self.current().has_started = has_started;
-            return self.pods.ended(pod).await;
+            self.current().has_started = !self.pods.is_removed(pod);
+            let end = self.pods.ended(pod).await;
+            if !self.pods.is_removed(pod) {
+                return end;
+            }
+            // An eviction may fail a claim, and so begin the teardown, before the watch reports it.
+            let is_evicted = !self.current().is_deleted;
+            if is_evicted {
+                forget_end_request(&self.run).await;
+            }
+            return record_disruption(&self.run, &end.status);
         };
         let reason = events::with_warnings(&reason, &self.events(), &[pod]).await;
         // It must not start later.
@@ -217,7 +220,7 @@ impl NodePod {
     async fn write_log(&self, pod: &str) -> io::Result<()> {
         const RETRY_AFTER: Duration = Duration::from_secs(1);
         let begun = self.pods.until(pod, |state| match state {
-            PodState::Running(_) | PodState::Ended(_) => Some(()),
+            PodState::Running(_) | PodState::Ended(_) | PodState::Removed(_) => Some(()),
             _ => None,
         });
         begun.await;
@@ -323,7 +326,7 @@ impl Target for NodePod {
             .pods
             .until(&name, |state| match state {
                 PodState::Running(ip) => Some(Some(*ip)),
-                PodState::Ended(_) => Some(None),
+                PodState::Ended(_) | PodState::Removed(_) => Some(None),
                 _ => None,
             })
             .await?;

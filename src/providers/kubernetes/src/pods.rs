@@ -21,10 +21,7 @@ use kube::{
 };
 use tokio::{sync::watch, time::timeout};
 use tracing::warn;
-use trellis_bootstrap::{
-    __private::{disruption, is_disruption},
-    backend::RunEnd,
-};
+use trellis_bootstrap::backend::RunEnd;
 
 use crate::api::CONTAINER;
 
@@ -50,8 +47,10 @@ pub(crate) enum PodState {
     Stuck(String),
     /// Its container runs, at this address.
     Running(Option<IpAddr>),
-    /// Its container has ended, or the pod is being removed.
+    /// Its container has ended.
     Ended(RunEnd),
+    /// It is deleted or evicted before its container has ended, for this reason.
+    Removed(String),
 }
 
 impl Pods {
@@ -95,9 +94,14 @@ impl Pods {
     pub(crate) async fn ended(&self, pod: &str) -> RunEnd {
         self.until(pod, |state| match state {
             PodState::Ended(end) => Some(end.clone()),
+            PodState::Removed(reason) => Some(RunEnd::because(reason)),
             _ => None,
         })
         .await
+    }
+
+    pub(crate) fn is_removed(&self, pod: &str) -> bool {
+        matches!(self.0.borrow().get(pod), Some(PodState::Removed(_)))
     }
 
     /// Whether `pod` is still starting.
@@ -105,7 +109,7 @@ impl Pods {
         let pods = self.0.borrow();
         !matches!(
             pods.get(pod),
-            Some(PodState::Running(_) | PodState::Ended(_))
+            Some(PodState::Running(_) | PodState::Ended(_) | PodState::Removed(_))
         )
     }
 
@@ -122,7 +126,7 @@ impl Pods {
     /// Waits until `pod` is deleted or evicted before its container has ended. Cancel-safe.
     pub(crate) async fn removed(&self, pod: &str) {
         self.until(pod, |state| {
-            matches!(state, PodState::Ended(end) if is_disruption(&end.status)).then_some(())
+            matches!(state, PodState::Removed(_)).then_some(())
         })
         .await;
     }
@@ -153,7 +157,10 @@ impl Pods {
     fn set(&self, pod: String, state: PodState) {
         self.0.send_if_modified(|pods| {
             // The first end has the cause: a pod that is deleted after a crash has still crashed.
-            if matches!(pods.get(&pod), Some(PodState::Ended(_))) {
+            if matches!(
+                pods.get(&pod),
+                Some(PodState::Ended(_) | PodState::Removed(_))
+            ) {
                 return false;
             }
             let is_new = pods.get(&pod) != Some(&state);
@@ -182,7 +189,7 @@ impl PodState {
         let state = ours.or(containers.first()).and_then(|it| it.state.as_ref());
         let terminated = state.and_then(|state| state.terminated.as_ref());
         if let Some(reason) = removal(pod, terminated) {
-            return Self::Ended(disruption(&reason));
+            return Self::Removed(reason);
         }
         if let Some(terminated) = terminated {
             return Self::Ended(end(terminated));
@@ -207,8 +214,8 @@ impl PodState {
 
     fn deleted(self) -> Self {
         match self {
-            Self::Ended(_) => self,
-            _ => Self::Ended(disruption(DELETED)),
+            Self::Ended(_) | Self::Removed(_) => self,
+            _ => Self::Removed(DELETED.to_owned()),
         }
     }
 }
@@ -346,7 +353,7 @@ mod tests {
         );
         check(
             json!({ "phase": "Failed", "reason": "Evicted", "message": "low on memory" }),
-            PodState::Ended(disruption("its pod was evicted (Evicted: low on memory)")),
+            PodState::Removed("its pod was evicted (Evicted: low on memory)".to_owned()),
         );
     }
 
@@ -360,7 +367,7 @@ mod tests {
         check(announced(json!({ "running": {} })), PodState::Running(None));
         check(
             announced(json!({ "terminated": { "exitCode": 0 } })),
-            PodState::Ended(disruption("its pod was evicted (TerminationByKubelet)")),
+            PodState::Removed("its pod was evicted (TerminationByKubelet)".to_owned()),
         );
     }
 
@@ -369,7 +376,7 @@ mod tests {
         let pods = Pods::default();
         let crashed = PodState::Ended(RunEnd::of_code(3));
         pods.set("a".to_owned(), crashed.clone());
-        pods.set("a".to_owned(), PodState::Ended(disruption(DELETED)));
+        pods.set("a".to_owned(), PodState::Removed(DELETED.to_owned()));
         assert_eq!(pods.0.borrow()["a"], crashed);
     }
 
@@ -381,7 +388,7 @@ mod tests {
         pods.keep(&BTreeSet::from(["a".to_owned()]));
         let all = pods.0.borrow();
         assert_eq!(all["a"], PodState::Running(None));
-        let deleted = PodState::Ended(disruption("its pod was deleted"));
+        let deleted = PodState::Removed("its pod was deleted".to_owned());
         assert_eq!(all["b"], deleted);
     }
 }

@@ -83,7 +83,7 @@ impl Cluster {
             let is_delayed = self.pods.until(pod, |state| match state {
                 PodState::Waiting | PodState::Running(_) => None,
                 PodState::Unscheduled(_) | PodState::Delayed(_) => Some(true),
-                PodState::Stuck(_) | PodState::Ended(_) => Some(false),
+                PodState::Stuck(_) | PodState::Ended(_) | PodState::Removed(_) => Some(false),
             });
             if timeout(within, is_delayed).await.unwrap_or(true) {
                 return Err(ScriptError::NotRun("its pod is delayed".to_owned()));

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use trellis_bootstrap::{__private::is_disruption, ExitReport, in_one_line, is_disk_full};
+use trellis_bootstrap::{ExitReport, in_one_line, is_disk_full};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};
 use trellis_report::ClusterEvent;
 
@@ -121,12 +121,12 @@ impl Journal {
     }
 
     /// Records that `node` ended and no step ended it.
-    pub(crate) fn node_ended(&self, node: &NodeHandle, report: &ExitReport) {
+    pub(crate) fn node_ended(&self, node: &NodeHandle, report: &ExitReport, is_disrupted: bool) {
         if !self.close_incarnation(node) {
             return;
         }
         let instance = node.instance.clone().unwrap_or_default();
-        if is_disruption(&report.status) {
+        if is_disrupted {
             self.0.state.send_modify(note_disruption);
             // Unlike an end of its own, no step can expect this and no fault excuses it.
             let text = format!("{} ({instance}) was {}", node.name(), report.status);
@@ -272,7 +272,7 @@ fn violation(state: &State) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use trellis_bootstrap::{__private::disruption, LogTail};
+    use trellis_bootstrap::LogTail;
     use trellis_domain::{NodeInventory, NodeSighting, Origin, PeerId};
 
     use super::*;
@@ -342,11 +342,11 @@ mod tests {
         journal.record_incident(ended("B", "pod b"));
         journal.violated("B has too few peers".to_owned());
         let report = ExitReport {
-            status: disruption("its pod was evicted").status,
+            status: "evicted".to_owned(),
             log: LogTail::default(),
             taken_port: None,
         };
-        journal.node_ended(inventory_of(&name).node(&name).unwrap(), &report);
+        journal.node_ended(inventory_of(&name).node(&name).unwrap(), &report, true);
         let kinds: Vec<_> = journal
             .failures()
             .into_iter()
@@ -377,8 +377,8 @@ mod tests {
                 taken_port: None,
             };
             // Both the monitor and the halt report an exit.
-            journal.node_ended(inventory.node(&name).unwrap(), &report);
-            journal.node_ended(inventory.node(&name).unwrap(), &report);
+            journal.node_ended(inventory.node(&name).unwrap(), &report, false);
+            journal.node_ended(inventory.node(&name).unwrap(), &report, false);
         }
         journal.expect_end(&name).await;
         assert_eq!(journal.incidents().len(), 1);
