@@ -44,7 +44,7 @@ pub mod __private {
     pub use crate::harness::{
         editor::{EDITOR_FILE, editor_file},
         play::play,
-        transcript::{FAILED_INNER_STEP, FAILED_START},
+        transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
     };
     pub use crate::phrase::Composite;
 }

@@ -14,7 +14,7 @@ const FILE: &str = "failure.txt";
 /// The most useful line of a node's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine {
-    /// The node. A remark in parentheses after its name replaces `first error` or `last line`.
+    /// The node.
     pub node: String,
     /// Whether the line reports an error; otherwise it is the last line.
     pub alarming: bool,
@@ -60,20 +60,53 @@ impl FailureReport {
     /// # Errors
     /// A folder that cannot be written.
     pub fn write(&self) -> io::Result<()> {
-        fs::create_dir_all(&self.bundle)?;
-        let text = format!("{self:#}\n");
-        fs::write(self.bundle.join(FILE), readable::masked(&text).as_bytes())
+        ReportText::new(self, &[]).write()
     }
 }
 
 /// Fits one screen. The alternate form (`{:#}`) has the complete error.
 impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "FAILED  {}", self.title)?;
-        if self.attempt > 1 {
-            write!(f, " (try {})", self.attempt)?;
+        fmt::Display::fmt(&ReportText::new(self, &[]), f)
+    }
+}
+
+/// The text of a report, with details for which the released structs cannot get a field.
+#[derive(Debug)]
+pub struct ReportText<'a> {
+    report: &'a FailureReport,
+    remarks: &'a [String],
+    /// Whether it ends with the command that runs the scenario again.
+    pub has_command: bool,
+}
+
+impl<'a> ReportText<'a> {
+    /// The `remarks` say why each log line is shown, in place of `first error` or `last line`.
+    pub fn new(report: &'a FailureReport, remarks: &'a [String]) -> Self {
+        Self {
+            report,
+            remarks,
+            has_command: true,
         }
-        if let Some(step) = &self.step {
+    }
+
+    /// As [`FailureReport::write`].
+    pub fn write(&self) -> io::Result<()> {
+        let folder = &self.report.bundle;
+        fs::create_dir_all(folder)?;
+        let text = format!("{self:#}\n");
+        fs::write(folder.join(FILE), readable::masked(&text).as_bytes())
+    }
+}
+
+impl fmt::Display for ReportText<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let report = self.report;
+        write!(f, "FAILED  {}", report.title)?;
+        if report.attempt > 1 {
+            write!(f, " (try {})", report.attempt)?;
+        }
+        if let Some(step) = &report.step {
             write!(f, "\n  at {}  ({})", step.text.trim(), step.place)?;
         }
         let lines_max = if f.alternate() {
@@ -81,22 +114,26 @@ impl fmt::Display for FailureReport {
         } else {
             ERROR_LINES_MAX
         };
-        for line in elide_middle(&self.error, lines_max) {
+        for line in elide_middle(&report.error, lines_max) {
             write!(f, "\n  | {line}")?;
         }
-        if let Some(nodes) = &self.nodes {
+        if let Some(nodes) = &report.nodes {
             section(f, "nodes", nodes.lines())?;
         }
-        let journal = &self.journal[self.journal.len().saturating_sub(JOURNAL_LINES_MAX)..];
+        let journal = &report.journal[report.journal.len().saturating_sub(JOURNAL_LINES_MAX)..];
         section(
             f,
             "last events",
             journal.iter().map(|entry| first_line(entry)),
         )?;
-        let log_lines = self.log_lines.iter().take(LOG_LINES_MAX);
-        section(f, "logs", log_lines.map(log_line))?;
-        write!(f, "\n  bundle:    {}", self.bundle.display())?;
-        write!(f, "\n  run again: {}", self.again)
+        let log_lines = report.log_lines.iter().take(LOG_LINES_MAX);
+        let remarked = |(index, line)| log_line(line, self.remarks.get(index));
+        section(f, "logs", log_lines.enumerate().map(remarked))?;
+        write!(f, "\n  bundle:    {}", report.bundle.display())?;
+        if self.has_command {
+            write!(f, "\n  run again: {}", report.again)?;
+        }
+        Ok(())
     }
 }
 
@@ -112,14 +149,11 @@ fn section(
     lines.try_for_each(|line| write!(f, "\n    {line}"))
 }
 
-fn log_line(line: &LogLine) -> String {
-    if line.node.ends_with(')') {
-        return format!("{}: {}", line.node, line.text);
-    }
-    let which = if line.alarming {
-        "first error"
-    } else {
-        "last line"
+fn log_line(line: &LogLine, remark: Option<&String>) -> String {
+    let which = match remark {
+        Some(remark) => remark.as_str(),
+        None if line.alarming => "first error",
+        None => "last line",
     };
     format!("{} ({which}): {}", line.node, line.text)
 }

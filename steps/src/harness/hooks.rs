@@ -64,17 +64,19 @@ pub(crate) struct Context {
 
 /// The state of a failed attempt's cluster before its release.
 #[derive(Default)]
-struct Evidence {
+pub(super) struct Evidence {
     kind: Option<VerdictKind>,
     situation: Option<Situation>,
     nodes: Option<String>,
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
+    /// Why each of these lines is shown.
+    pub(super) remarks: Vec<String>,
     bundle: PathBuf,
     /// Where the data of the nodes is kept.
     data: Option<String>,
     seed: Option<u64>,
-    reproduction: Option<io::Result<Bundle>>,
+    pub(super) reproduction: Option<io::Result<Bundle>>,
 }
 
 impl Context {
@@ -95,25 +97,21 @@ impl Context {
         }
     }
 
-    /// The report, the kind and the bundle of a failed attempt, with the evidence that the `after` hook kept.
+    /// The report and the kind of a failed attempt, with the evidence that the `after` hook kept.
     pub(super) fn report(
         &self,
         key: &AttemptKey,
         title: String,
         step: Option<FailedStep>,
         error: String,
-    ) -> (
-        FailureReport,
-        Option<VerdictKind>,
-        Option<io::Result<Bundle>>,
-    ) {
+    ) -> (FailureReport, Option<VerdictKind>, Evidence) {
         let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
             bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
         });
         let report = self.report_of(&evidence, key, title, step, error);
-        (report, evidence.kind, evidence.reproduction)
+        (report, evidence.kind, evidence)
     }
 
     fn report_of(

@@ -59,10 +59,10 @@ pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
     read.await.unwrap_or_default()
 }
 
-/// For each node its alarm, else its `new` messages, else its first error or its last line. They are in this order, since a report cuts the list.
+/// For each node its alarm, else its `new` messages, else its first error or its last line, each with a remark that says which. They are in this order, since a report cuts the list.
 ///
 /// An error from before the fault is not shown: most are messages of the start, which only mislead.
-pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
+pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> (Vec<LogLine>, Vec<String>) {
     let nodes = world.cluster().map(all_nodes).unwrap_or_default();
     let affected = new.values().filter(|it| !it.is_empty()).count();
     let room = (LINES_MAX / affected.max(1)).clamp(1, LINES_OF_NODE_MAX);
@@ -75,10 +75,13 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
             .find(|it| *it.name() == node)
             .and_then(|it| it.kind.as_ref());
         let kind = kind.map(|kind| format!("{kind}, ")).unwrap_or_default();
-        let line = |remark: &str, alarming, text: &String| LogLine {
-            node: format!("{node} ({kind}{remark})"),
-            alarming,
-            text: text.clone(),
+        let line = |remark: &str, alarming, text: &String| {
+            let line = LogLine {
+                node: node.to_string(),
+                alarming,
+                text: text.clone(),
+            };
+            (line, format!("{kind}{remark}"))
         };
         // The message of a traceback is in its last line.
         let alarm = log.alarms.first().and_then(|lines| match lines.first()? {
@@ -102,7 +105,7 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
             others.push(line("last line", false, last));
         }
     }
-    [alarms, of_fault, others].concat()
+    [alarms, of_fault, others].into_iter().flatten().unzip()
 }
 
 fn logs(world: &TrellisWorld) -> Vec<(NodeName, PathBuf)> {

@@ -7,6 +7,7 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use readable::__private::panic_text;
 use regex::Regex;
 use tokio::time::timeout_at;
+use trellis_report::__private::ReportText;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -130,7 +131,8 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
 }
 
 fn print_failures(outcome: &Outcome, screen: &Screen) {
-    for (_, report) in &outcome.failed {
+    for (scenario, report) in &outcome.failed {
+        let report = ReportText::new(report, &outcome.remarks[scenario]);
         screen.line(format_args!("\n{report}"));
     }
     if !outcome.failed.is_empty() {

@@ -90,20 +90,11 @@ impl Situation {
         let (headline, details) = error.split_at(error.find('\n').unwrap_or(error.len()));
         let circumstances = self.finding.circumstances();
         // The error of a checker has that line already, unless a crash comes before it.
-        let (faults, suspects, details) = match details.strip_prefix(&format!("\n{circumstances}"))
-        {
-            Some(details) => {
-                let names = self.nodes.iter().map(|(name, _)| name);
-                (
-                    circumstances,
-                    names
-                        .filter(|name| self.finding.nodes.iter().any(|it| it == name.as_str()))
-                        .collect(),
-                    details,
-                )
-            }
-            None => (self.faults_and_leader(), self.suspects(headline), details),
+        let (faults, details) = match details.strip_prefix(&format!("\n{circumstances}")) {
+            Some(details) => (circumstances, details),
+            None => (self.faults_and_leader(), details),
         };
+        let suspects = self.suspects(headline);
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(name, _)| !suspects.contains(name));
         let states = nodes.into_iter().map(|(name, state)| {
@@ -136,14 +127,21 @@ impl Situation {
         }
     }
 
-    /// The nodes that crashed, or else those of the first sign that applies to some nodes but not to all.
+    /// The nodes that crashed, or those that a checker has found, or else those of the first sign that applies to some nodes but not to all.
     fn suspects(&self, headline: &str) -> Nodes<'_> {
+        if !self.crashed.is_empty() {
+            return self.crashed.iter().collect();
+        }
+        let all = self.nodes.iter().map(|(name, _)| name);
+        if !self.finding.operations.is_empty() {
+            let is_found = |name: &&NodeName| self.finding.nodes.contains(&name.to_string());
+            return all.filter(is_found).collect();
+        }
         // What follows a semicolon is what was seen, which names healthy nodes too.
         let claim = headline.split(';').next().unwrap_or_default();
         let words: Vec<&str> = claim
             .split(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
             .collect();
-        let all = self.nodes.iter().map(|(name, _)| name);
         let claimants = self.view.iter().map(ReplicaView::claimants);
         let members = self.view.iter().flat_map(|it| &it.members);
         let signs: [Nodes<'_>; 4] = [
@@ -155,9 +153,6 @@ impl Situation {
                 .map(|(name, _)| name)
                 .collect(),
         ];
-        if !self.crashed.is_empty() {
-            return self.crashed.iter().collect();
-        }
         let tells = |sign: &Nodes<'_>| (1..self.nodes.len()).contains(&sign.len());
         signs.into_iter().find(tells).unwrap_or_default()
     }

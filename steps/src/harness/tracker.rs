@@ -13,11 +13,16 @@ use cucumber::{
     gherkin::Step,
 };
 use readable::__private::panic_text;
-use trellis_report::{Event, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals};
+use trellis_report::{
+    __private::ReportText, Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status,
+    Totals,
+};
+use trellis_sessions::__private::TRIAL;
 
 use super::{
     hooks::{AttemptKey, Context},
     recording::Recording,
+    transcript::TRIAL_REPORT,
 };
 use crate::world::{ScenarioKey, ScenarioRef, TrellisWorld};
 
@@ -30,6 +35,8 @@ pub(crate) struct Outcome {
     pub(crate) totals: Totals,
     /// The scenarios that failed, each with the report of its last attempt.
     pub(crate) failed: Vec<(ScenarioKey, FailureReport)>,
+    /// The remarks on the log lines of each of these reports.
+    pub(crate) remarks: BTreeMap<ScenarioKey, Vec<String>>,
     /// The scenarios that passed at a later attempt, each with the report of the attempt before.
     pub(crate) flaky: Vec<FailureReport>,
     /// In a repeated run, the attempts of each scenario.
@@ -51,6 +58,7 @@ pub(crate) struct Tracker {
     running: HashMap<AttemptKey, Running>,
     /// The last failure of each scenario that has not passed since.
     failed: BTreeMap<ScenarioKey, FailureReport>,
+    remarks: BTreeMap<ScenarioKey, Vec<String>>,
     flaky: Vec<FailureReport>,
     rates: BTreeMap<ScenarioKey, FailureRate>,
     /// Attempts that began after an interrupt.
@@ -92,6 +100,7 @@ impl Tracker {
             recording,
             running: HashMap::new(),
             failed: BTreeMap::new(),
+            remarks: BTreeMap::new(),
             flaky: Vec::new(),
             rates: BTreeMap::new(),
             late: HashSet::new(),
@@ -122,6 +131,7 @@ impl Tracker {
         Outcome {
             totals: self.recording.totals(),
             failed: std::mem::take(&mut self.failed).into_iter().collect(),
+            remarks: std::mem::take(&mut self.remarks),
             flaky: std::mem::take(&mut self.flaky),
             rates: std::mem::take(&mut self.rates).into_values().collect(),
         }
@@ -257,8 +267,9 @@ impl Tracker {
 
     fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
         let error = running.errors.join("\n");
-        let (mut report, kind, bundle) =
+        let (mut report, kind, evidence) =
             self.context.report(key, title, running.failed_step, error);
+        let bundle = evidence.reproduction;
         let message = report.error.clone();
         if let Some(kind) = kind.filter(|_| !running.interrupted) {
             report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
@@ -267,7 +278,8 @@ impl Tracker {
         if let Some(Ok(bundle)) = &bundle {
             report.error = format!("{}\napplication: {}", report.error, bundle.application);
         }
-        let written = report
+        let mut text = ReportText::new(&report, &evidence.remarks);
+        let written = text
             .write()
             .and_then(|()| bundle.map_or(Ok(()), |it| it?.write_report(&report)));
         if let Err(error) = written {
@@ -278,14 +290,20 @@ impl Tracker {
         }
         let reason = Reason {
             message,
-            details: format!("{report:#}"),
+            details: format!("{text:#}"),
         };
+        if std::env::var_os(TRIAL).is_some() {
+            text.has_command = false;
+            let fact = Fact::new(TRIAL_REPORT, None, format!("{text:#}"));
+            self.recording.add(Some(key), Event::Observed(fact));
+        }
         if running.interrupted {
             if self.context.repeat.is_none() {
                 self.failed.remove(&key.scenario);
             }
             return (Status::Interrupted, reason);
         }
+        self.remarks.insert(key.scenario.clone(), evidence.remarks);
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason)
     }

@@ -22,6 +22,8 @@ use crate::{
 
 /// The kind of the fact that the failed step was to start nodes. A search tells failures apart by it.
 pub const FAILED_START: &str = "failed_start";
+/// The kind of the fact with the failure report of a trial, without the command that runs it again.
+pub const TRIAL_REPORT: &str = "trial_report";
 /// The kind of the fact that names the failed step within a phrase of an application file.
 pub const FAILED_INNER_STEP: &str = "failed_inner_step";
 

@@ -8,7 +8,7 @@ use std::{
 use cucumber::event::ScenarioFinished;
 use trellis_bootstrap::in_one_line;
 use trellis_domain::VerdictKind;
-use trellis_report::{ClusterEvent, Fact};
+use trellis_report::{__private::ReportText, ClusterEvent, Fact};
 use trellis_runtime::{
     __private::{collect_data, report_logs},
     Cluster,
@@ -158,7 +158,8 @@ impl Context {
                 .map(|((_, step), _)| failed_step(&key.scenario, step));
         }
         let report = self.report_of(&evidence, key, target.full_name(), step, errors.join("\n"));
-        let withdrawal = pauser.pause(&self.suite, key, cluster, &report).await;
+        let text = ReportText::new(&report, &evidence.remarks);
+        let withdrawal = pauser.pause(&self.suite, key, cluster, &text).await;
         Some((evidence, incidents, withdrawal))
     }
 
@@ -257,6 +258,7 @@ impl<'a> LastLook<'a> {
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
+        let (log_lines, remarks) = log_lines::choose(world, &self.new_lines);
         Evidence {
             situation: self
                 .situation
@@ -264,7 +266,8 @@ impl<'a> LastLook<'a> {
                 .map(|it| it.with_incidents(&events(incidents))),
             nodes: tables.reduce(|nodes, network| format!("{nodes}\n{network}")),
             journal: entries.iter().map(ToString::to_string).collect(),
-            log_lines: log_lines::choose(world, &self.new_lines),
+            log_lines,
+            remarks,
             bundle: world.attempt.folder.clone(),
             seed: world.used_seed(),
             ..Evidence::default()

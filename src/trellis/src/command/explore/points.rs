@@ -8,7 +8,7 @@ mod queue;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
-use readable::__private::{counted, joined};
+use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_runtime::Listing;
@@ -208,11 +208,10 @@ impl Search<'_> {
             self.queue.total().max(self.ended),
             readable::line(&plan.summary())
         ));
-        if let (Outcome::Failed, Verdict::Failed { report, .. }) = (outcome, &ended.record.verdict)
-        {
+        if matches!(outcome, Outcome::Failed) {
             // The feature of a trial is gone by now.
-            let lines = report.lines().filter(|it| !it.contains("run again:"));
-            print_progress(format_args!("\n{}\n", readable::text(&joined(lines, "\n"))));
+            let report = readable::text(&ended.record.report_without_command);
+            print_progress(format_args!("\n{report}\n"));
             ended.keep();
             return Ok(Some((plan, ended)));
         }

@@ -7,7 +7,7 @@ use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, St
 use trellis_runtime::FileCalls;
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::LIKELY_LOSS;
-use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START};
+use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT};
 
 use super::scenario::Template;
 use crate::command::exit::Failure;
@@ -48,6 +48,8 @@ pub(super) struct Record {
     pub(super) has_failed_fault: bool,
     /// Whether writes have looked lost before the time of their claim was over.
     pub(super) has_likely_loss: bool,
+    /// Its failure report, for a feature that cannot be run again.
+    pub(super) report_without_command: String,
 }
 
 /// The first failure of a run. Its times are those of the run.
@@ -124,6 +126,7 @@ impl Record {
         let mut has_likely_loss = false;
         let mut has_failed_start = false;
         let mut inner_step = None;
+        let mut report_without_command = String::new();
         let mut calls = Vec::new();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
@@ -136,6 +139,9 @@ impl Record {
                 }
                 Event::Observed(fact) if fact.kind == LIKELY_LOSS => has_likely_loss = true,
                 Event::Observed(fact) if fact.kind == FAILED_START => has_failed_start = true,
+                Event::Observed(fact) if fact.kind == TRIAL_REPORT => {
+                    report_without_command = serde_json::from_value(fact.value)?;
+                }
                 Event::Observed(fact) if fact.kind == FAILED_INNER_STEP => {
                     inner_step = serde_json::from_value(fact.value)?;
                 }
@@ -209,6 +215,7 @@ impl Record {
             calls,
             has_failed_fault,
             has_likely_loss,
+            report_without_command,
         }))
     }
 }
