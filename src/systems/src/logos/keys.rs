@@ -40,7 +40,11 @@ pub(super) struct KeyPair {
 
 /// The purpose of a key. Snapshots store these names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Holder(String);
+#[serde(from = "String", into = "String")]
+pub(super) struct Holder {
+    name: String,
+    is_stake: bool,
+}
 
 /// The keys that an application has. All its chains use the same.
 #[derive(Default)]
@@ -75,23 +79,43 @@ impl KeyPair {
 
 impl Holder {
     pub(super) fn of(account: &AccountRef) -> Self {
-        Self(match account {
+        let name = match account {
             AccountRef::Index(index) => format!("account {index}"),
             AccountRef::Node(node) => format!("the wallet of {node}"),
             AccountRef::Sponsor => "the sponsor".to_owned(),
-        })
+        };
+        Self {
+            name,
+            is_stake: false,
+        }
     }
 
     pub(super) fn stake(node: &NodeName) -> Self {
-        Self(format!("stake of {node}"))
+        Self {
+            name: format!("stake of {node}"),
+            is_stake: true,
+        }
     }
 
     pub(super) fn reserve(index: usize) -> Self {
-        Self(format!("reserve {index}"))
+        Self {
+            name: format!("reserve {index}"),
+            is_stake: false,
+        }
     }
+}
 
-    fn is_stake(&self) -> bool {
-        self.0.starts_with("stake of ")
+/// Snapshots keep their released format, which has only the name.
+impl From<String> for Holder {
+    fn from(name: String) -> Self {
+        let is_stake = name.starts_with("stake of ");
+        Self { name, is_stake }
+    }
+}
+
+impl From<Holder> for String {
+    fn from(holder: Holder) -> Self {
+        holder.name
     }
 }
 
@@ -184,7 +208,7 @@ impl ChainKeys {
             let key = spare.pop().ok_or_else(|| {
                 StepError::mistake(format!(
                     "no key is left for {}; give it a row in the genesis block, which may have 0 tokens",
-                    holder.0
+                    holder.name
                 ))
             })?;
             held.insert(holder.clone(), key);
@@ -202,7 +226,7 @@ impl ChainKeys {
     /// The keys in the configuration of `node`: all but the stakes of others. Its own stake comes first, if it has one.
     pub(super) fn of_node(&self, node: &NodeName) -> Vec<KeyPair> {
         let Assigned { held, spare } = &*self.assigned();
-        let shared = held.iter().filter(|(holder, _)| !holder.is_stake());
+        let shared = held.iter().filter(|(holder, _)| !holder.is_stake);
         let own = held.get(&Holder::stake(node)).into_iter();
         own.chain(shared.map(|(_, key)| key))
             .chain(spare)
