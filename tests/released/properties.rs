@@ -21,6 +21,19 @@ const CORRECTED: [(&str, &str); 1] = [
     ("for {duration}, no node logs {string}", "is an invariant"),
 ];
 
+/// Effects that the release missed. They only decide whether the check accepts a second cluster, and it now agrees with the run.
+const MISSED: [(&str, &str); 3] = [
+    (
+        "I restart {node} with user config override {string} as {string}",
+        "starts NODE_1",
+    ),
+    ("the next new leader {crash}", "stops NODE_1"),
+    (
+        "the next new leader {crash} within {duration}",
+        "stops NODE_1",
+    ),
+];
+
 /// Phrases that `nodes may be silent for` has applied to since the release.
 const LATER_INVARIANTS: [&str; 4] = [
     "the configured genesis time has not passed for {int} seconds",
@@ -162,6 +175,7 @@ fn phrases_have_the_same_effects() {
         today.retain(|effect| !released.contains(&format!("{effect}?")));
         released.retain(|effect| !effect.ends_with('?'));
         released.retain(|effect| !CORRECTED.contains(&(row.phrase.as_str(), effect.as_str())));
+        today.retain(|effect| !MISSED.contains(&(row.phrase.as_str(), effect.as_str())));
         if LATER_INVARIANTS.contains(&row.phrase.as_str()) {
             released.insert("is an invariant".to_owned());
         }
