@@ -63,7 +63,7 @@ const LATER_SUPPORT: [(&str, &str); 2] = [
 /// Applications without wallets, and the claims about transactions that they have supported since the release.
 const WITHOUT_WALLETS: [(&[&str], &[&str]); 2] = [
     (
-        &["ethereum", "logos", "substrate"],
+        &["cometbft", "ethereum", "logos", "substrate"],
         &[
             "all transactions with prefix {string} are finalized on {node} in {duration}",
             "transaction {string} is included on {node} in {duration}",
