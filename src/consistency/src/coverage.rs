@@ -38,6 +38,9 @@ pub struct Counts {
 pub(crate) struct Needed {
     since_us: u64,
     healthy: Vec<String>,
+    /// When the clients had done enough. Files up to 0.1.2 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    completed_us: Option<u64>,
 }
 
 /// The operations that a checker judges. Only they are evidence.
@@ -127,13 +130,31 @@ impl History {
 
     /// When the last fault began or ended.
     pub(crate) fn last_change_us(&self) -> u64 {
-        self.faults.iter().map(changed_us).max().unwrap_or(0)
+        self.judged_faults()
+            .map(|it| changed_us(&it))
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// The faults as they were when the claim was complete. The clients then stop, and owe no evidence for later changes.
+    fn judged_faults(&self) -> impl Iterator<Item = FaultSpan> {
+        let completed_us = self.claim.as_ref().and_then(|it| it.completed_us);
+        let is_known = move |at_us: &u64| completed_us.is_none_or(|end_us| *at_us < end_us);
+        let begun = self.faults.iter().filter(move |it| is_known(&it.begin_us));
+        begun.map(move |it| FaultSpan {
+            end_us: it.end_us.filter(is_known),
+            ..it.clone()
+        })
     }
 
     /// Stores the arguments of [`History::gap`] with which a claim is judged.
     pub fn set_claim(&mut self, since_us: u64, healthy: &[&str]) {
         let healthy = healthy.iter().map(|it| (*it).to_owned()).collect();
-        self.claim = Some(Needed { since_us, healthy });
+        self.claim = Some(Needed {
+            since_us,
+            healthy,
+            completed_us: None,
+        });
     }
 
     /// Stores whether a claim has asked `node` in vain, which its operations may not show.
@@ -161,7 +182,7 @@ impl History {
     /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.
     fn gap_of_refusals(&self, healthy: &[&str]) -> Option<Gap> {
         let first_us = self.of_clients().map(|it| it.begin_us).min()?;
-        let fault = self.faults.iter().find(|it| it.begin_us > first_us)?;
+        let fault = self.judged_faults().find(|it| it.begin_us > first_us)?;
         let mut served = self.counts_of(
             self.of_clients()
                 .filter(|it| it.is_read && it.end_us < fault.begin_us),
@@ -176,7 +197,10 @@ impl History {
     }
 
     fn gap_of_claim(&self) -> Option<Gap> {
-        if let Some(Needed { since_us, healthy }) = &self.claim {
+        if let Some(Needed {
+            since_us, healthy, ..
+        }) = &self.claim
+        {
             let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
             return self.gap(*since_us, &healthy);
         }
@@ -231,7 +255,7 @@ impl Judged<'_> {
     }
 
     fn gap_of_faults(&self) -> Option<Gap> {
-        let faults = &self.history.faults;
+        let faults: Vec<_> = self.history.judged_faults().collect();
         let mut intervals: Vec<(u64, u64)> =
             self.since(0).map(|it| (it.begin_us, it.end_us)).collect();
         intervals.sort_unstable();
@@ -259,10 +283,10 @@ impl Judged<'_> {
         if all.reads.min(all.writes) < SUCCESSES_MIN {
             return Some(Gap::FewSuccesses(all));
         }
-        if let Some(last) = self.history.faults.iter().max_by_key(|it| changed_us(it)) {
-            let later = self.counts_since(changed_us(last));
+        if let Some(last) = self.history.judged_faults().max_by_key(changed_us) {
+            let later = self.counts_since(changed_us(&last));
             if later.reads.min(later.writes) == 0 {
-                return Some(Gap::NoRecovery(last.clone()));
+                return Some(Gap::NoRecovery(last));
             }
         }
         let lately = self.counts_since(since_us);
@@ -279,6 +303,13 @@ impl Judged<'_> {
         } else {
             (swaps().next().is_some() && !swaps().any(Entry::is_ok)).then_some(Gap::NoSwap)
         }
+    }
+}
+
+/// Stores that the [claim](History::set_claim) of `history` had no gap at `at_us`.
+pub fn complete_claim(history: &mut History, at_us: u64) {
+    if let Some(claim) = &mut history.claim {
+        claim.completed_us = Some(at_us);
     }
 }
 
@@ -395,6 +426,21 @@ mod tests {
         let swap = Operation::new("A", "k", Action::Cas { old, value }, 300).by(Some(1));
         history.push(&swap.ended(Outcome::Failed, 301));
         assert_eq!(history.gap(0, &["A"]), Some(Gap::NoSwap));
+    }
+
+    #[test]
+    fn a_fault_that_begins_or_ends_after_the_claim_needs_no_evidence() {
+        for (begin_us, end_us) in [(300, None), (300, Some(400)), (50, Some(300))] {
+            let mut history = history(2, 1);
+            history.set_claim(0, &["A"]);
+            complete_claim(&mut history, 300);
+            history.replace_faults(vec![FaultSpan::new("pause".to_owned(), begin_us, end_us)]);
+            let stored = History::from_lines(history.lines()).unwrap();
+            assert_eq!(stored.stored_gap(), None);
+            // The next claim covers that fault.
+            history.set_claim(0, &["A"]);
+            assert!(history.stored_gap().is_some());
+        }
     }
 
     #[test]

@@ -52,6 +52,7 @@ pub use violation::{Anomaly, Violation};
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::coverage::complete_claim;
     pub use crate::history::{CLIENT_KINDS, words_of};
     pub use crate::judge::{Claim, Found, Judgement, anomalies, judge};
 }

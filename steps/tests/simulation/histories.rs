@@ -122,3 +122,20 @@ fn a_few_slow_errors_after_the_deadline_do_not_decide() {
         assert_eq!(outcome.verdict, expected, "{}", outcome.message);
     }
 }
+
+#[test]
+fn a_fault_after_the_claim_does_not_change_the_stored_verdict() {
+    let steps = "Given a cluster of 1 node
+        And 2 clients keep reading and writing 2 keys
+        Then the history is linearizable
+        When I pause NODE_1";
+    let mut data = BTreeMap::new();
+    let outcome = play(steps, CLIENT, move |request| {
+        let mut parts = request.path.split('/').skip(2).map(str::to_owned);
+        let key = parts.next().unwrap_or_default();
+        data.extend(parts.next().map(|value| (key.clone(), value)));
+        Response::ok(json!({"value": data.get(&key)})).after(Duration::from_millis(50))
+    });
+    assert_eq!(outcome.verdict, Verdict::Pass, "{}", outcome.message);
+    assert_eq!(outcome.stored.unwrap().verdict, Verdict::Pass);
+}
