@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// A head is old after so many mean intervals. With random intervals, two gaps in a billion are longer.
 pub(crate) const OLD_AFTER_INTERVALS: u32 = 20;
+/// Clocks may always differ by this much.
+const CLOCK_SKEW: Duration = Duration::from_mins(1);
 
 /// What a node shows of how current its tip is. By default nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub struct Freshness {
     pub blocks_to_download: u64,
     /// The slots since the tip show that it is not old, although their length, and so its age, is unknown.
     pub(crate) is_recent_in_slots: bool,
+    /// How far the time of the tip is in the future, if that leaves it without an age.
+    pub(crate) dated_ahead: Option<Duration>,
 }
 
 impl Freshness {
@@ -37,6 +41,18 @@ impl Freshness {
     }
 }
 
+/// Sets the age of a tip that was `made` at this time, which may be after `now` by the `tolerance`.
+///
+/// A later time gives no age, because a halted chain would look new until that time has come.
+pub fn date_tip(freshness: &mut Freshness, made: Duration, now: Duration, tolerance: Duration) {
+    let ahead = made.saturating_sub(now);
+    if ahead > tolerance.max(CLOCK_SKEW) {
+        freshness.dated_ahead = Some(ahead);
+    } else {
+        freshness.age = Some(now.saturating_sub(made));
+    }
+}
+
 /// The mean of the intervals of so many `blocks` within this `span`.
 pub fn mean_block_time(span: Duration, blocks: u64) -> Duration {
     span / u32::try_from(blocks.max(1)).unwrap_or(u32::MAX)
@@ -45,6 +61,21 @@ pub fn mean_block_time(span: Duration, blocks: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_in_the_future_gives_an_age_only_within_the_tolerance() {
+        for (made, tolerance, age) in [
+            (990, 2, Some(10)),
+            (1_060, 2, Some(0)),
+            (1_061, 2, None),
+            (1_061, 100, Some(0)),
+        ] {
+            let [made, now, tolerance] = [made, 1_000, tolerance].map(Duration::from_secs);
+            let mut freshness = Freshness::default();
+            date_tip(&mut freshness, made, now, tolerance);
+            assert_eq!(freshness.age, age.map(Duration::from_secs));
+        }
+    }
 
     #[test]
     fn an_unknown_pace_keeps_no_head_of_a_steady_chain_current() {

@@ -90,7 +90,9 @@ pub mod __private {
     pub use node_http::__private::Refusal;
 
     pub use crate::{
-        freshness::mean_block_time, model::NO_BLOCK, observer::TransactionSearch,
+        freshness::{date_tip, mean_block_time},
+        model::NO_BLOCK,
+        observer::TransactionSearch,
         optional_call::OptionalCall,
     };
 }

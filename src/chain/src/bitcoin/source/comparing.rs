@@ -11,7 +11,7 @@ use super::BitcoinSource;
 use crate::{
     BlockId, BlockPosition, Freshness, SourceError,
     bitcoin::shapes::{BlockHeader, BlockchainInfo},
-    freshness::mean_block_time,
+    freshness::{date_tip, mean_block_time},
     optional_call::OptionalCall,
 };
 
@@ -19,6 +19,8 @@ use crate::{
 const MEASURED_BLOCKS: u64 = 100;
 /// That of Bitcoin, for a node that serves no earlier header.
 const USUAL_INTERVAL: Duration = Duration::from_mins(10);
+/// The consensus rules let a miner date a block this far ahead.
+const DATED_AHEAD_MAX: Duration = Duration::from_hours(2);
 
 /// What comparisons have learnt of a node.
 #[derive(Debug, Default)]
@@ -66,8 +68,16 @@ impl BitcoinSource {
         };
         let made = header?.and_then(|it| it.time);
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
-        let age = made.map(|it| now.saturating_sub(Duration::from_secs(it)));
-        let interval = match made.filter(|_| age > Some(recent)) {
+        let mut dated = Freshness::default();
+        if let Some(made) = made {
+            date_tip(
+                &mut dated,
+                Duration::from_secs(made),
+                now,
+                recent.max(DATED_AHEAD_MAX),
+            );
+        }
+        let interval = match made.filter(|_| dated.age > Some(recent)) {
             Some(_) if tip.height < 2 => Some(Duration::ZERO),
             Some(made) => self
                 .compared
@@ -79,13 +89,11 @@ impl BitcoinSource {
             None => None,
         };
         Ok(Freshness {
-            age,
             interval,
             is_steady: info.chain != "regtest",
-            has_own_clock: false,
-            is_recent_in_slots: false,
             // On regtest, `initialblockdownload` says only that the tip is old.
             blocks_to_download: info.headers.saturating_sub(info.blocks),
+            ..dated
         })
     }
 

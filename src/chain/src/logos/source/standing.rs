@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::{OLD_AFTER_INTERVALS, mean_block_time},
+    freshness::{OLD_AFTER_INTERVALS, date_tip, mean_block_time},
     optional_call::OptionalCall,
 };
 
@@ -135,7 +135,7 @@ impl LogosSource {
             };
             let (blocks, slots) = self.pace(tip, slot).await?;
             let usual = slots.saturating_mul(OLD_AFTER_INTERVALS.into()) / blocks.max(1);
-            if now.saturating_sub(slot) <= usual {
+            if now.abs_diff(slot) <= usual {
                 freshness.is_recent_in_slots = true;
                 return Ok(freshness);
             }
@@ -149,7 +149,8 @@ impl LogosSource {
             return Ok(freshness);
         };
         let length = |slots: u64| Duration::from_millis(slots.saturating_mul(slot_ms));
-        freshness.age = Some((length(current) + answered.elapsed()).saturating_sub(length(slot)));
+        let now = length(current) + answered.elapsed();
+        date_tip(&mut freshness, length(slot), now, recent);
         if freshness.age > Some(recent) {
             let (blocks, slots) = self.pace(tip, slot).await?;
             freshness.interval = Some(mean_block_time(length(slots), blocks));

@@ -118,6 +118,7 @@ impl Judge<'_> {
             self.facts.peers.len()
         )];
         parts.extend(age.map(|it| format!("the head is {} old", shown_age(it))));
+        parts.extend(peers.iter().copied().find_map(future_date));
         let unheard = self.facts.peers.iter().filter(|it| it.heads.is_empty());
         parts.extend(unheard.map(|it| format!("{} gave no head", it.node.name)));
         parts.extend((!gaps.is_empty()).then(|| format!("not compared: {}", gaps.join(", "))));
@@ -148,6 +149,7 @@ impl Judge<'_> {
                 self.reason(verdict, index, peer)
             ));
         }
+        parts.extend(self.facts.peers.iter().find_map(future_date));
         let remedies =
             (0..verdict.peers.len()).filter_map(|peer| remedy(self.standings[index].get(&peer)));
         let remedies: Vec<_> = remedies.collect::<BTreeSet<_>>().into_iter().collect();
@@ -179,6 +181,14 @@ impl Judge<'_> {
             (None, _) => verdict.peers[peer].state.to_string(),
         }
     }
+}
+
+fn future_date(peer: &PeerFacts) -> Option<String> {
+    let ahead = shown_age(peer.freshness.dated_ahead?);
+    Some(format!(
+        "the head of {} is dated {ahead} in the future, so its age is unknown",
+        peer.node.name
+    ))
 }
 
 fn remedy(standing: Option<&Standing>) -> Option<&'static str> {

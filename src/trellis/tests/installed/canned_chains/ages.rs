@@ -94,6 +94,18 @@ fn a_head_gets_its_age_from_an_ancestor_or_from_the_local_node() {
 }
 
 #[test]
+fn a_head_that_is_dated_tomorrow_does_not_show_that_the_chain_is_live() {
+    let steady = TABLE.replace("time}", "time: (.time + 86400)}");
+    let on_demand = steady.replace("steady = true", "steady = false");
+    let node = || described(Chain::up_to(14), 0, Some(0));
+    for (table, within, code) in [(steady, "4s", 3), (on_demand, "60s", 0)] {
+        let options = format!("--app mine --every-ms 50 --within {within}");
+        check(&with_file(&table), &options, &node(), &[node()])
+            .assert(code, &["23 hours in the future"]);
+    }
+}
+
+#[test]
 fn the_current_slot_alone_tells_a_halted_logos_network() {
     for (age_s, options, part) in [
         (DAY_S, "--wire logos", STALLED),

@@ -7,7 +7,7 @@ use std::{
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
-    __private::{OptionalCall, mean_block_time},
+    __private::{OptionalCall, date_tip, mean_block_time},
     BlockPosition, Freshness, NetworkIdentity, SourceErrorKind, optional,
 };
 
@@ -80,9 +80,9 @@ impl FileSource {
         let timed = self.last_with_time(tip).await?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut freshness = Freshness::default();
-        freshness.age = timed
-            .as_ref()
-            .and_then(|(block, _)| Some(now.saturating_sub(block.time?)));
+        if let Some(made) = timed.as_ref().and_then(|(block, _)| block.time) {
+            date_tip(&mut freshness, made, now, recent);
+        }
         if freshness.age.is_none_or(|age| age > JUST_MADE) {
             let is_syncing = headers
                 .client
