@@ -1,13 +1,14 @@
 //! The transactions that any node has ever reported as final. A node that restarts without them does not make them forgotten.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     sync::Arc,
 };
 
 use crate::{
     graph::{BlockRef, Entry, Graph},
     id::{BlockId, IdMap, TxId},
+    inclusion::Inclusions,
     view::{ChainView, NodeView},
 };
 
@@ -28,7 +29,7 @@ pub struct FinalTransaction {
 pub(crate) struct Finals {
     /// Without those of pruned blocks that were final for all.
     transactions: IdMap<TxId, FinalTransaction>,
-    /// With them.
+    /// With them, but without those that are known only by their ids.
     count: u64,
     /// The height of the highest block with one.
     height: Option<u64>,
@@ -51,23 +52,50 @@ impl Finals {
         let chain = graph.chain(&now.id);
         for entry in chain.take_while(|it| Some(it.block_ref()) != known) {
             for id in spending(entry) {
-                let mut record = self.transactions.get(&id).cloned().unwrap_or_else(|| {
+                if !self.transactions.contains_key(&id) {
                     self.count += 1;
                     self.height = self.height.max(Some(entry.block_ref().height));
-                    let (block, nodes) = (entry.block_ref(), Vec::new());
-                    FinalTransaction { id, block, nodes }
-                });
-                if !record.nodes.contains(&node.name) {
-                    record.nodes.push(Arc::clone(&node.name));
-                    self.transactions.insert_mut(id, record);
                 }
+                self.record(id, entry.block_ref(), node);
             }
         }
     }
 
+    /// Adds the `named` transactions that are final for `node`. A step may name one long after its block became final.
+    pub(crate) fn update_named(
+        &mut self,
+        named: &BTreeSet<TxId>,
+        node: &NodeView,
+        graph: &Graph,
+        inclusions: &Inclusions,
+    ) {
+        let Some(last) = node.current_final() else {
+            return;
+        };
+        for id in named {
+            let block = inclusions.on_chain(id, graph, &last);
+            if let Some(block) = block.filter(|it| graph.contains(&it.id)) {
+                self.record(*id, block, node);
+            }
+        }
+    }
+
+    fn record(&mut self, id: TxId, block: BlockRef, node: &NodeView) {
+        let known = self.transactions.get(&id).cloned();
+        let mut record = known.unwrap_or(FinalTransaction {
+            id,
+            block,
+            nodes: Vec::new(),
+        });
+        if !record.nodes.contains(&node.name) {
+            record.nodes.push(Arc::clone(&node.name));
+            self.transactions.insert_mut(id, record);
+        }
+    }
+
     /// Forgets the transactions of a final block that was pruned from the graph.
-    pub(crate) fn settle(&mut self, entry: &Entry) {
-        for id in spending(entry) {
+    pub(crate) fn settle(&mut self, entry: &Entry, inclusions: &Inclusions) {
+        for id in inclusions.transactions_of(entry).into_iter().flatten() {
             self.transactions.remove_mut(&id);
         }
     }
@@ -90,10 +118,18 @@ impl ChainView {
         self.finals.transactions.contains_key(transaction)
     }
 
-    /// Those that are not on the chain of `node`, the oldest first; `None` if its head is unknown.
+    /// Those that are not on the chain of `node`, the oldest first; `None` if that chain is unknown.
     pub fn missing_finals(&self, node: &NodeView) -> Option<Vec<&FinalTransaction>> {
-        let head = node.current_head()?.id;
-        let chain: HashSet<BlockId> = self.graph.chain(&head).map(|it| it.block.id).collect();
+        let entries: Vec<&Entry> = match self.other_genesis(node) {
+            Some(_) => Vec::new(),
+            None => self.graph.chain(&node.current_head()?.id).collect(),
+        };
+        // Without wallets, a block may come without its transactions, and may have a lost one again.
+        let is_unread = |it: &&Entry| it.height > 0 && !self.inclusions.has_read(it);
+        if self.finals.count == 0 && entries.iter().any(is_unread) {
+            return None;
+        }
+        let chain: HashSet<BlockId> = entries.iter().map(|it| it.block.id).collect();
         let is_missing = |it: &&FinalTransaction| {
             let blocks = self.inclusions.blocks_with(&it.id);
             !blocks.iter().any(|block| chain.contains(&block.id))

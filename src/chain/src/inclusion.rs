@@ -111,6 +111,12 @@ impl Inclusions {
         entry.block.transactions.is_some() || self.fetched_later.contains_key(&entry.block.id)
     }
 
+    /// The transactions of this block of the graph, if they are known.
+    pub(crate) fn transactions_of(&self, entry: &Entry) -> Option<Vec<TxId>> {
+        let later = || self.fetched_later.get(&entry.block.id).cloned();
+        entry.block.transaction_ids().or_else(later)
+    }
+
     /// Whether a block on any branch has the transaction.
     pub(crate) fn has_seen(&self, transaction: &TxId) -> bool {
         self.blocks.contains_key(transaction)
@@ -128,9 +134,8 @@ impl Inclusions {
             self.set_unread_below(entry);
         }
         self.floor = entry.height.saturating_add(1);
-        let later = self.fetched_later.get(&entry.block.id).cloned();
+        let transactions = self.transactions_of(entry);
         self.fetched_later.remove_mut(&entry.block.id);
-        let transactions = entry.block.transaction_ids().or(later);
         if is_final {
             match transactions {
                 Some(transactions) => self.settled += transactions.len(),

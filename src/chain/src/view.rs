@@ -30,6 +30,7 @@ pub struct ChainView {
     /// The highest block that is final for all running nodes.
     pub common_final: Option<BlockRef>,
     pub(crate) fetch_failures: Arc<BTreeMap<Arc<str>, Arc<str>>>,
+    pub(crate) foreign_tips: Arc<BTreeMap<Arc<str>, (BlockId, BlockId)>>,
     pub(crate) replaced_finals: Arc<Vec<ReplacedFinal>>,
     pub(crate) has_promises: bool,
     pub(crate) is_finality_open: bool,
@@ -149,6 +150,13 @@ impl ChainView {
     #[doc(hidden)]
     pub fn fetch_failure(&self, name: &str) -> Option<&str> {
         self.fetch_failures.get(name).map(AsRef::as_ref)
+    }
+
+    /// The genesis block of `node`, if it is known to differ from that of the observed chain.
+    #[doc(hidden)]
+    pub fn other_genesis(&self, node: &NodeView) -> Option<BlockId> {
+        let (tip, genesis) = self.foreign_tips.get(&node.name)?;
+        (node.reported.as_ref()?.tip == *tip).then_some(*genesis)
     }
 
     /// The observed blocks on the chain of the node with this name, newest first. There are none if its head is unknown.

@@ -74,7 +74,14 @@ async fn chains(start: StartAt, mut nodes: Vec<&Source>, state: &mut ChainState)
             within: state.paces.extend(SERVE_WITHIN, name),
         };
         match server.chain_up_to(tip, state).await {
-            Ok(()) => state.served(name),
+            Ok(()) => {
+                state.served(name);
+                if !state.graph.contains(&tip)
+                    && let Some(genesis) = server.other_genesis(&state.graph).await
+                {
+                    state.foreign_tips.insert(name.into(), (tip, genesis));
+                }
+            }
             Err(why) => {
                 state.slow.insert(name.into());
                 state.not_served(name, why);
@@ -151,6 +158,15 @@ impl Server<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The genesis block of the node, if `graph` begins with another one.
+    async fn other_genesis(&self, graph: &Graph) -> Option<BlockId> {
+        let first = graph
+            .lowest()
+            .filter(|it| it.height == 0 && it.block.parent.is_none())?;
+        let identity = self.ask("its identity", self.node.source.identity()).await;
+        identity.ok()?.genesis.filter(|it| *it != first.block.id)
     }
 
     /// Fetches the blocks between `tip` and the graph, one by one. `false` if there are more than the

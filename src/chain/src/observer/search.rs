@@ -105,6 +105,11 @@ impl TransactionSearch {
                 state.inclusions.search_failure = Some(why.into());
             }
         }
+        for node in view.running() {
+            state
+                .finals
+                .update_named(&wanted, node, &state.graph, &state.inclusions);
+        }
     }
 
     fn wanted(&self) -> MutexGuard<'_, BTreeSet<TxId>> {

@@ -36,6 +36,8 @@ pub struct ChainState {
     pub(super) slow: BTreeSet<Arc<str>>,
     /// Why the heads of nodes could not be fetched.
     fetch_failures: BTreeMap<Arc<str>, Arc<str>>,
+    /// For each node that was seen on another network than the graph: its tip at that time, and its genesis block.
+    pub(super) foreign_tips: BTreeMap<Arc<str>, (BlockId, BlockId)>,
     pub(super) paces: Paces,
     /// The newest block that was fetched in a batch.
     pub(super) last_batch: Option<BlockId>,
@@ -48,7 +50,7 @@ pub struct ChainState {
     ledger: Option<Ledger>,
     /// On a chain with wallets.
     pub(super) audit: Option<Audit>,
-    finals: Finals,
+    pub(super) finals: Finals,
     pub(super) inclusions: Inclusions,
     pub(super) search: super::search::Progress,
     pub(super) reports: Option<Arc<super::Reports>>,
@@ -67,6 +69,7 @@ impl ChainState {
             nodes: BTreeMap::new(),
             slow: BTreeSet::new(),
             fetch_failures: BTreeMap::new(),
+            foreign_tips: BTreeMap::new(),
             paces: Paces::default(),
             last_batch: None,
             discovered: Vec::new(),
@@ -90,6 +93,7 @@ impl ChainState {
             nodes: Arc::new(self.nodes.clone()),
             common_final: self.common_final,
             fetch_failures: Arc::new(self.fetch_failures.clone()),
+            foreign_tips: Arc::new(self.foreign_tips.clone()),
             replaced_finals: Arc::clone(&self.finality.replaced),
             has_promises: self.finality.has_promises(),
             is_finality_open: self.finality.is_open(),
@@ -250,7 +254,7 @@ impl ChainState {
             let is_final = chain.contains(&id);
             if is_final {
                 self.pruned.push(&entry);
-                self.finals.settle(&entry);
+                self.finals.settle(&entry, &self.inclusions);
             }
             if let Some(audit) = &mut self.audit {
                 audit.prune(&entry, is_final);

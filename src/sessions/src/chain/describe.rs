@@ -44,7 +44,13 @@ fn describe_node(view: &ChainView, node: &NodeView) -> String {
     let missing = match (node.current_tip(), view.fetch_failure(&node.name)) {
         (Some(_), _) => String::new(),
         (None, Some(why)) => format!("; cannot fetch its blocks: {why}"),
-        (None, None) => "; the head is not fetched yet".to_owned(),
+        (None, None) => match view.other_genesis(node) {
+            Some(genesis) => format!(
+                "; its genesis block {} is not that of the observed chain, so check that it keeps its data and its genesis settings",
+                genesis.short()
+            ),
+            None => "; the head is not fetched yet".to_owned(),
+        },
     };
     format!("{mode}, head {tip} (height {height}), {last}{missing}")
 }

@@ -191,7 +191,7 @@ impl Observer for TimeUnit {
         };
         let polls = poll_sources(sources, CONCURRENT_MAX, ANSWER_WITHIN, ask).await;
         let answers = polls.into_iter().map(|poll| {
-            let answer = poll.result.map_err(|error| error.to_string());
+            let answer = poll.result.map_err(|error| readable::in_one_line(&error));
             (poll.name.clone(), answer)
         });
         *state = Arc::new(answers.collect());

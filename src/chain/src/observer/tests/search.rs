@@ -65,3 +65,37 @@ async fn blocks_that_cannot_be_read_leave_an_absence_unknown() {
         assert!(!search.is_under_way(&view, &ABSENT));
     }
 }
+
+/// The number of final transactions that the node lacks after one more cycle.
+async fn missing(observation: &Observation) -> Option<usize> {
+    let view = observation.poll().await;
+    Some(view.missing_finals(&view.nodes["NODE_1"])?.len())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_named_transaction_that_was_final_is_missing_until_its_node_has_it_again() {
+    for (blocks_above, network, lost) in [(4, 0, 1), (4, 7, 1), (3, 0, 0), (3, 7, 0)] {
+        let [node, backup, _] = three();
+        let old = Transaction {
+            id: OLD,
+            inputs: Vec::new(),
+            outputs: Vec::new(),
+        };
+        node.take(child_of(node.tip(), 1, vec![old]));
+        node.grow(blocks_above, 1);
+        backup.follow(&node);
+        let mut config = ChainObserverConfig::default().with_young_chains_whole();
+        TransactionSearch::add_to(&mut config).add(OLD);
+        let observation = Observation::start(config, &[&node]);
+        assert_eq!(missing(&observation).await, Some(0));
+
+        node.follow(&MemoryNode::of_network("empty", network));
+        assert_eq!(missing(&observation).await, Some(lost));
+
+        node.follow(&backup);
+        assert_eq!(missing(&observation).await, Some(0));
+
+        node.grow(300, 1);
+        assert_eq!(missing(&observation).await, Some(0), "its block is pruned");
+    }
+}
