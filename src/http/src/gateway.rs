@@ -19,6 +19,13 @@ use url::Url;
 
 use crate::RateLimit;
 
+/// The answer of a node of the Bitcoin family whose queue of 16 requests is full, with the status 500 or 503. It has not executed the call.
+///
+/// Requests that ran into a time limit stay in that queue while the node is busy, for example with mining.
+pub const QUEUE_FULL: &str = "Work queue depth exceeded";
+/// The pause before such a call is sent again.
+pub const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
+
 /// The status and the codes of JSON-RPC that are known to mean a limit.
 const LIMITS: [i64; 6] = [429, -32005, -32007, -32016, -32029, -32999];
 /// Those that are known not to: a missing route, method or block.

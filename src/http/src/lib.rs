@@ -36,5 +36,5 @@ pub use rate_limit::RateLimit;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::connections::opened;
-    pub use crate::gateway::{Gateway, Refusal};
+    pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 }

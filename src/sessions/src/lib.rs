@@ -34,7 +34,7 @@ pub mod __private {
 
     pub use crate::app::needed_nodes;
     pub use crate::chain::driver::{
-        Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,
+        Absent, Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,
         Unsigned, driver_lacks,
     };
     pub use crate::chain::epochs::{ChainClock, TimeUnit};

@@ -97,6 +97,10 @@ impl Waiter {
             tokio::select! {
                 biased;
                 why = &mut lost => {
+                    // The goal names nodes, which a mistake such as that of a driver must not make suspects.
+                    if why.kind() == Some(VerdictKind::Mistake) {
+                        return why;
+                    }
                     return why.with_text(format!(
                         "cannot wait any longer for {goal}: {why}; last seen: {}",
                         seen()

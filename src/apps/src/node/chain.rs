@@ -10,11 +10,13 @@ use std::{
     time::Duration,
 };
 
-use node_http::__private::{Gateway, Refusal};
+use node_http::__private::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 use regex::{Captures, Regex};
 use reqwest::Url;
 use serde_json::Value;
 use thiserror::Error;
+use tokio::sync::Semaphore;
+use trellis_clock::{Instant, sleep};
 use trellis_domain::VerdictKind;
 
 pub use self::values::ChainBlock;
@@ -31,6 +33,8 @@ use crate::{
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// More time for each mined block.
 const MINE_EACH: Duration = Duration::from_millis(50);
+/// The number of blocks that a managed node is asked for at a time. Its queue must keep room for the requests of steps and drivers.
+const CONCURRENT_BLOCKS_MAX: usize = 8;
 const NOT_FOUND: i32 = 404;
 /// The number of characters of an answer in an error.
 const SHOWN_CHARS_MAX: usize = 200;
@@ -79,6 +83,8 @@ pub struct ChainClient {
     table: Arc<ChainTable>,
     /// The time limit of a request, unless the file sets one.
     within: Duration,
+    /// Limits the concurrent requests for blocks.
+    block_permits: Semaphore,
 }
 
 impl NodeClient {
@@ -86,7 +92,14 @@ impl NodeClient {
     pub fn chain(self) -> Option<ChainClient> {
         let table = Arc::clone(self.file.chain()?);
         let endpoint = table.ports().find_map(|port| self.node().endpoint(port));
+        // Another node may be distant, so that most requests are in transit and not in its queue.
+        let permits = if self.node().is_managed() {
+            CONCURRENT_BLOCKS_MAX
+        } else {
+            Semaphore::MAX_PERMITS
+        };
         Some(ChainClient {
+            block_permits: Semaphore::new(permits),
             gateway: endpoint.map(|it| Gateway::at(it.url().expose())),
             client: self,
             table,
@@ -147,6 +160,7 @@ impl ChainClient {
         let Some(request) = &self.table.at_height else {
             return Ok(None);
         };
+        let _permit = self.block_permits.acquire().await;
         let hex = format!("{height:#x}");
         let operands = [("height", height.into()), ("height_hex", hex.into())];
         values::id(self.ask(request, &operands).await?)
@@ -155,6 +169,7 @@ impl ChainClient {
     /// The block with this id; `None` if the node does not know it.
     pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
         let operands = [("id", hex::encode(id).into())];
+        let _permit = self.block_permits.acquire().await;
         let block = ChainBlock::read(self.ask(&self.table.block, &operands).await?)?;
         if self.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
             return Err(ChainError::Unexpected(
@@ -303,9 +318,7 @@ impl ChainClient {
         let variables = operands.iter();
         let variables = variables.map(|(name, value)| ((*name).to_owned(), value.clone()));
         let variables: Variables = variables.collect();
-        let sent =
-            self.client
-                .send_unfiltered(&request, &variables, self.within.saturating_add(longer));
+        let sent = self.send_until_queued(&request, &variables, self.within.saturating_add(longer));
         let mut received = sent.await?;
         let judged = self
             .client
@@ -323,6 +336,32 @@ impl ChainClient {
             Some(Refusal::Redirected(status, to)) => Err(ChainError::Redirected(status, to)),
             // The entry decides, since 404 may stand for an unknown block.
             Some(Refusal::Error(..)) | None => Ok(received),
+        }
+    }
+
+    /// Sends `request` until the node has room for it.
+    async fn send_until_queued(
+        &self,
+        request: &Request,
+        variables: &Variables,
+        mut within: Duration,
+    ) -> Asked<Received> {
+        let deadline = Instant::now() + within;
+        loop {
+            let received = self
+                .client
+                .send_unfiltered(request, variables, within)
+                .await?;
+            let has_failed = received.http_status.is_some_and(|it| it.is_server_error());
+            if !has_failed || received.body().trim() != QUEUE_FULL {
+                return Ok(received);
+            }
+            within = deadline.saturating_duration_since(Instant::now() + QUEUE_FULL_PAUSE);
+            if within < QUEUE_FULL_PAUSE {
+                // As a refusal, it would count as the rejection of an invalid transaction.
+                return Err(ChainError::RateLimited(QUEUE_FULL_PAUSE));
+            }
+            sleep(QUEUE_FULL_PAUSE).await;
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use node_http::__private::{QUEUE_FULL, QUEUE_FULL_PAUSE};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
 use trellis_clock::{Instant, sleep};
@@ -10,13 +11,6 @@ use crate::{
     error::{SourceError, SourceErrorKind},
     http::{HttpClient, HttpConfig, HttpConfigError, decode},
 };
-
-/// The answer of a node whose queue of 16 requests is full, with the status 500 or 503. It has not executed the call.
-///
-/// Requests that ran into a time limit stay in that queue while the node is busy, for example with mining.
-const QUEUE_FULL: &str = "Work queue depth exceeded";
-/// The pause before such a call is sent again.
-const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Error codes of nodes.
 pub mod code {

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_sessions::__private::Absent;
 use trellis_settings::Limit;
 
 use super::{
@@ -244,7 +245,7 @@ impl Inscriptions {
                 context.cluster.journal().passed(goal, evidence);
                 return Ok(());
             }
-            Err(error) => error,
+            Err(error) => Absent::Transactions(ids).blame(chain, error),
         };
         let listed = lost
             .iter()

@@ -11,6 +11,7 @@ use std::{
 use futures::FutureExt as _;
 use quick_async_trait::async_trait;
 use tokio::time::{Instant, timeout_at};
+use trellis_sessions::__private::Absent;
 use trellis_settings::Limit;
 
 use super::{
@@ -220,7 +221,9 @@ impl Transfers {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
             _ if delivery.is_met(Share::HALF) => {
-                return delivery.confirm(context, recovery, pay).await;
+                // The wallets run out of coins if their change never arrives.
+                let confirmed = delivery.confirm(context, recovery, pay).await;
+                return confirmed.map_err(|error| Absent::Payments.blame(chain, error));
             }
             _ => format!(
                 "more than half of the transfers failed or were not sent, and no fault explains it ({counts}); lower the rate, or add wallets"

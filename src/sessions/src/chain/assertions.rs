@@ -7,6 +7,7 @@ use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
     ChainSession, WalletView, Witnesses, describe_chain,
+    driver::Absent,
     waits::{Condition, Stall},
     wallets::observed_nodes,
     witnesses::answering,
@@ -108,18 +109,28 @@ impl ChainSession {
     ) -> StepResult<Evidence> {
         let spent = self.spent();
         let mut is_refuted = true;
+        let mut wrong = Vec::new();
         let all = |view: &ChainView| {
-            let known = wallets.iter().filter_map(|it| it.read(view, &spent).ok());
-            let results: Vec<bool> = known.map(|it| predicate(&it)).collect();
-            is_refuted = results.contains(&false);
-            !is_refuted && results.len() == wallets.len()
+            wrong.clear();
+            let mut are_known = true;
+            for wallet in wallets {
+                match wallet.read(view, &spent) {
+                    Ok(held) if predicate(&held) => {}
+                    Ok(_) => wrong.push(wallet.owner.clone()),
+                    Err(_) => are_known = false,
+                }
+            }
+            is_refuted = !wrong.is_empty();
+            !is_refuted && are_known
         };
         let waited = self.confirm_unless(stall, voters(wallets), goal, within, all);
         waited.await.map_err(|error| {
             let error = error.with_text(format!("{error}\n{}", self.describe_wallets(wallets)));
             match error.kind() {
-                Some(VerdictKind::Violation) => error.with_kind(VerdictKind::of_unmet(is_refuted)),
-                _ => error,
+                Some(VerdictKind::Violation) if !is_refuted => {
+                    error.with_kind(VerdictKind::Inconclusive)
+                }
+                _ => Absent::PaymentsOf(&wrong).blame(self, error),
             }
         })
     }
@@ -162,15 +173,17 @@ impl ChainSession {
             Err(error) => error,
         };
         let mut text = format!("{error}\nnot {state}:");
+        let mut missing = Vec::new();
         if let Some(seen) = self.chain().latest() {
             let view = self.for_step(&seen.snapshot);
             for id in ids.iter().filter(|id| !holds(&view, id)) {
+                missing.push(*id);
                 let inclusion = inclusion(&view, id);
                 let inclusion = inclusion.map_or_else(|| "unknown".to_owned(), |it| it.to_string());
                 write!(text, "\n  {id}: {inclusion}")?;
             }
         }
-        Err(error.with_text(text))
+        Err(Absent::Transactions(&missing).blame(self, error.with_text(text)))
     }
 }
 

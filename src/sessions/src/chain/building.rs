@@ -1,11 +1,11 @@
 //! Building: selects coins of a wallet for a payload and its fee, and signs the transaction.
 
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, slice, time::Duration};
 
 use futures::future::join_all;
 use trellis_chain::{ChainView, OutputId, Owner, TxId};
 
-use super::{BuiltTransaction, ChainSession, Payload, WalletView, describe_chain};
+use super::{BuiltTransaction, ChainSession, Payload, WalletView, describe_chain, driver::Absent};
 use crate::{Needs, StepError, StepResult};
 
 /// The most coins that one transaction of a drain spends.
@@ -109,7 +109,8 @@ impl ChainSession {
             self.refuse_prepared(wallet).await?;
         }
         idle.map_err(|error| {
-            error.with_text(format!("{error}\n{}", self.describe_wallet(wallet)))
+            let error = error.with_text(format!("{error}\n{}", self.describe_wallet(wallet)));
+            Absent::PaymentsOf(slice::from_ref(&wallet.owner)).blame(self, error)
         })?;
         let (signer, gateway) = (self.signer()?, self.gateway(wallet)?);
         let is_sponsored = self.options().sponsor.is_some();
@@ -260,7 +261,9 @@ impl ChainSession {
         let waited = self.chain().wait_for(&*goal, within, enough).await;
         waited.map_err(|error| {
             let text = error.describe_with(describe_chain);
-            StepError::inconclusive(format!("{text}\n{}", self.describe_wallet(wallet)))
+            let error =
+                StepError::inconclusive(format!("{text}\n{}", self.describe_wallet(wallet)));
+            Absent::PaymentsOf(slice::from_ref(&wallet.owner)).explain(self, error)
         })?;
         Ok(coins.unwrap_or_default())
     }

@@ -2,6 +2,7 @@
 //!
 //! [`DriverWallets`] decides what a transaction spends and pays. A [`ChainDriver`] prices and signs it: code of a binding, or a [`ProgramDriver`].
 
+mod absence;
 mod audit;
 mod program;
 mod wallets;
@@ -11,11 +12,12 @@ use serde::Deserialize;
 use trellis_chain::{Output, OutputId, Owner, Transaction, TxId};
 use trellis_domain::NodeHandle;
 
-pub(super) use self::program::account_name;
 pub use self::{
+    absence::Absent,
     program::{ProgramDriver, driver_lacks},
     wallets::DriverWallets,
 };
+pub(super) use self::{audit::SigningAudit, program::account_name};
 use super::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs};
 use crate::StepResult;
 

@@ -11,7 +11,7 @@ use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::{FaultKind, FaultPeriod, Journal};
 
-use super::{ChainSession, Witnesses};
+use super::{ChainSession, Witnesses, driver::Absent};
 use crate::{Needs, StepError, StepResult, error::fail_in_background};
 
 /// How long the last check waits for the final transactions. It waits again while nodes are catching up.
@@ -89,6 +89,7 @@ impl ChainSession {
         let is_reached = |view: &ChainView| view.final_transactions() >= due;
         self.confirm(Witnesses::Any, &goal, within, is_reached)
             .await
+            .map_err(|error| Absent::Payments.blame(self, error))
     }
 
     /// Waits until each running node has each transaction that was ever final for any node, and their final blocks are on one chain. Nothing is submitted again.

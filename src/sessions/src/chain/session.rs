@@ -18,6 +18,7 @@ use trellis_runtime::{Cluster, NodeSources};
 use super::{
     AccountRef, ChainDeployment, ChainOptions, ChainWallets, NamedWallet, Pace, PeersObserver,
     SentTransaction, WalletRegistry, WalletView, describe_chain,
+    driver::SigningAudit,
     epochs::TimeUnit,
     facts::facts,
     finality::{FinalityGuard, last_restore},
@@ -75,6 +76,8 @@ pub(super) struct State {
     pub(super) spent: Submitted,
     /// Whether a step has made nodes refuse each other as peers.
     pub(super) has_refusals: bool,
+    /// What the program of `[chain_driver]` has signed, if there is one.
+    pub(super) audit: Option<Arc<SigningAudit>>,
 }
 
 impl ChainSession {

@@ -78,7 +78,22 @@ fn forked(driver: &str) -> TrellisCommand {
     trellis
 }
 
-/// Runs `steps` with funded wallets, and expects a failure of this kind that blames no node.
+/// The tiny chain, with these replacements in its application file and its program.
+fn tiny(changes: &[(&str, &str)]) -> TrellisCommand {
+    let changed = |text: &str| {
+        changes
+            .iter()
+            .fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
+    };
+    let trellis = with_file(&changed(TINY));
+    trellis.write(
+        "apps/tiny.py",
+        &changed(include_str!("chain_drivers/tiny.py")),
+    );
+    trellis
+}
+
+/// Runs `steps` with funded wallets, and expects a failure of this kind that blames no node and says `why` once.
 #[track_caller]
 fn assert_fails(trellis: &TrellisCommand, steps: &str, kind: &str, why: &str) {
     trellis.write(
@@ -92,6 +107,8 @@ fn assert_fails(trellis: &TrellisCommand, steps: &str, kind: &str, why: &str) {
         !text.contains("violation") && !text.contains("suspect"),
         "{text}"
     );
+    let errors = text.lines().filter(|it| it.starts_with("  | "));
+    assert_eq!(errors.filter(|it| it.contains(why)).count(), 1, "{text}");
 }
 
 #[test]
@@ -229,15 +246,7 @@ fn in_python_a_table_gets_its_genesis_block_from_the_driver() {
     if !has_python() {
         return;
     }
-    let changed = |old: &str, new: &str| {
-        let trellis = with_file(&TINY.replace(old, new));
-        trellis.write(
-            "apps/tiny.py",
-            &include_str!("chain_drivers/tiny.py").replace(old, new),
-        );
-        trellis
-    };
-    let trellis = changed("", "");
+    let trellis = tiny(&[]);
     let keeps = |value| {
         format!(
             "{WALLETS}\n{PAYS}\n{FORGES}\nAnd wallet \"ALICE\" has exactly {value} LGO in 5 seconds"
@@ -253,17 +262,109 @@ fn in_python_a_table_gets_its_genesis_block_from_the_driver() {
         &["1 passed"],
     );
 
-    let misspelt = changed("POST /transactions", "POST /transaction");
+    let misspelt = tiny(&[("POST /transactions", "POST /transaction")]);
     assert_steps(
         &misspelt,
         &format!("{WALLETS}\n{FORGES}"),
         1,
         &["mistake", "chain.submit"],
     );
-    let one_owner = changed("return op[\"account\"].upper()", "return 'ACCOUNT-1'");
+    let one_owner = tiny(&[("return op[\"account\"].upper()", "return 'ACCOUNT-1'")]);
     assert_fails(&one_owner, PAYS, "mistake", "the same owner");
-    let one_id = changed("first-{index}", "first");
+    let one_id = tiny(&[("first-{index}", "first")]);
     assert_steps(&one_id, WALLETS, 2, &["1 different ids; expected 5"]);
+}
+
+#[test]
+fn in_python_a_lost_payment_is_a_violation_only_after_one_was_included() {
+    if !has_python() {
+        return;
+    }
+    let drops = ("400, \"bad signature\"", "200, digest(body)");
+    let table = (
+        "[chain]",
+        "[chain]\nfinalized = 1\nmempool = 'GET /head | [.id]'",
+    );
+    let signs_badly = tiny(&[drops, table, ("signers = [", "signers = ['x'] + [")]);
+    let loses_later = tiny(&[drops, table, ("if [coins", "if blocks[1:] or [coins")]);
+    let submits = r#"When I submit funded transfer transaction "tip" of 7 LGO from wallet "ALICE" to wallet "BOB""#;
+    for claim in [
+        r#"Then transaction "tip" is included on NODE_1 in 3 seconds"#,
+        r#"Then wallet "BOB" has exactly 2507 LGO in 3 seconds"#,
+        "Then transaction \"tip\" is pending in mempool of nodes in 3 seconds:\n| node_name |\n| NODE_1 |",
+        "Then 2 more transactions are final within 3 seconds",
+        "When I perform continuous transactions on user wallets with 1 coin split outputs of 5 LGO, 1 transactions of 1 LGO each for 1 cycles and timeout of 3 seconds",
+    ] {
+        let steps = format!("{submits}\n{claim}");
+        assert_fails(
+            &signs_badly,
+            &steps,
+            "kind: inconclusive",
+            "no transaction of the chain driver",
+        );
+        assert_steps(
+            &loses_later,
+            &format!("{WALLETS}\n{PAYS}\n{steps}"),
+            1,
+            &["kind: violation"],
+        );
+    }
+    for unrelated in [
+        r#"Then wallet "NODE_1_WALLET" has exactly 1 LGO in 3 seconds"#,
+        r#"Then node "NODE_1" is at height 5 in 3 seconds"#,
+    ] {
+        assert_steps(
+            &signs_badly,
+            &format!("{WALLETS}\n{submits}\n{unrelated}"),
+            1,
+            &["kind: violation"],
+        );
+    }
+}
+
+#[test]
+fn in_python_only_a_node_that_examined_a_forgery_has_refused_it() {
+    if !has_python() {
+        return;
+    }
+    let submits = "submit invalid transfer";
+    let tries = "try to submit invalid";
+    for (verb, status, code, why) in [
+        (submits, 400, 0, "bad signature"),
+        (submits, 401, 1, "chain.submit"),
+        (submits, 429, 1, "chain.submit"),
+        (submits, 502, 1, "chain.submit"),
+        (tries, 401, 1, "chain.submit"),
+        (tries, 502, 0, "1 passed"),
+    ] {
+        let trellis = tiny(&[("respond(400", &format!("respond({status}"))]);
+        let steps = format!(
+            "{WALLETS}\nWhen I {verb} transaction \"forged\" to NODE_1
+            Then transaction \"forged\" is not included in 2 seconds"
+        );
+        assert_steps(&trellis, &steps, code, &[why]);
+    }
+}
+
+#[test]
+fn in_python_a_full_work_queue_changes_no_verdict() {
+    if !has_python() {
+        return;
+    }
+    let sheds = ("SHEDS_LOAD = False", "SHEDS_LOAD = True");
+    assert_steps(
+        &tiny(&[sheds]),
+        &format!("{WALLETS}\n{PAYS}"),
+        0,
+        &["1 passed"],
+    );
+    let accepts_all = tiny(&[sheds, ("400, \"bad signature\"", "200, digest(body)")]);
+    assert_steps(
+        &accepts_all,
+        &format!("{WALLETS}\n{FORGES}"),
+        1,
+        &["kind: violation"],
+    );
 }
 
 #[test]

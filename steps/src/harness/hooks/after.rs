@@ -236,8 +236,9 @@ impl<'a> LastLook<'a> {
 
     /// The errors other than that of a step.
     fn errors(&self, incidents: &Incidents) -> Vec<String> {
-        let mut incidents = events(incidents);
-        incidents.retain(|it| !is_explained(it, self.finished));
+        let mut incidents = without_repeats(incidents);
+        incidents.retain(|(kind, event)| !is_explained(*kind, event, self.finished));
+        let mut incidents = events(&incidents);
         // An end has the cause of a stack trace, of which an alarm has only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
         let of_start = self.start_error.iter().map(ToString::to_string);
@@ -279,11 +280,31 @@ fn events(incidents: &Incidents) -> Vec<ClusterEvent> {
     incidents.iter().map(|(_, event)| event.clone()).collect()
 }
 
-/// Whether `incident` is a stack trace that the failed step shows too, as a failed start does, with its cause first.
-fn is_explained(incident: &ClusterEvent, finished: &ScenarioFinished) -> bool {
+/// Leaves out each failure that only quotes an earlier mistake, as a workload quotes the error of its driver.
+fn without_repeats(incidents: &Incidents) -> Incidents {
+    let mut mistakes: Vec<&str> = Vec::new();
+    let mut kept = Incidents::new();
+    for incident in incidents {
+        if let (VerdictKind::Mistake, ClusterEvent::Violated { text, .. }) = incident {
+            if mistakes.iter().any(|earlier| text.ends_with(*earlier)) {
+                continue;
+            }
+            mistakes.push(text);
+        }
+        kept.push(incident.clone());
+    }
+    kept
+}
+
+/// Whether the failed step shows `incident` too, such as the stack trace of a failed start or the error of a driver.
+fn is_explained(kind: VerdictKind, incident: &ClusterEvent, finished: &ScenarioFinished) -> bool {
     match (incident, finished) {
         (ClusterEvent::Alarm { lines, .. }, ScenarioFinished::StepFailed(.., error)) => {
             lines.len() > 2 && error.to_string().contains(&lines[0])
+        }
+        // A violation must remain the headline of the report.
+        (ClusterEvent::Violated { text, .. }, ScenarioFinished::StepFailed(.., error)) => {
+            kind != VerdictKind::Violation && error_text(error).contains(text)
         }
         _ => false,
     }

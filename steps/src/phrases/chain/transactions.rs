@@ -253,11 +253,8 @@ async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -
 #[when(expr = "I submit invalid transfer transaction {string} to {node}")]
 async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    match try_invalid(world, &alias, &name).await? {
-        Ok(()) => Ok(()),
-        Err(error) if error.is_answer() => Ok(()),
-        Err(error) => Err(StepError::from(error)),
-    }
+    let answer = try_invalid(world, &alias, &name).await?;
+    fees::note_answer(world, &name, &alias, answer)
 }
 
 /// Submits a payment that is signed with the wrong key, and passes even if the node does not respond.
@@ -269,7 +266,14 @@ async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) 
 #[when(expr = "I try to submit invalid transaction {string} to {node}")]
 async fn try_submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    try_invalid(world, &alias, &name).await.map(drop)
+    match try_invalid(world, &alias, &name).await? {
+        Err(error) if !fees::is_misdirected(&error) => {
+            let text = format!("{name} did not accept the invalid transaction {alias:?}: {error}");
+            world.attempt.journal.note(text);
+            Ok(())
+        }
+        answer => fees::note_answer(world, &name, &alias, answer),
+    }
 }
 
 async fn try_invalid(
@@ -281,12 +285,7 @@ async fn try_invalid(
         let built = world.interruptible(invalid(world.chain()?, node)).await??;
         record(world, alias.to_owned(), &built, None)?;
     }
-    let submitted = submit_to(world, node, alias).await?;
-    world.attempt.journal.note(match &submitted {
-        Ok(()) => format!("{node} accepted the invalid transaction {alias:?}"),
-        Err(error) => format!("{node} did not accept the invalid transaction {alias:?}: {error}"),
-    });
-    Ok(submitted)
+    submit_to(world, node, alias).await
 }
 
 /// A payment of a coin of a wallet to the funding wallet of the node, with the signature of another key.

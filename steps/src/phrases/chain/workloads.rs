@@ -6,6 +6,7 @@ use cucumber::when;
 
 use trellis_clock::timeout;
 use trellis_sessions::{
+    __private::Absent,
     StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},
 };
@@ -239,7 +240,7 @@ pub(super) async fn perform(
     done.unwrap_or_else(|_| {
         let wallets = world.chain()?.describe_wallets(wallets);
         let text = format!("not done within {within:?}\n{wallets}");
-        Err(StepError::violation(text))
+        Err(Absent::Payments.blame(session, StepError::violation(text)))
     })
 }
 

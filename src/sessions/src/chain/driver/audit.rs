@@ -8,12 +8,13 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use trellis_chain::{BlockId, ChainView, OutputId, Transaction, TxId};
+use trellis_chain::{BlockId, ChainView, OutputId, Owner, Transaction, TxId};
 
+use super::Absent;
 use crate::{StepError, StepResult, chain::BuiltTransaction};
 
 #[derive(Default)]
-pub(super) struct SigningAudit(Mutex<Known>);
+pub(in crate::chain) struct SigningAudit(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
@@ -23,6 +24,11 @@ struct Known {
     by_text: HashMap<u64, TxId>,
     hasher: RandomState,
     checked: HashSet<BlockId>,
+    /// The transactions that are not forgeries, and the owners whose balances they change.
+    payments: HashSet<TxId>,
+    parties: HashSet<Owner>,
+    /// Whether a block has shown one of those payments.
+    is_proven: bool,
 }
 
 impl SigningAudit {
@@ -52,6 +58,29 @@ impl SigningAudit {
         }
         known.asked.insert(asked.id, asked.clone());
         Ok(())
+    }
+
+    /// As [`SigningAudit::add`], for a transaction of `payers` that is meant to be valid.
+    pub(super) fn add_payment(&self, built: &BuiltTransaction, payers: Vec<Owner>) -> StepResult {
+        self.add(built)?;
+        let mut known = self.known();
+        known.payments.insert(built.effect.id);
+        let payees = built.effect.outputs.iter().map(|it| it.owner.clone());
+        known.parties.extend(payees.chain(payers));
+        Ok(())
+    }
+
+    /// Whether invalid signatures could explain all that is `absent`.
+    pub(super) fn may_explain(&self, absent: Absent<'_>) -> bool {
+        let known = self.known();
+        if known.is_proven || known.payments.is_empty() {
+            return false;
+        }
+        match absent {
+            Absent::Transactions(ids) => ids.iter().all(|id| known.payments.contains(id)),
+            Absent::PaymentsOf(owners) => owners.iter().all(|it| known.parties.contains(it)),
+            Absent::Payments => true,
+        }
     }
 
     /// Checks the id with which a node has accepted the `signed` transaction.
@@ -85,10 +114,11 @@ impl SigningAudit {
 }
 
 impl Known {
-    fn check(&self, shown: &Transaction) -> StepResult {
+    fn check(&mut self, shown: &Transaction) -> StepResult {
         if let Some(asked) = self.asked.get(&shown.id) {
             // The driver makes up the input of a forgery that was asked for without one.
             let difference = difference(asked, shown).filter(|_| !asked.inputs.is_empty());
+            self.is_proven |= difference.is_none() && self.payments.contains(&shown.id);
             return difference.map_or(Ok(()), |difference| {
                 Err(StepError::inconclusive(format!(
                     "transaction {} in a block is not what the chain driver was asked to sign: {difference}; check that the driver keeps all inputs and outputs, and that blocks spell ids, owners and values as the driver does",
@@ -137,13 +167,11 @@ fn difference(asked: &Transaction, shown: &Transaction) -> Option<String> {
     None
 }
 
-fn listed(mut items: impl Iterator<Item = String>) -> String {
+fn listed(items: impl ExactSizeIterator<Item = String>) -> String {
     const SHOWN_MAX: usize = 3;
-    let shown: Vec<String> = items.by_ref().take(SHOWN_MAX).collect();
-    match items.count() {
-        0 if shown.is_empty() => "nothing".to_owned(),
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
+    match items.len() {
+        0 => "nothing".to_owned(),
+        _ => readable::__private::abridged(items, ", ", SHOWN_MAX),
     }
 }
 
@@ -185,6 +213,25 @@ mod tests {
             let error = audit.known().check(&shown.effect).err();
             assert_eq!(error.and_then(|it| it.kind()), expected, "{shown:?}");
         }
+    }
+
+    #[test]
+    fn a_driver_explains_only_its_own_payments_and_only_until_one_is_in_a_block() {
+        let audit = SigningAudit::default();
+        let forged = built(1, "first", &[5]);
+        let payment = built(2, "second", &[5]);
+        audit.add(&forged).unwrap();
+        assert!(!audit.may_explain(Absent::Payments));
+        audit.add_payment(&payment, vec!["alice".into()]).unwrap();
+        audit.known().check(&forged.effect).unwrap();
+        let ids = [payment.effect.id, forged.effect.id];
+        assert!(audit.may_explain(Absent::Transactions(&ids[..1])));
+        assert!(!audit.may_explain(Absent::Transactions(&ids)));
+        let owners = ["alice", "bob", "carol"].map(Owner::from);
+        assert!(audit.may_explain(Absent::PaymentsOf(&owners[..2])));
+        assert!(!audit.may_explain(Absent::PaymentsOf(&owners)));
+        audit.known().check(&payment.effect).unwrap();
+        assert!(!audit.may_explain(Absent::Payments));
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub struct ProgramDriver {
     audit: Arc<SigningAudit>,
     /// The id and the journal of the cluster, once that runs.
     cluster: OnceLock<(String, Journal)>,
-    reported: Once,
+    reported: Arc<Once>,
 }
 
 #[derive(Deserialize)]
@@ -86,7 +86,7 @@ impl ProgramDriver {
             fields: Box::new(fields),
             audit: Arc::default(),
             cluster: OnceLock::new(),
-            reported: Once::new(),
+            reported: Arc::new(Once::new()),
         }
     }
 
@@ -203,8 +203,15 @@ impl ChainDriver for ProgramDriver {
     }
 
     async fn sign(&self, node: &NodeHandle, transaction: Unsigned) -> StepResult<BuiltTransaction> {
+        let payers = transaction
+            .inputs
+            .iter()
+            .map(|it| it.owner.clone())
+            .collect();
         let built = self.build(node, transaction, None).await?;
-        self.audit.add(&built).map_err(|error| self.fail(error))?;
+        self.audit
+            .add_payment(&built, payers)
+            .map_err(|error| self.fail(error))?;
         Ok(built)
     }
 
@@ -242,12 +249,14 @@ impl ChainDriver for ProgramDriver {
         let journal = cluster.journal().clone();
         self.cluster
             .get_or_init(|| (cluster.id().to_owned(), journal.clone()));
+        session.state().audit = Some(Arc::clone(&self.audit));
         let audit = Arc::clone(&self.audit);
+        let reported = Arc::clone(&self.reported);
         let mut snapshots = session.chain().snapshots();
         cluster.tasks().spawn_to_end("chain driver", async move {
             while let Some(seen) = snapshots.changed().await {
                 if let Err(error) = audit.check_blocks(&seen.snapshot) {
-                    return fail_in_background(&journal, &error);
+                    return reported.call_once(|| fail_in_background(&journal, &error));
                 }
             }
         });

@@ -2,7 +2,7 @@
 
 use trellis_chain::{ChainSource as _, ChainView, Owner, Submitted};
 use trellis_sessions::{
-    __private::{ChainDriver, Input, Unsigned},
+    __private::{Absent, ChainDriver, Input, Unsigned},
     StepError, StepResult,
     chain::ChainSession,
 };
@@ -63,5 +63,6 @@ impl LogosWallets {
         chain
             .wait_for_all("their transfers to be in blocks", within, are_included)
             .await
+            .map_err(|error| Absent::Transactions(&ids).blame(chain, error))
     }
 }

@@ -12,6 +12,8 @@ from typing import Any
 Json = dict[str, Any]
 blocks: list[Json] = [{"parent": "", "height": 1, "transactions": []}]
 coins: Json = {}
+shed: set[str] = set()
+SHEDS_LOAD = False
 
 
 def digest(value: object) -> str:
@@ -20,11 +22,15 @@ def digest(value: object) -> str:
 
 class Node(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        if self.sheds():
+            return
         known = {f"/blocks/{digest(it)}": it for it in blocks}
         self.respond(200, {"id": digest(blocks[-1])} if self.path == "/head" else known.get(self.path))
 
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if self.sheds():
+            return
         if self.path != "/transactions":
             return self.respond(404, "no such route")
         if [coins.get(it) for it in body["inputs"]] != body["signers"]:
@@ -35,6 +41,16 @@ class Node(BaseHTTPRequestHandler):
         coins.update({f"{txid}:{index}": it["owner"] for index, it in enumerate(body["outputs"])})
         blocks.append({"parent": digest(blocks[-1]), "height": len(blocks) + 1, "transactions": [{"id": txid, **body}]})
         self.respond(200, txid)
+
+    def sheds(self) -> bool:
+        """Refuses the first request for each path, as a node with a full queue does."""
+        if not SHEDS_LOAD or self.path in shed:
+            return False
+        shed.add(self.path)
+        self.send_response(500)
+        self.end_headers()
+        self.wfile.write(b"Work queue depth exceeded")
+        return True
 
     def respond(self, status: int, body: object) -> None:
         self.send_response(status)

@@ -6,6 +6,7 @@ use cucumber::{then, when};
 use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
 use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_sessions::{
+    __private::Absent,
     Needs, StepError, StepResult,
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
@@ -109,7 +110,8 @@ async fn underfunded(
     let goal = format!("{from} to have no encumbered outputs");
     chain
         .wait_for(Needs::node(&node), &goal, chain.included_within(), is_known)
-        .await?;
+        .await
+        .map_err(|error| Absent::PaymentsOf(slice::from_ref(&payer.owner)).blame(&chain, error))?;
     let mut terms = FeeTerms::default();
     (terms.shortfall, terms.is_unsponsored) = (shortfall, true);
     let mut built = build_on(world, terms, &payer, Payload::Payment(&[])).await?;
@@ -160,7 +162,7 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
         .await;
     world.passed(evidence.map_err(|error| {
         let seen = chain.describe_wallets(slice::from_ref(&payer));
-        error.with_text(format!("{error}\n{seen}"))
+        Absent::Transactions(&[id]).blame(chain, error.with_text(format!("{error}\n{seen}")))
     })?)
 }
 
@@ -224,21 +226,39 @@ fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
     Err(problem)
 }
 
+/// Whether the node has examined the transaction, and refused it.
 fn is_refusal(error: &SourceError) -> bool {
-    matches!(error.kind, SourceErrorKind::Node { code, .. } if !matches!(code, 404 | 502..=504))
+    !is_misdirected(error)
+        && matches!(error.kind, SourceErrorKind::Node { code, .. } if !matches!(code, 408 | 429 | 502..=504))
 }
 
-/// Notes the answer to an invalid transaction; fails without one.
-fn note_answer(
+/// Whether the credentials, the route or the method are wrong, so that no transaction can reach the node.
+pub(super) fn is_misdirected(error: &SourceError) -> bool {
+    matches!(
+        error.kind,
+        SourceErrorKind::Unauthorised { .. }
+            | SourceErrorKind::Unsupported
+            | SourceErrorKind::Node {
+                code: 404 | 405 | -32601,
+                ..
+            }
+    )
+}
+
+/// Notes the answer to an invalid transaction; fails unless the node has accepted or refused it.
+pub(super) fn note_answer(
     world: &TrellisWorld,
     node: &NodeName,
     alias: &str,
     answer: Result<(), SourceError>,
 ) -> StepResult {
-    world.attempt.journal.note(match answer {
+    let text = match answer {
         Ok(()) => format!("{node} accepted the invalid transaction {alias:?}"),
         Err(error) if is_refusal(&error) => format!("{node} refused {alias:?}: {error}"),
         Err(error) => return Err(error.into()),
-    });
+    };
+    // Only the reader can tell whether the reason is the intended defect.
+    world.attempt.progress.note(&text);
+    world.attempt.journal.note(text);
     Ok(())
 }

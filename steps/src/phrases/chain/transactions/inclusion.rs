@@ -6,7 +6,7 @@ use cucumber::{gherkin::Step, then, when};
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
-    __private::Sought,
+    __private::{Absent, Sought},
     StepError, StepResult,
     chain::{ChainFeature, Witnesses},
 };
@@ -286,6 +286,8 @@ async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) ->
     let chain = world.chain()?;
     let waited = chain.confirm(Witnesses::All, &goal, *within, is_gone).await;
     let waited = require_mempools(world, waited, |_| true, |node| node.has_pending(&id)).await;
+    // A node may keep a transaction that no block can take.
+    let waited = waited.map_err(|error| Absent::Transactions(&[id]).blame(chain, error));
     verdict(world, &alias, id, Claim::Absent, waited).await
 }
 
@@ -425,6 +427,7 @@ async fn verdict(
                 "cannot tell where {alias:?} is: {doubt}{unmet}"
             )));
         }
+        result = result.map_err(|error| Absent::Transactions(&[id]).blame(chain, error));
     }
     let evidence = result.map_err(|error| {
         let lines = view.running().map(|node| {
