@@ -375,7 +375,7 @@ async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
     let key = kv.next_key();
     let write = kv.put_until_acknowledged(&key, "accepted");
     let goal = "a write to be acknowledged";
-    world.passed(kv.confirm_writes(goal, *within, write).await?)
+    world.passed(Box::pin(kv.confirm_writes(goal, *within, write)).await?)
 }
 
 fn no_writer() -> StepError {

@@ -67,7 +67,7 @@ impl Unsigned {
         let change = u64::try_from(change)?;
         match inputs.first() {
             Some(input) if change >= smallest_output => {
-                self.outputs.push((input.owner.clone(), change))
+                self.outputs.push((input.owner.clone(), change));
             }
             _ => self.fee = self.fee.saturating_add(change),
         }

@@ -201,7 +201,7 @@ impl LogosApp {
                 Ok(()) => return known.get_or_init(|| field.to_owned()),
                 // If both are refused, the check should show the refusal that is not about the name.
                 Err(error) if field == earlier && error.to_string().contains("_note_id") => {
-                    likely = later
+                    likely = later;
                 }
                 Err(_) => {}
             }
