@@ -153,7 +153,6 @@ impl ChainView {
     }
 
     /// The genesis block of `node`, if it is known to differ from that of the observed chain.
-    #[doc(hidden)]
     pub fn other_genesis(&self, node: &NodeView) -> Option<BlockId> {
         let (tip, genesis) = self.foreign_tips.get(&node.name)?;
         (node.reported.as_ref()?.tip == *tip).then_some(*genesis)
