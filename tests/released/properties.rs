@@ -25,7 +25,7 @@ const CORRECTED: [(&str, &str); 1] = [
 const MISSED: [(&str, &str); 3] = [
     (
         "I restart {node} with user config override {string} as {string}",
-        "starts NODE_1",
+        "starts NODE_1 again",
     ),
     ("the next new leader {crash}", "stops NODE_1"),
     (
