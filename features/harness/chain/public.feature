@@ -160,7 +160,7 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
       Then the exit code is 1
       And it prints "waited 5s for all nodes to be synced to the public chain"
       And it prints "only 1 peers give valid answers, 2 are needed"
-      And it prints "PUBLIC_3 gives no head"
+      And it prints "PUBLIC_3 is unreachable"
 
     Scenario: Two peers are on two networks, and the third is unreachable
       Given 2 foreign nodes

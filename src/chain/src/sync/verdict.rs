@@ -342,7 +342,7 @@ impl fmt::Display for PeerState {
             Self::Elsewhere => f.write_str("is on another branch"),
             Self::Undecided => f.write_str("cannot be compared with a target yet"),
             Self::Stalled { since } => write!(f, "has had no new block for {}", shown_age(*since)),
-            Self::Unreachable { why } => write!(f, "gives no head: {why}"),
+            Self::Unreachable { why } => write!(f, "is unreachable: {why}"),
             Self::Lying { why } => write!(f, "gives false answers: {why}"),
         }
     }
@@ -359,7 +359,7 @@ impl fmt::Display for LocalState {
             ),
             Self::Forked { common, depth } => write!(f, "forked, {depth} blocks above {common}"),
             Self::Undecided => f.write_str("not confirmed by a majority of the peers yet"),
-            Self::Unreachable { why } => write!(f, "at an unknown height: {why}"),
+            Self::Unreachable { why } => write!(f, "unreachable: {why}"),
             Self::NoTarget => f.write_str("without a target"),
         }
     }
