@@ -53,7 +53,10 @@ fn pays(output: Option<&str>, account: usize, value: u64) -> Transaction {
 /// The ledger after an empty first block at `height` and `block` on top of it.
 fn after(config: LedgerConfig, height: u64, block: Block) -> (Ledger, BlockRef) {
     let tree = Tree::of_parents(&[0]);
-    let mut graph = Graph::beginning_with(tree.block(0, Vec::new()), height);
+    let mut first = tree.block(0, Vec::new());
+    // Without a parent, it would be the genesis block at any height.
+    first.parent = (height > 0).then(|| id(9));
+    let mut graph = Graph::beginning_with(first, height);
     let mut ledger = Ledger::new(config);
     ledger.add(graph.entry(&id(0)).unwrap());
     let entry = graph.insert(block).unwrap();
