@@ -47,6 +47,11 @@ pub trait ChainDriver: Send + Sync + 'static {
         defect: Defect,
     ) -> StepResult<BuiltTransaction>;
 
+    /// The highest fee of any transaction. By default prices have no upper limit.
+    fn fee_max(&self) -> u64 {
+        u64::MAX
+    }
+
     /// Change below this value is added to the fee.
     fn smallest_output(&self) -> u64 {
         1

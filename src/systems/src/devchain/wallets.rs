@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use devchain::{
-    Account, FEE, Genesis, Id, NoteId, Notes, Wallet,
-    transaction::{Note, Payload, SignedTransaction, note_id},
+    Account, FEE, Genesis, Id, NoteId, Wallet,
+    transaction::{Note, Op, Payload, note_id},
 };
 use quick_async_trait::async_trait;
 use serde_json::json;
@@ -12,9 +12,11 @@ use trellis_apps::__private::ChainProgram;
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_sessions::{
-    __private::{Accounts, DriverWallets, FUNDS_OF_NODE, ProgramDriver},
+    __private::{
+        Accounts, ChainDriver, DriverWallets, FUNDS_OF_NODE, Input, ProgramDriver, Unsigned,
+    },
     StepResult,
-    chain::{self, AccountRef, BuiltTransaction, ChainOptions, ChainWallets, Defect},
+    chain::{AccountRef, BuiltTransaction, ChainOptions, Defect, FeeByInputs},
 };
 
 /// The account of the sponsor. Features use small account numbers.
@@ -78,10 +80,16 @@ fn output_id(id: NoteId) -> OutputId {
 pub(crate) struct DevchainWallets(pub(crate) Genesis);
 
 impl DevchainWallets {
-    /// The same accounts, with `program` in place of the built-in format.
-    pub(crate) fn signed_by(self, program: ChainProgram) -> DriverWallets {
+    /// The accounts with the built-in format, or with `program` in its place.
+    pub(crate) fn signed_by(self, program: Option<ChainProgram>) -> DriverWallets {
         let wallets = Arc::new(self);
         let accounts = Arc::clone(&wallets);
+        let Some(program) = program else {
+            return DriverWallets {
+                accounts,
+                driver: wallets,
+            };
+        };
         let driver = ProgramDriver::new(program, move |_, _, inputs| {
             let keys = inputs.iter().filter_map(|input| {
                 let wallet = wallets.wallet(input.account.as_ref()?);
@@ -106,133 +114,105 @@ impl DevchainWallets {
         };
         Wallet::new(&self.0, index)
     }
+
+    /// The wallet that signs for `inputs`; without an account, one that owns nothing.
+    fn signer(&self, inputs: &[Input]) -> Wallet {
+        match inputs.first().and_then(|it| it.account.as_ref()) {
+            Some(account) => self.wallet(account),
+            None => Wallet::new(&self.0, u64::MAX),
+        }
+    }
 }
 
-fn built(signed: &SignedTransaction, fee: u64) -> StepResult<BuiltTransaction> {
-    let outputs = signed.outputs().into_iter();
-    let effect = Transaction {
-        id: signed.id().to_string().parse()?,
-        inputs: signed.inputs().into_iter().map(output_id).collect(),
-        outputs: outputs.map(|(op, id, note)| output(op, id, note)).collect(),
-    };
-    Ok(BuiltTransaction {
-        signed: serde_json::to_string(signed)?,
-        effect,
-        fee,
-    })
-}
-
-fn notes(coins: &[(OutputId, u64)]) -> StepResult<Notes> {
-    let note = |(id, value): &(OutputId, u64)| Ok((id.to_string().parse()?, *value));
-    coins.iter().map(note).collect()
-}
-
-fn note(owner: &Owner, value: u64) -> StepResult<Note> {
+fn note((owner, value): &(Owner, u64)) -> StepResult<Note> {
     let pk = owner.to_string().parse()?;
-    Ok(Note { value, pk })
+    Ok(Note { value: *value, pk })
 }
 
 #[async_trait]
 impl Accounts for DevchainWallets {
-    async fn owner_of(&self, account: &AccountRef, node: &NodeHandle) -> StepResult<Owner> {
-        self.owner(account, node).await
+    async fn owner_of(&self, account: &AccountRef, _: &NodeHandle) -> StepResult<Owner> {
+        let key = self.wallet(account).public_key();
+        Ok(Owner::from(key.to_string()))
     }
 }
 
 #[async_trait]
-impl ChainWallets for DevchainWallets {
-    async fn owner(&self, account: &AccountRef, _: &NodeHandle) -> StepResult<Owner> {
-        let key = self.wallet(account).public_key();
-        Ok(Owner::from(key.to_string()))
-    }
-
-    async fn pay(
+impl ChainDriver for DevchainWallets {
+    async fn fee(
         &self,
-        from: &AccountRef,
-        node: &NodeHandle,
-        coins: &[(OutputId, u64)],
-        outputs: &[(Owner, u64)],
-        sponsor: &[(OutputId, u64)],
-    ) -> StepResult<BuiltTransaction> {
-        let payment = chain::Payload::Payment(outputs);
-        self.sign(from, node, coins, payment, sponsor, FEE).await
-    }
-
-    async fn inscribe(
-        &self,
-        from: &AccountRef,
-        node: &NodeHandle,
-        coins: &[(OutputId, u64)],
-        bytes: Vec<u8>,
-        sponsor: &[(OutputId, u64)],
-    ) -> StepResult<BuiltTransaction> {
-        let inscription = chain::Payload::Inscription(&bytes);
-        self.sign(from, node, coins, inscription, sponsor, FEE)
-            .await
-    }
-
-    async fn sign(
-        &self,
-        from: &AccountRef,
         _: &NodeHandle,
-        coins: &[(OutputId, u64)],
-        payload: chain::Payload<'_>,
-        sponsor: &[(OutputId, u64)],
-        fee: u64,
-    ) -> StepResult<BuiltTransaction> {
-        let (wallet, sponsor_wallet) = (self.wallet(from), self.wallet(&AccountRef::Sponsor));
-        let (mut ops, mut paid) = (Vec::new(), Vec::new());
-        match payload {
-            chain::Payload::Payment(outputs) => {
-                let outputs = outputs.iter().map(|(owner, value)| note(owner, *value));
-                paid = outputs.collect::<StepResult<_>>()?;
-            }
-            chain::Payload::Inscription(bytes) => {
-                let inscription = Payload::Inscription {
-                    channel_id: wallet.public_key(),
-                    inscription: hex::encode(bytes),
-                };
-                ops.push((inscription.into(), &wallet));
-            }
-        }
-        if !coins.is_empty() {
-            let own_fee = if sponsor.is_empty() { fee } else { 0 };
-            ops.push((wallet.transfer(&notes(coins)?, paid, own_fee)?, &wallet));
-        }
-        if !sponsor.is_empty() {
-            let pay = sponsor_wallet.transfer(&notes(sponsor)?, Vec::new(), fee)?;
-            ops.push((pay, &sponsor_wallet));
-        }
-        built(&Wallet::sign(ops), fee)
+        _: usize,
+        _: Option<usize>,
+        _: u32,
+    ) -> StepResult<FeeByInputs> {
+        Ok(Box::new(|_| FEE))
     }
 
-    async fn defective(
+    async fn sign(&self, _: &NodeHandle, unsigned: Unsigned) -> StepResult<BuiltTransaction> {
+        let mut ops: Vec<(Op, Wallet)> = Vec::new();
+        if let Some(bytes) = unsigned.inscription {
+            let wallet = self.signer(&unsigned.inputs);
+            let inscription = Payload::Inscription {
+                channel_id: wallet.public_key(),
+                inscription: hex::encode(bytes),
+            };
+            ops.push((inscription.into(), wallet));
+        }
+        let mut parts: Vec<_> = unsigned
+            .inputs
+            .chunk_by(|one, other| one.owner == other.owner)
+            .collect();
+        parts.resize(parts.len().max(1), &[]);
+        // The first transfer has all outputs: a transaction is balanced as a whole.
+        let mut outputs: Vec<Note> = unsigned
+            .outputs
+            .iter()
+            .map(note)
+            .collect::<StepResult<_>>()?;
+        for part in parts {
+            let inputs = part.iter().map(|it| it.id.as_str().parse());
+            let transfer = Payload::Transfer {
+                inputs: inputs.collect::<Result<_, _>>()?,
+                outputs: std::mem::take(&mut outputs),
+            };
+            ops.push((transfer.into(), self.signer(part)));
+        }
+        let (ops, signers): (Vec<_>, Vec<_>) = ops.into_iter().unzip();
+        let signed = Wallet::sign(ops.into_iter().zip(&signers).collect());
+        let outputs = signed.outputs().into_iter();
+        let effect = Transaction {
+            id: signed.id().to_string().parse()?,
+            inputs: signed.inputs().into_iter().map(output_id).collect(),
+            outputs: outputs.map(|(op, id, note)| output(op, id, note)).collect(),
+        };
+        Ok(BuiltTransaction {
+            signed: serde_json::to_string(&signed)?,
+            effect,
+            fee: unsigned.fee,
+        })
+    }
+
+    async fn forge(
         &self,
-        from: &AccountRef,
-        _: &NodeHandle,
-        coins: &[(OutputId, u64)],
-        to: &Owner,
+        node: &NodeHandle,
+        mut unsigned: Unsigned,
         defect: Defect,
     ) -> StepResult<BuiltTransaction> {
-        let (input, value) = match (defect, coins.first()) {
-            (Defect::UnknownInput, _) | (_, None) => (Id::ZERO, FEE),
-            (_, Some((id, value))) => (id.to_string().parse()?, *value),
-        };
-        let paid = match defect {
-            Defect::Unbalanced => value * 2,
-            _ => value.saturating_sub(FEE).max(1),
-        };
-        let signer = match defect {
-            Defect::BadSignature => Wallet::new(&self.0, u64::MAX),
-            _ => self.wallet(from),
-        };
-        let inputs = Vec::from_iter((defect != Defect::NoInputs).then_some(input));
-        let outputs = vec![note(to, paid)?];
-        let transfer = Payload::Transfer { inputs, outputs };
-        built(&Wallet::sign(vec![(transfer.into(), &signer)]), FEE)
+        match (defect, unsigned.inputs.first_mut()) {
+            (Defect::BadSignature, Some(input)) => input.account = None,
+            (Defect::UnknownInput, _) => unsigned.inputs.push(Input {
+                id: output_id(Id::ZERO),
+                value: 0,
+                owner: "".into(),
+                account: None,
+            }),
+            _ => {}
+        }
+        self.sign(node, unsigned).await
     }
 
-    fn fee_max(&self, _: usize, _: usize) -> u64 {
+    fn fee_max(&self) -> u64 {
         FEE
     }
 }

@@ -373,10 +373,8 @@ impl ChainDeployment for Logos {
     fn wallets(&self, network: &str) -> Option<Arc<dyn ChainWallets>> {
         if self.is_devchain {
             let wallets = DevchainWallets(self.genesis(network));
-            return Some(match ChainProgram::of(self.app.file_app()) {
-                Some(program) => Arc::new(wallets.signed_by(program)),
-                None => Arc::new(wallets),
-            });
+            let program = ChainProgram::of(self.app.file_app());
+            return Some(Arc::new(wallets.signed_by(program)));
         }
         let built_in = Arc::new(self.real_wallets()?);
         Some(Arc::new(DriverWallets {

@@ -140,9 +140,8 @@ impl ChainWallets for DriverWallets {
         self.driver.forge(node, transaction, defect).await
     }
 
-    /// Prices have no upper limit.
     fn fee_max(&self, _: usize, _: usize) -> u64 {
-        u64::MAX
+        self.driver.fee_max()
     }
 
     async fn fee(
