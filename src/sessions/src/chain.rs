@@ -18,6 +18,7 @@ mod options;
 mod pace;
 mod peers;
 mod port;
+pub(crate) mod resending;
 mod reservation;
 pub(crate) mod search;
 mod session;

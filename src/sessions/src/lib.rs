@@ -27,7 +27,8 @@ pub use waiter::Waiter;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::chain::search::Sought;
+    pub use crate::chain::resending::until_admitted;
+    pub use crate::chain::search::{Reception, Sought};
     pub use trellis_consistency::__private::{
         CLIENT_KINDS, Claim, Found, Judgement, anomalies, judge, words_of,
     };

@@ -5,14 +5,19 @@ use std::{
     sync::LazyLock,
 };
 
+use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_chain::{BlockRef, Owner, SourceError, Transaction, TxId};
 use trellis_domain::NodeName;
-use trellis_sessions::{__private::Sought, StepError, StepResult, chain::BuiltTransaction};
+use trellis_sessions::{
+    __private::{Reception, Sought, fail_in_background},
+    StepError, StepResult,
+    chain::{BuiltTransaction, ChainSession},
+};
 
 use crate::{
     phrase::CHAIN,
-    world::{Extension, TrellisWorld, names::known_names},
+    world::{Ending, Extension, TrellisWorld, names::known_names},
 };
 
 /// Values by name. They belong to one cluster.
@@ -23,9 +28,29 @@ pub(crate) struct ChainRecords {
     pub(crate) transactions: BTreeMap<String, NamedTransaction>,
     /// The starts in the background that no step has waited for. A channel closes without a message if its start fails.
     pub(crate) starts: Vec<(NodeName, oneshot::Receiver<()>)>,
+    /// The names of the transactions that steps have claimed to be absent or refused, with their chain.
+    absent: Option<(ChainSession, BTreeSet<String>)>,
 }
 
-impl Extension for ChainRecords {}
+#[async_trait]
+impl Extension for ChainRecords {
+    async fn finish(&mut self, ending: &Ending) {
+        // A step may replace a cluster whose nodes are all down.
+        let is_due = ending.steps_passed || ending.cluster.running().is_empty();
+        let Some((chain, names)) = self.absent.take().filter(|_| is_due) else {
+            return;
+        };
+        for name in names {
+            let named = &self.transactions[&name];
+            let sought = Sought::new(&chain, named.built.effect.id);
+            if let Err(error) = Box::pin(sought.confirm_tested(named.reception)).await {
+                let error =
+                    error.within(format!("too little evidence for the claim about {name:?}"));
+                return fail_in_background(ending.cluster.journal(), &error);
+            }
+        }
+    }
+}
 
 /// The records of a cluster before its first one.
 static NONE: LazyLock<ChainRecords> = LazyLock::new(ChainRecords::default);
@@ -38,6 +63,8 @@ pub(crate) struct NamedTransaction {
     pub(crate) wallet: Option<String>,
     /// The node to which it was submitted last, and its answer.
     pub(crate) answer: Option<(NodeName, Result<(), SourceError>)>,
+    /// The most that any node has made of it.
+    pub(crate) reception: Reception,
     /// The step that submitted it last, and the nodes that listed it in their mempools then.
     pub(crate) listed: (u64, BTreeSet<NodeName>),
     /// For a self-transfer: the owner, and its balance before.
@@ -110,10 +137,23 @@ pub(crate) fn record_transaction(
         built: built.clone(),
         wallet,
         answer: None,
+        reception: Reception::Unsent,
         listed: (0, BTreeSet::new()),
         debits: None,
     };
     known.insert(alias, named);
+    Ok(())
+}
+
+/// Notes a claim that would also hold for a wrong id, or for a driver that cannot sign.
+///
+/// The evidence against that is due at the end of the scenario, since a later step may give it.
+pub(crate) fn require_evidence(world: &mut TrellisWorld, alias: &str) -> StepResult {
+    named_transaction(world, alias)?;
+    let chain = world.chain()?.clone();
+    let absent = &mut chain_records(world)?.absent;
+    let (_, names) = absent.get_or_insert((chain, BTreeSet::new()));
+    names.insert(alias.to_owned());
     Ok(())
 }
 

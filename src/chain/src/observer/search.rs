@@ -26,7 +26,14 @@ const OLD_BLOCKS_MAX: usize = 20_000;
 
 /// The transactions that an observer searches for. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct TransactionSearch(Arc<Mutex<BTreeSet<TxId>>>);
+pub struct TransactionSearch(Arc<Mutex<Ids>>);
+
+#[derive(Debug, Default)]
+struct Ids {
+    wanted: BTreeSet<TxId>,
+    /// Those that a block or a mempool has had. They outlast a reorg and an eviction.
+    found: BTreeSet<TxId>,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
@@ -43,12 +50,17 @@ impl TransactionSearch {
 
     /// Searches for this transaction from the next cycle on.
     pub fn add(&self, transaction: TxId) {
-        self.wanted().insert(transaction);
+        self.ids().wanted.insert(transaction);
     }
 
     /// Whether the transaction was added.
     pub fn contains(&self, transaction: &TxId) -> bool {
-        self.wanted().contains(transaction)
+        self.ids().wanted.contains(transaction)
+    }
+
+    /// Whether a block or a mempool has had the transaction since it was added.
+    pub fn has_found(&self, transaction: &TxId) -> bool {
+        self.ids().found.contains(transaction)
     }
 
     /// Why `transaction` may be on the chain of `node` even if `view` does not show it there.
@@ -78,7 +90,7 @@ impl TransactionSearch {
     }
 
     pub(super) async fn advance(&self, sources: &[Source], state: &mut ChainState) {
-        let wanted = self.wanted().clone();
+        let wanted = self.ids().wanted.clone();
         if wanted.is_empty() {
             return;
         }
@@ -110,9 +122,13 @@ impl TransactionSearch {
                 .finals
                 .update_named(&wanted, node, &state.graph, &state.inclusions);
         }
+        let is_shown = |id: &TxId| {
+            state.inclusions.has_seen(id) || view.running().any(|node| node.has_pending(id))
+        };
+        self.ids().found.extend(wanted.into_iter().filter(is_shown));
     }
 
-    fn wanted(&self) -> MutexGuard<'_, BTreeSet<TxId>> {
+    fn ids(&self) -> MutexGuard<'_, Ids> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

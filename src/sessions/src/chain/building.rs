@@ -5,7 +5,10 @@ use std::{cmp::Reverse, slice, time::Duration};
 use futures::future::join_all;
 use trellis_chain::{ChainView, OutputId, Owner, TxId};
 
-use super::{BuiltTransaction, ChainSession, Payload, WalletView, describe_chain, driver::Absent};
+use super::{
+    BuiltTransaction, ChainSession, Payload, WalletView, describe_chain, driver::Absent,
+    resending::until_admitted,
+};
 use crate::{Needs, StepError, StepResult};
 
 /// The most coins that one transaction of a drain spends.
@@ -197,7 +200,7 @@ impl ChainSession {
             );
             let BuiltTransaction { signed, effect, .. } = signed.await?;
             built.push(effect.id);
-            submissions.push(async move { source.submit(&signed).await });
+            submissions.push(async move { until_admitted(|| source.submit(&signed)).await });
         }
         Ok(join_all(submissions).await.iter().flatten().count())
     }

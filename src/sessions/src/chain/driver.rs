@@ -17,7 +17,7 @@ pub use self::{
     program::{ProgramDriver, driver_lacks},
     wallets::DriverWallets,
 };
-pub(super) use self::{audit::SigningAudit, program::account_name};
+pub(super) use self::{absence::confirm_signing, audit::SigningAudit, program::account_name};
 use super::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs};
 use crate::StepResult;
 

@@ -6,8 +6,8 @@ use futures::future::join_all;
 use trellis_chain::{BlockId, ChainView, Inclusion, NodeView, TxId};
 use trellis_clock::Instant;
 
-use super::ChainSession;
-use crate::{Needs, StepResult};
+use super::{ChainSession, driver::confirm_signing};
+use crate::{Needs, StepError, StepResult};
 
 /// How long a claim of absence waits for old blocks to be read.
 const SEARCH_FOR: Duration = Duration::from_mins(1);
@@ -15,6 +15,19 @@ const SEARCH_FOR: Duration = Duration::from_mins(1);
 const INSPECTED_MAX: usize = 256;
 /// The number of these that are requested at a time.
 const CONCURRENT_MAX: usize = 8;
+
+/// What nodes have made of a transaction that steps submit, from the least to the most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reception {
+    /// No step has submitted it.
+    Unsent,
+    /// Each submission has failed before a node examined it.
+    Unanswered,
+    /// A node has examined and refused it.
+    Refused,
+    /// A node has accepted it, and may drop it later.
+    Accepted,
+}
 
 /// One transaction on the observed chain.
 #[derive(Clone, Copy)]
@@ -60,6 +73,28 @@ impl<'a> Sought<'a> {
         self.chain
             .wait_for(Needs::Nothing, goal, 2 * SEARCH_FOR, is_over)
             .await
+    }
+
+    /// Checks that its absence or its refusal says something about the nodes. This may submit a payment.
+    ///
+    /// # Errors
+    /// An id that no node has shown, a transaction that reached no node, or a chain driver that may be unable to sign.
+    pub async fn confirm_tested(self, reception: Reception) -> StepResult {
+        self.await_search().await?;
+        let search = self.chain.search();
+        if search.contains(&self.id) && !search.has_found(&self.id) {
+            return Err(StepError::inconclusive(format!(
+                "no node has shown {} in a block or a mempool, so that id may be wrong; \
+                 check the recorded value, and that a [chain] table has the entry `mempool`",
+                self.id
+            )));
+        }
+        if reception == Reception::Unanswered && !is_seen(&self.chain.now().await?, &self.id) {
+            return Err(StepError::inconclusive(
+                "no node has accepted or refused it; submit it to a node that responds",
+            ));
+        }
+        confirm_signing(self.chain, &self.id, reception).await
     }
 
     /// A sign that its id is not the one by which blocks list it. Such an id would be absent from every chain.

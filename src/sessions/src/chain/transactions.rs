@@ -6,7 +6,9 @@ use trellis_chain::{Inclusion, Owner, Submitted, TxId};
 use trellis_domain::NodeHandle;
 
 use super::{
-    AccountRef, BuiltTransaction, ChainSession, NamedWallet, WalletView, wallets::observed_nodes,
+    AccountRef, BuiltTransaction, ChainSession, NamedWallet, WalletView,
+    resending::{is_shed, until_admitted},
+    wallets::observed_nodes,
 };
 use crate::{StepError, StepResult};
 
@@ -34,18 +36,20 @@ pub struct SentTransaction {
 
 impl ChainSession {
     /// Submits a transaction of `wallet` through its home node, or another one of its group if that is down.
+    /// A node that limits the rate gets it again after its pause.
     ///
     /// # Errors
     /// A node that does not accept it.
     pub async fn submit(&self, wallet: &WalletView, built: &BuiltTransaction) -> StepResult {
         let node = self.gateway(wallet)?;
         let name = &wallet.wallet.name;
-        let Err(error) = self.source(&node)?.submit(&built.signed).await else {
+        let source = self.source(&node)?;
+        let Err(error) = until_admitted(|| source.submit(&built.signed)).await else {
             self.record_sent(name, built);
             return Ok(());
         };
         // Without an answer the node may have accepted it, and its coins would be spent twice.
-        if error.is_answer() {
+        if error.is_answer() || is_shed(&error) {
             self.give_up(&built.effect.id);
         }
         let context = format!("{} did not accept a transaction of {name}", node.name());
@@ -103,7 +107,10 @@ impl ChainSession {
         let lost: Vec<SentTransaction> = self.sent().into_iter().filter(is_lost).collect();
         for sent in lost {
             // The caller's wait reports a transaction that stays missing.
-            let _ = source.submit(&sent.signed).await;
+            let answer = until_admitted(|| source.submit(&sent.signed)).await;
+            if answer.is_err_and(|error| is_shed(&error)) {
+                break;
+            }
         }
         Ok(())
     }

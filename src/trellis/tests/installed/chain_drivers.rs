@@ -332,10 +332,9 @@ fn in_python_only_a_node_that_examined_a_forgery_has_refused_it() {
     for (verb, status, code, why) in [
         (submits, 400, 0, "bad signature"),
         (submits, 401, 1, "chain.submit"),
-        (submits, 429, 1, "chain.submit"),
         (submits, 502, 1, "chain.submit"),
         (tries, 401, 1, "chain.submit"),
-        (tries, 502, 0, "1 passed"),
+        (tries, 502, 1, "no node has accepted or refused it"),
     ] {
         let trellis = tiny(&[("respond(400", &format!("respond({status}"))]);
         let steps = format!(
@@ -343,6 +342,54 @@ fn in_python_only_a_node_that_examined_a_forgery_has_refused_it() {
             Then transaction \"forged\" is not included in 2 seconds"
         );
         assert_steps(&trellis, &steps, code, &[why]);
+    }
+}
+
+#[test]
+fn in_python_a_forgery_tests_a_node_only_if_its_driver_can_sign() {
+    if !has_python() {
+        return;
+    }
+    let signs_badly = ("signers = [", "signers = ['x'] + [");
+    let drops = ("400, \"bad signature\"", "200, digest(body)");
+    let absent = FORGES.replace(
+        "is rejected during preverification",
+        "is not included in 1 second",
+    );
+    let unproven = "has not shown that it can sign";
+    for steps in [FORGES, &absent] {
+        assert_steps(&tiny(&[]), &format!("{WALLETS}\n{steps}"), 0, &["1 passed"]);
+        assert_fails(&tiny(&[signs_badly]), steps, "kind: inconclusive", unproven);
+    }
+    assert_steps(
+        &tiny(&[drops]),
+        &format!("{WALLETS}\n{absent}"),
+        0,
+        &["1 passed"],
+    );
+    assert_fails(
+        &tiny(&[drops, signs_badly]),
+        &absent,
+        "kind: inconclusive",
+        unproven,
+    );
+}
+
+#[test]
+fn in_python_a_limit_on_submissions_changes_no_verdict() {
+    if !has_python() {
+        return;
+    }
+    for status in [429, 503] {
+        let response = format!("send_response({status})");
+        let trellis = tiny(&[
+            ("not SHEDS_LOAD", "self.command == 'GET'"),
+            ("send_response(500)", &response),
+            ("Work queue depth exceeded", "busy"),
+        ]);
+        for steps in [PAYS, FORGES] {
+            assert_steps(&trellis, &format!("{WALLETS}\n{steps}"), 0, &["1 passed"]);
+        }
     }
 }
 

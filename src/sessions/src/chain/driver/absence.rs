@@ -1,11 +1,15 @@
-//! Decides whether missing payments count against the nodes.
+//! Decides whether missing payments count against the nodes, and missing forgeries for them.
 //!
 //! A correct node may accept a badly signed transaction and drop it later. Only a block shows that a program can sign.
 
-use trellis_chain::{Owner, TxId};
+use trellis_chain::{ChainView, Owner, TxId};
 use trellis_domain::VerdictKind;
 
-use crate::{StepError, chain::ChainSession, error::fail_in_background};
+use crate::{
+    Needs, StepError, StepResult,
+    chain::{ChainSession, search::Reception},
+    error::fail_in_background,
+};
 
 /// The transactions on whose absence a failure rests.
 #[derive(Clone, Copy)]
@@ -52,4 +56,63 @@ impl Absent<'_> {
              look for the reason in the log of the node, or wait for one payment to be included earlier in the scenario\n{error}"
         ))
     }
+}
+
+/// Checks that the program that has made the transaction `id`, if any, can make one that nodes take.
+///
+/// # Errors
+/// A payment that a node refuses, or that gets into no block.
+pub(in crate::chain) async fn confirm_signing(
+    chain: &ChainSession,
+    id: &TxId,
+    reception: Reception,
+) -> StepResult {
+    let audit = chain.state().audit.clone();
+    let Some(audit) = audit.filter(|it| it.has_made(id) && !it.is_proven()) else {
+        return Ok(());
+    };
+    let proof = async {
+        // The bytes of a transaction that a node has built are not known.
+        if chain.sent().iter().all(|it| it.signed.is_empty()) {
+            pay_to_itself(chain).await?;
+        }
+        // Nodes that did not take `id`, but took a payment, have told the two apart.
+        if reception != Reception::Accepted {
+            return Ok(());
+        }
+        let mut checked = Ok(());
+        let is_over = |view: &ChainView| {
+            checked = audit.check_blocks(view);
+            checked.is_err() || audit.is_proven()
+        };
+        let goal = "a payment of the chain driver to be in a block";
+        chain
+            .wait_for(Needs::AnyNode, goal, chain.included_within(), is_over)
+            .await?;
+        checked
+    };
+    proof.await.map_err(|error: StepError| {
+        let error = error.within("the chain driver has not shown that it can sign a valid payment");
+        match error.kind() {
+            Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
+            _ => error,
+        }
+    })
+}
+
+/// Submits a payment in which the first wallet with coins pays only the fee.
+async fn pay_to_itself(chain: &ChainSession) -> StepResult {
+    let view = chain.now().await?;
+    // The owner of a funding wallet may be known only to its node, which may be down.
+    for is_named in [true, false] {
+        for wallet in chain.wallets(is_named, !is_named).await? {
+            let held = wallet.read(&view, &chain.spent());
+            if held.is_ok_and(|it| it.available_balance() > 0) {
+                return chain.pay(&wallet, &[], chain.included_within()).await;
+            }
+        }
+    }
+    Err(StepError::inconclusive(
+        "no wallet has a coin for one on a running node; wait for a payment to be included earlier in the scenario",
+    ))
 }

@@ -70,6 +70,16 @@ impl SigningAudit {
         Ok(())
     }
 
+    /// Whether the program has given a transaction this `id`.
+    pub(super) fn has_made(&self, id: &TxId) -> bool {
+        self.known().asked.contains_key(id)
+    }
+
+    /// Whether a block has shown a payment of the program.
+    pub(super) fn is_proven(&self) -> bool {
+        self.known().is_proven
+    }
+
     /// Whether invalid signatures could explain all that is `absent`.
     pub(super) fn may_explain(&self, absent: Absent<'_>) -> bool {
         let known = self.known();

@@ -2,7 +2,7 @@
 
 use trellis_chain::{ChainSource as _, ChainView, Owner, Submitted};
 use trellis_sessions::{
-    __private::{Absent, ChainDriver, Input, Unsigned},
+    __private::{Absent, ChainDriver, Input, Unsigned, until_admitted},
     StepError, StepResult,
     chain::ChainSession,
 };
@@ -46,7 +46,8 @@ impl LogosWallets {
             let built = driver.sign(signer, transfer).await?;
             // The nodes may not be connected yet, or at all.
             for node in nodes.iter().filter(|it| it.is_managed()) {
-                chain.source(node)?.submit(&built.signed).await?;
+                let source = chain.source(node)?;
+                until_admitted(|| source.submit(&built.signed)).await?;
             }
             ids.push(built.effect.id);
             chain.update_spent(Submitted::complete_genesis);

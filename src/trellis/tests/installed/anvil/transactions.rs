@@ -42,6 +42,29 @@ fn a_transaction_that_a_command_sent_is_pending_then_included_and_then_final() {
 }
 
 #[test]
+fn only_the_mempool_shows_that_a_transaction_without_a_block_exists() {
+    if !has_anvil() {
+        return;
+    }
+    let steps = format!(
+        r#"{STARTED}
+        And I send rpc evm_setAutomine [false] to NODE_1
+        And I send rpc eth_sendTransaction {PAYMENT} to NODE_1
+        And I record / of the answer as transaction "paid"
+        Then transaction "paid" is not included in 1 second"#
+    );
+    let trellis = trellis();
+    assert_steps(&trellis, &steps, 1, &["`mempool`", "kind: inconclusive"]);
+    trellis.ok(&["init", "ethereum"]);
+    let file = fs::read_to_string(trellis.path("apps/ethereum.toml")).unwrap();
+    trellis.write(
+        "apps/ethereum.toml",
+        &file.replace("# mempool =", "mempool ="),
+    );
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn the_example_of_the_manual_passes() {
     if !has_anvil() {
         return;

@@ -5,6 +5,8 @@ use super::*;
 /// The hashes of the transaction with the bytes `ff 00`.
 const SHA256: &str = "ea5dbf9596d187e9500f23e9a680109475341cf4e81f7e043f7d97152c10772f";
 const BLAKE2B: &str = "ea5db7f864698e80deb2072a40d397fb619eec16c5525f253e38d89594f3ebe2";
+/// The only transaction in the mempool.
+const PENDING: &str = "cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd";
 const INCLUDED: &str = "is included on NODE_1 in 3 seconds";
 const ABSENT: &str = "is not included in 1 second";
 const FINAL: &str = "is finalized on NODE_1 in 60 seconds";
@@ -29,7 +31,7 @@ fn node(top: u64) -> String {
             .as_str()
             .or(path.rsplit(['/', '=']).next());
         let Some(height) = id.and_then(|it| chain.height(it)) else {
-            return json!({"id": chain.id(top)});
+            return json!({"id": chain.id(top), "pending": [PENDING]});
         };
         let listed = |it: &'static str| Vec::from_iter((height == 2).then_some(it));
         let block = json!({"data": {"txs": listed("/wA=")}, "extrinsics": listed("0xff00")});
@@ -67,14 +69,20 @@ fn a_transaction_from_before_the_observation_is_found_in_any_case_and_with_a_pre
 }
 
 #[test]
-fn a_transaction_that_no_block_has_is_absent() {
+fn a_transaction_that_no_block_has_is_absent_only_if_a_node_knows_it() {
     let file = table(", transactions: .hashes");
-    let id = "cd".repeat(32);
-    assert_claim(&file, 140, &id, ABSENT, 0, &[]);
+    let with_mempool = format!("{file}\nmempool = 'GET /head | .pending'");
+    assert_claim(&with_mempool, 140, PENDING, ABSENT, 0, &[]);
+    let mistyped = PENDING.replacen('c', "e", 1);
+    let not_pending = "is not pending in mempool of all nodes in 5 seconds";
+    let unknown = ["that id may be wrong", "kind: inconclusive"];
+    assert_claim(&with_mempool, 3, &mistyped, ABSENT, 1, &unknown);
+    assert_claim(&with_mempool, 3, &mistyped, not_pending, 1, &unknown);
+    assert_claim(&file, 3, PENDING, ABSENT, 1, &unknown);
     assert_claim(
         &file,
         3,
-        &id,
+        PENDING,
         INCLUDED,
         1,
         &["in no block", "kind: violation"],

@@ -15,7 +15,7 @@ use super::{build_on, builds, recalls, record, submit_to, submits_invalid};
 use crate::{
     phrase::{Companion, Effect, NodeRef, Position, Recorded, Topic, Within, declare},
     phrases::chain::{
-        records::{named_transaction, recorded_transaction},
+        records::{named_transaction, recorded_transaction, require_evidence},
         wallets::wallet,
     },
     world::{TrellisWorld, Verdict},
@@ -215,6 +215,7 @@ async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) 
 fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
     let problem = match recorded_transaction(world, &alias)?.answer {
         Some((node, Err(error))) if is_refusal(&error) => {
+            require_evidence(world, &alias)?;
             return world.passed(Evidence::new([node], 1, Duration::ZERO)?);
         }
         Some((node, Err(error))) => {
@@ -227,7 +228,7 @@ fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
 }
 
 /// Whether the node has examined the transaction, and refused it.
-fn is_refusal(error: &SourceError) -> bool {
+pub(super) fn is_refusal(error: &SourceError) -> bool {
     !is_misdirected(error)
         && matches!(error.kind, SourceErrorKind::Node { code, .. } if !matches!(code, 408 | 429 | 502..=504))
 }

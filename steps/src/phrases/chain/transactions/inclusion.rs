@@ -17,7 +17,7 @@ use crate::{
     phrases::{
         chain::{
             chain_for_invariant,
-            records::{chain_records, recorded_transaction},
+            records::{chain_records, recorded_transaction, require_evidence},
         },
         values::{invariants::INVARIANT, reads_value, required_value},
     },
@@ -186,7 +186,7 @@ async fn finalized(
 
 /// Asserts for this long that no running node has the transaction in a block of its chain.
 /// As with any [invariant](../explanation/evidence.md#invariants), a node may be silent for 10 seconds, or for the time that `nodes may be silent for` allows.
-/// If Trellis could not read some blocks, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
+/// If Trellis could not read some blocks, or no node ever knew the transaction, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
 ///
 /// ```gherkin
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
@@ -195,6 +195,7 @@ async fn finalized(
 #[then(expr = "transaction {string} is not included in {duration}")]
 async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
+    require_evidence(world, &alias)?;
     let what = format!("{alias:?} staying out of all chains");
     let breach = |view: &ChainView| included_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;
@@ -207,7 +208,7 @@ async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -
 
 /// Asserts that no running node has the transaction on its chain while the best chain grows by this many blocks.
 /// The blocks must arrive within the timeout.
-/// If Trellis could not read some blocks, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
+/// If Trellis could not read some blocks, or no node ever knew the transaction, the result is [inconclusive](../how-to/chains.md#claim-that-a-transaction-is-absent).
 ///
 /// ```gherkin
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
@@ -221,6 +222,7 @@ async fn not_included_for(
     within: Within,
 ) -> Verdict {
     let id = world.transaction_id(&alias)?;
+    require_evidence(world, &alias)?;
     let what = format!("{alias:?} staying out of all chains");
     let breach = |view: &ChainView| included_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;
@@ -281,6 +283,7 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
 #[then(expr = "transaction {string} is not pending in mempool of all nodes in {duration}")]
 async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
+    require_evidence(world, &alias)?;
     let goal = format!("{alias:?} to be in no mempool");
     let is_gone = |view: &ChainView| all_mempools_known(view) && !pending_anywhere(view, &id);
     let chain = world.chain()?;
@@ -308,6 +311,7 @@ async fn remains_not_pending(
     within: Within,
 ) -> Verdict {
     let id = world.transaction_id(&alias)?;
+    require_evidence(world, &alias)?;
     let what = format!("{alias:?} staying out of all mempools");
     let breach = |view: &ChainView| pending_anywhere(view, &id);
     let chain = chain_for_invariant(world)?;

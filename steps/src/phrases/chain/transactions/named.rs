@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use trellis_chain::SourceError;
 use trellis_domain::NodeName;
 use trellis_sessions::{
+    __private::{Reception, until_admitted},
     StepResult,
     chain::{BuiltTransaction, WalletView},
 };
 
+use super::fees::is_refusal;
 pub(super) use crate::world::records::record_transaction as record;
 use crate::world::{TrellisWorld, records::named_transaction};
 
@@ -21,7 +23,9 @@ pub(super) async fn submit_to(
     let signed = world.built_transaction(alias)?.signed;
     let chain = world.chain()?;
     let source = chain.source(&chain.cluster().node(node)?)?;
-    let answer = world.interruptible(source.submit(&signed)).await?;
+    let answer = world
+        .interruptible(until_admitted(|| source.submit(&signed)))
+        .await?;
     keep_answer(world, node, alias, answer.clone()).await?;
     Ok(answer)
 }
@@ -47,6 +51,11 @@ async fn keep_answer(
     if pending.is_some_and(|ids| ids.contains(&named.built.effect.id)) {
         named.listed.1.insert(node.clone());
     }
+    named.reception = named.reception.max(match &answer {
+        Ok(()) => Reception::Accepted,
+        Err(error) if is_refusal(error) => Reception::Refused,
+        Err(_) => Reception::Unanswered,
+    });
     named.answer = Some((node.clone(), answer));
     Ok(())
 }
