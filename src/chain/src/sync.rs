@@ -6,6 +6,7 @@
 mod compare;
 mod facts;
 mod first_head;
+mod growth;
 mod heads;
 mod judge;
 mod local;

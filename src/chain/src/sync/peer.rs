@@ -9,6 +9,7 @@ use super::{
     SyncCheck,
     compare::{Chain, ForkSearch, Relation, is_contradiction},
     facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
+    growth::Growth,
     heads::{Heads, Move},
     local::{IdentityRequest, Local},
     pursuit::Pursuit,
@@ -38,6 +39,7 @@ pub(super) struct Peer<'a> {
     index: usize,
     identity: IdentityRequest,
     heads: Heads,
+    growth: Growth,
     /// The last tip whose header was checked.
     checked: Option<BlockPosition>,
     pairs: Vec<Pair>,
@@ -74,6 +76,7 @@ impl<'a> Peer<'a> {
             index,
             identity: IdentityRequest::default(),
             heads: Heads::default(),
+            growth: Growth::default(),
             checked: None,
             pairs: locals.iter().map(|_| Pair::default()).collect(),
         }
@@ -120,8 +123,18 @@ impl<'a> Peer<'a> {
         let locals = join_all(locals).await;
         let locals = locals.into_iter().enumerate();
         let locals: Vec<_> = locals.filter_map(|(at, it)| Some((at, it?))).collect();
+        let interval = self.write(|peer| peer.freshness.interval);
+        let was_downloading = self.write(|peer| self.check.is_downloading(peer));
+        let may_be_old = moved != Move::Lower
+            && self
+                .growth
+                .may_be_old(peer.tip.height, interval, was_downloading);
         // This comes first, because it can withdraw a confirmation, and later requests can fail.
         for (index, local) in &locals {
+            let pair = &mut self.pairs[*index];
+            if pair.streak == 0 || may_be_old {
+                pair.met_at = peer.tip.height.max(local.tip.height);
+            }
             self.count(*index, local, &peer, moved).await;
         }
         let row = 1..self.heads.in_a_row();
@@ -194,11 +207,7 @@ impl<'a> Peer<'a> {
         let is_near =
             moved == Move::Lower && lead(peer, local) < 0 || self.is_near(index, local, peer);
         let is_against = !is_near || is_shared == Some(false);
-        let was_downloading = self.write(|peer| self.check.is_downloading(peer));
         let pair = &mut self.pairs[index];
-        if pair.streak == 0 || was_downloading {
-            pair.met_at = peer.tip.height.max(local.tip.height);
-        }
         // One of its nodes is on the branch of the local one, and another is not.
         let search = pair
             .search

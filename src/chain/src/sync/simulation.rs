@@ -20,6 +20,10 @@ use crate::ChainSource;
 
 /// The default number of worlds.
 const WORLDS: u64 = 500;
+/// Worlds of longer runs that once got no verdict.
+const RARE_WORLDS: [u64; 8] = [
+    16_134, 17_554, 23_435, 43_684, 46_745, 53_025, 68_377, 77_648,
+];
 /// The time in which the true verdict must arrive.
 const WITHIN: Duration = Duration::from_mins(2);
 /// How long a check goes on after the true verdict, in which it could give a false one.
@@ -118,6 +122,15 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
             100 * misled <= MISLED_PERCENT_MAX * worlds,
             "{undecidable:?}"
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rare_worlds_get_their_verdicts() {
+    for seed in RARE_WORLDS {
+        if let Err(failure) = simulate(seed).await {
+            panic!("{failure}");
+        }
     }
 }
 
@@ -298,6 +311,8 @@ async fn peers_that_catch_up_do_not_make_a_halted_chain_look_live() {
         (Backend::HEALTHY, late(1, 20, false)),
         (late(500, 30, false), late(500, 20, false)),
         (late(500, 20, false), late(500, 20, true)),
+        (late(500, 20, false), late(500, 20, false)),
+        (late(2, 20, false), late(2, 20, true)),
     ] {
         for is_halted in [true, false] {
             let node = near_nodes(Network {
@@ -315,5 +330,34 @@ async fn peers_that_catch_up_do_not_make_a_halted_chain_look_live() {
                 "{own:?}, {theirs:?}: {verdict}"
             );
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too() {
+    let network = Network {
+        is_halted: true,
+        has_times: true,
+        ..Network::plain(Duration::from_secs(12))
+    };
+    let forked = Backend {
+        fork: Some((900, 2)),
+        ..Backend::HEALTHY
+    };
+    let access = Access {
+        hides_times: true,
+        ..Access::default()
+    };
+    // A head is old after 20 intervals.
+    for (within_s, is_forked) in [(230, false), (250, true)] {
+        let [local, ally] = [0, 1].map(|id| SimulatedNode::new(id, network, vec![forked], access));
+        let [one, other] = [2, 3].map(|id| near_nodes(network)(id, vec![Backend::HEALTHY]));
+        let within = Duration::from_secs(within_s);
+        let mut check = SyncCheck::new(vec![local], vec![ally, one, other], within);
+        check.stall_after = None;
+
+        let verdict = check.run(|_| {}).await.progress.verdict;
+
+        assert_eq!(verdict.verdict == Verdict::Forked, is_forked, "{verdict}");
     }
 }

@@ -10,7 +10,7 @@ use super::{
     facts::{Facts, PeerFacts, VALID_FOR},
     voters::{Voter, are_apart, are_on_two_networks},
 };
-use crate::agreement::majority_of;
+use crate::{Freshness, agreement::majority_of};
 
 /// Why a peer cannot know where the chain is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) enum Standing {
     Unidentified,
     OtherNetwork,
     Forked,
-    /// The same for a peer that may be stale, while a current one confirms the node or most are not on its side. Either branch may be the dead one.
+    /// The same for a peer that may be stale, while one that may be current confirms the node or most are not on its side. Either branch may be the dead one.
     LeftBehind,
     /// It has so many blocks more, and is not known to be on another branch.
     Higher(u64),
@@ -111,10 +111,14 @@ impl SyncCheck {
             && voters
                 .iter()
                 .any(|it| matches!(alone(it), Standing::Stale(_)));
+        let is_left_behind = |voter: &Voter<'_>| {
+            self.staleness(voter, voters).is_some()
+                && confirming
+                    .iter()
+                    .any(|it| self.may_be_current(it.facts, voter.facts))
+        };
         let among_all = |it: &Voter<'_>| match alone(it) {
-            Standing::Forked if self.staleness(it, voters).is_some() && !confirming.is_empty() => {
-                Standing::LeftBehind
-            }
+            Standing::Forked if is_left_behind(it) => Standing::LeftBehind,
             Standing::Forked if is_fork_doubtful => Standing::LeftBehind,
             Standing::Confirms(_) if !is_live && self.is_steady(it.facts) => Standing::Undated,
             standing => standing,
@@ -197,6 +201,15 @@ impl SyncCheck {
         self.old_age(peer)
             .filter(|_| self.is_steady(peer))
             .map(Stale::Old)
+    }
+
+    /// A head without a time is at least as old as the check has seen it unchanged. `other` knows the pace of the chain.
+    fn may_be_current(&self, peer: &PeerFacts, other: &PeerFacts) -> bool {
+        let watched = Freshness {
+            age: Some(peer.node.unchanged_for()),
+            ..other.freshness
+        };
+        self.is_current(peer) || !self.is_steady(peer) || watched.old_age(self.recent()).is_none()
     }
 
     fn may_have_halted(&self, voter: &Voter<'_>) -> bool {

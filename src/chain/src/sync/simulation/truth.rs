@@ -152,6 +152,25 @@ impl World {
             && is_far_ahead(at)
     }
 
+    /// Whether the answers are also those of a live chain between two blocks, which has left most peers on a dead branch.
+    ///
+    /// The peers of the halted chain show old heads, while the branch of the node has a peer and no known age.
+    /// Only 20 intervals without a block tell the two apart, and a check with `stall_after` then reports the stall.
+    fn may_outlive_the_peers(&self) -> bool {
+        let own = self.local.best(Duration::ZERO);
+        let is_undated_ally = |peer: &Arc<SimulatedNode>| {
+            let theirs = peer.best(Duration::ZERO);
+            theirs.is_with(&own)
+                && theirs.height.abs_diff(own.height) <= self.lag_max.max(1)
+                && !peer.gives_times()
+                && (!self.local.gives_times() || theirs.height != own.height)
+        };
+        self.network.is_halted
+            && self.peers.iter().any(|it| it.gives_times())
+            && self.peers.iter().any(is_undated_ally)
+            && (self.may_stall || 20 * self.network.block_time > super::WITHIN)
+    }
+
     /// The verdict that must arrive; `None` without a healthy majority, and if the truth changes or cannot be proven.
     pub(super) fn expected(&self) -> Option<Outcome> {
         let (local, end) = (self.local.backends[0], super::WITHIN);
@@ -201,7 +220,10 @@ impl World {
                 majority(&|it| !it.access.hides_identity),
             )
         } else if !was_with && !is_with {
-            (Outcome::Forked, majority(&is_kept))
+            (
+                Outcome::Forked,
+                majority(&is_kept) && !self.may_outlive_the_peers(),
+            )
         } else if was_with != is_with
             || is_private(&local)
             || local.at(&self.network, end).height == 0

@@ -11,7 +11,7 @@ pub(super) struct World {
     pub(super) network: Network,
     pub(super) lag_max: u64,
     /// Whether the check has the default `stall_after`, instead of none.
-    may_stall: bool,
+    pub(super) may_stall: bool,
     pub(super) local: Arc<SimulatedNode>,
     pub(super) peers: Vec<Arc<SimulatedNode>>,
 }

@@ -106,6 +106,30 @@ fn a_head_that_is_dated_tomorrow_does_not_show_that_the_chain_is_live() {
 }
 
 #[test]
+fn heads_that_grow_far_faster_than_the_stated_pace_are_a_download() {
+    let began = Instant::now();
+    let node = || {
+        serve(move |path, _| {
+            let chain = Chain::up_to(1 + u64::try_from(began.elapsed().as_millis()).unwrap());
+            let height = match path.rsplit_once('/') {
+                Some(("/at", height)) => height.parse().ok(),
+                Some(("/block", id)) => chain.height(id),
+                _ => Some(chain.top),
+            };
+            json!(height.map(|height: u64| {
+                let parent = height.checked_sub(1).map(|it| chain.id(it));
+                json!({"id": chain.id(height), "parent": parent, "height": height})
+            }))
+        })
+    };
+    for (pace, within, code) in [("1m", "5s", 3), ("1ms", "60s", 0)] {
+        let trellis = with_file(&format!("{TABLE}\nblock_time = '{pace}'"));
+        let options = format!("--app mine --every-ms 100 --within {within}");
+        check(&trellis, &options, &node(), &[node()]).assert(code, &[]);
+    }
+}
+
+#[test]
 fn the_current_slot_alone_tells_a_halted_logos_network() {
     for (age_s, options, part) in [
         (DAY_S, "--wire logos", STALLED),

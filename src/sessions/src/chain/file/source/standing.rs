@@ -80,6 +80,7 @@ impl FileSource {
         let timed = self.last_with_time(tip).await?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut freshness = Freshness::default();
+        freshness.interval = self.chain.table.block_time();
         if let Some(made) = timed.as_ref().and_then(|(block, _)| block.time) {
             date_tip(&mut freshness, made, now, recent);
         }
@@ -111,7 +112,7 @@ impl FileSource {
                     .await?
                     .flatten(),
             };
-            freshness.interval = measured.or(self.chain.table.block_time());
+            freshness.interval = measured.or(freshness.interval);
             if above > 0 {
                 let since = freshness.interval.map(|it| it.saturating_mul(above));
                 freshness.age = freshness
