@@ -2,6 +2,7 @@
 //!
 //! Messages quote a secret in many ways, one inside another. Instead of predicting those, [`masked`] removes the escapes of a text layer by layer, and searches each layer.
 
+pub(crate) mod received;
 mod unquote;
 
 use std::{
@@ -16,6 +17,7 @@ use std::{
 
 use serde_json::Value;
 
+use received::{ends_in_label, is_in_word};
 use unquote::{Rewritten, unescaped, without_quotes};
 
 const STARS: &str = "***";
@@ -31,6 +33,8 @@ const UNMARKED_CUT_BYTES_MIN: usize = 16;
 const ESCAPE_BYTES_MAX: usize = 10;
 
 static SECRETS: RwLock<Secrets> = RwLock::new(Secrets::new());
+/// The values of cookies and recorded headers.
+static RECEIVED: RwLock<Secrets> = RwLock::new(Secrets::new());
 /// Spares a process without secrets the lock and the search.
 static HAS_SECRETS: AtomicBool = AtomicBool::new(false);
 
@@ -48,8 +52,10 @@ pub fn masked(text: &str) -> Cow<'_, str> {
     if !HAS_SECRETS.load(Ordering::Acquire) {
         return text.into();
     }
-    let secrets = SECRETS.read().unwrap_or_else(PoisonError::into_inner);
-    secrets.masked(text)
+    starred(
+        text,
+        [found_by(&SECRETS, text), found_by(&RECEIVED, text)].concat(),
+    )
 }
 
 /// The same as [`masked`], in place.
@@ -70,7 +76,14 @@ pub fn mask_json(value: &mut Value) {
 }
 
 /// The forms of secrets, by their first byte.
-struct Secrets([Vec<String>; 256]);
+struct Secrets([Vec<Form>; 256]);
+
+#[derive(PartialEq)]
+struct Form {
+    text: String,
+    /// If set, the text is secret only as a whole word after this label.
+    label: Option<String>,
+}
 
 impl Secrets {
     const fn new() -> Self {
@@ -78,7 +91,7 @@ impl Secrets {
     }
 
     fn add(&mut self, secret: &str) {
-        self.insert(secret);
+        self.insert(secret, None);
         // Messages indent the lines of a text, and show single lines of logs.
         let lines = secret.lines().map(str::trim);
         let lines = lines.filter(|line| line.len() >= LINE_BYTES_MIN);
@@ -89,39 +102,23 @@ impl Secrets {
                 let bare = without_quotes(&layer).map(|bare| bare.text);
                 for form in iter::once(layer).chain(bare) {
                     if form.len() >= PART_BYTES_MIN {
-                        self.insert(&form);
+                        self.insert(&form, None);
                     }
                 }
             }
         }
     }
 
-    fn insert(&mut self, form: &str) {
-        let Some(first) = form.bytes().next() else {
+    fn insert(&mut self, text: &str, label: Option<String>) {
+        let Some(first) = text.bytes().next() else {
             return;
         };
         let forms = &mut self.0[usize::from(first)];
-        if !forms.iter().any(|known| known == form) {
-            forms.push(form.to_owned());
+        let text = text.to_owned();
+        let form = Form { text, label };
+        if !forms.contains(&form) {
+            forms.push(form);
         }
-    }
-
-    fn masked<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let mut found = self.find(text, LAYERS_MAX);
-        if found.is_empty() {
-            return text.into();
-        }
-        found.sort_by_key(|range| range.start);
-        let (mut shown, mut done) = (String::new(), 0);
-        for range in found {
-            if range.start >= done {
-                shown.push_str(&text[done..range.start]);
-                shown.push_str(STARS);
-            }
-            done = done.max(range.end);
-        }
-        shown.push_str(&text[done..]);
-        shown.into()
     }
 
     /// The secrets in `text` and in the `layers` below it.
@@ -145,7 +142,7 @@ impl Secrets {
         let mut found: Vec<Range<usize>> = Vec::new();
         for (start, first) in text.bytes().enumerate() {
             for form in &self.0[usize::from(first)] {
-                let Some(length) = matched(form, &text[start..]) else {
+                let Some(length) = form.length_at(text, start) else {
                     continue;
                 };
                 match found.last_mut() {
@@ -156,6 +153,44 @@ impl Secrets {
         }
         found
     }
+}
+
+impl Form {
+    fn length_at(&self, text: &str, start: usize) -> Option<usize> {
+        let (before, rest) = text.split_at(start);
+        let Some(label) = &self.label else {
+            return matched(&self.text, rest);
+        };
+        let after = rest.strip_prefix(&self.text)?;
+        let is_secret = !after.starts_with(is_in_word) && ends_in_label(before, label);
+        is_secret.then_some(self.text.len())
+    }
+}
+
+fn found_by(secrets: &RwLock<Secrets>, text: &str) -> Vec<Range<usize>> {
+    let secrets = secrets.read().unwrap_or_else(PoisonError::into_inner);
+    if secrets.0.iter().all(Vec::is_empty) {
+        return Vec::new();
+    }
+    secrets.find(text, LAYERS_MAX)
+}
+
+/// `text` with stars for the ranges, which may overlap.
+fn starred(text: &str, mut found: Vec<Range<usize>>) -> Cow<'_, str> {
+    if found.is_empty() {
+        return text.into();
+    }
+    found.sort_by_key(|range| range.start);
+    let (mut shown, mut done) = (String::new(), 0);
+    for range in found {
+        if range.start >= done {
+            shown.push_str(&text[done..range.start]);
+            shown.push_str(STARS);
+        }
+        done = done.max(range.end);
+    }
+    shown.push_str(&text[done..]);
+    shown.into()
 }
 
 /// The length of `form` at the beginning of `text`, or of the part of it that a cut has left.

@@ -7,7 +7,7 @@ fn shown(secrets: &[&str], text: &str) -> String {
     for secret in secrets {
         known.add(secret);
     }
-    known.masked(text).into_owned()
+    starred(text, known.find(text, LAYERS_MAX)).into_owned()
 }
 
 const QUOTINGS: [fn(&str) -> String; 9] = [
@@ -99,4 +99,33 @@ fn json_keeps_its_keys_and_numbers() {
     let mut value = serde_json::json!({"4711": [4711, "pin 4711"]});
     mask_json(&mut value);
     assert_eq!(value.to_string(), r#"{"4711":[4711,"pin ***"]}"#);
+}
+
+#[test]
+fn a_short_cookie_is_masked_only_after_its_name() {
+    received::conceal_named("lang", "en");
+    for (text, expected) in [
+        ("Cookie: a=b; lang=en", "Cookie: a=b; lang=***"),
+        (
+            "Set-Cookie: lang=en; Path=/",
+            "Set-Cookie: lang=***; Path=/",
+        ),
+        (r#"{"lang": "en"}"#, r#"{"lang": "***"}"#),
+        (r#""a\nLang: \"en\"""#, r#""a\nLang: \"***\"""#),
+        ("/?next=%3Flang%3Den", "/?next=%3Flang%3D***"),
+    ] {
+        assert_eq!(masked(text), expected);
+    }
+    let other = "then en, /en/ü, slang=en, lang=end";
+    assert_eq!(masked(other), other);
+}
+
+#[test]
+fn a_cookie_changes_a_source_file_only_in_a_line_about_cookies() {
+    received::conceal_named("user", "customer");
+    assert_eq!(masked("hello, customer"), "hello, ***");
+    assert_eq!(
+        received::masked_source("POST /?user=customer\nSet-Cookie: user=customer"),
+        "POST /?user=customer\nSet-Cookie: user=***"
+    );
 }

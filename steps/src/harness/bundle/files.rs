@@ -8,6 +8,7 @@ use std::{
     sync::LazyLock,
 };
 
+use readable::__private::masked_source;
 use regex::Regex;
 
 const FILES_MAX: usize = 200;
@@ -123,7 +124,7 @@ fn read(
             metadata.mode() & 0o100 != 0 || is_source(path, &bytes) && !name.ends_with("ml");
         // Only a text can be masked.
         let shows_one = str::from_utf8(&bytes).map_or_else(
-            |_| readable::masked(&text) != text,
+            |_| masked_source(&text) != text,
             |it| it.contains("PRIVATE KEY-----"),
         );
         shows_one
@@ -145,7 +146,7 @@ fn write(original: &Path, bytes: &[u8], copy: &Path) -> io::Result<()> {
     }
     fs::create_dir_all(copy.with_file_name(""))?;
     match str::from_utf8(bytes) {
-        Ok(text) => fs::write(copy, &*readable::masked(text))?,
+        Ok(text) => fs::write(copy, &*masked_source(text))?,
         Err(_) => fs::write(copy, bytes)?,
     }
     fs::set_permissions(copy, original.metadata()?.permissions())

@@ -1,0 +1,102 @@
+//! The values of cookies and recorded headers. They may be as common as `en` or `1`, so they are masked by where they stand.
+
+use std::{
+    borrow::Cow,
+    sync::{PoisonError, atomic::Ordering},
+};
+
+use super::{HAS_SECRETS, RECEIVED, SECRETS, found_by, starred};
+
+/// A value of this length seldom occurs by chance, so it needs no label to be recognised.
+const DISTINCT_BYTES_MIN: usize = 6;
+/// How far before a value its label can begin.
+const LABEL_BYTES_MAX: usize = 64;
+
+/// Masks `value` in all later output where it follows the last word and the punctuation of `before`, such as `lang=`.
+///
+/// A [distinct](is_distinct) value is masked everywhere.
+pub fn conceal_after(before: &str, value: &str) {
+    let mut received = RECEIVED.write().unwrap_or_else(PoisonError::into_inner);
+    let label = label_of(before);
+    if is_distinct(value) {
+        received.add(value);
+    } else if !label.is_empty() {
+        received.insert(value, Some(label));
+    }
+    HAS_SECRETS.store(true, Ordering::Release);
+}
+
+/// Masks the value of a cookie or a header after its name, as in `name=value`, `Name: value` and JSON.
+pub fn conceal_named(name: &str, value: &str) {
+    for separator in ['=', ':'] {
+        conceal_after(&format!("{name}{separator}"), value);
+    }
+}
+
+/// Whether `value` is that of a known cookie or a recorded header.
+pub fn is_received(value: &str) -> bool {
+    let received = RECEIVED.read().unwrap_or_else(PoisonError::into_inner);
+    let first = value.bytes().next();
+    first.is_some_and(|first| {
+        let mut forms = received.0[usize::from(first)].iter();
+        forms.any(|form| form.text == value)
+    })
+}
+
+/// Whether `value` is long enough to be masked wherever it occurs.
+pub fn is_distinct(value: &str) -> bool {
+    value.len() >= DISTINCT_BYTES_MIN
+}
+
+/// `text` with stars for `values`, for a text that is known to quote them. A short one must be a whole word.
+pub fn without_values<'a>(text: &'a str, values: &[impl AsRef<str>]) -> Cow<'a, str> {
+    let mut found = Vec::new();
+    for value in values.iter().map(AsRef::as_ref).filter(|it| !it.is_empty()) {
+        for (start, _) in text.match_indices(value) {
+            let end = start + value.len();
+            let is_part =
+                text[..start].ends_with(is_in_word) || text[end..].starts_with(is_in_word);
+            if is_distinct(value) || !is_part {
+                found.push(start..end);
+            }
+        }
+    }
+    starred(text, found)
+}
+
+/// As [`masked`](super::masked), for the copy of a user's file, which must still work.
+///
+/// The file is older than any response, so a received value is masked only in a line about a cookie.
+pub fn masked_source(text: &str) -> Cow<'_, str> {
+    let mut found = found_by(&SECRETS, text);
+    let mut offset = 0;
+    for line in text.split_inclusive('\n') {
+        if line.to_ascii_lowercase().contains("cookie") {
+            let ranges = found_by(&RECEIVED, line).into_iter();
+            found.extend(ranges.map(|range| offset + range.start..offset + range.end));
+        }
+        offset += line.len();
+    }
+    starred(text, found)
+}
+
+/// A label without a word, such as the `/ =` of a condition, may follow any word.
+pub(super) fn ends_in_label(before: &str, label: &str) -> bool {
+    let found = label_of(before);
+    found == label || !label.starts_with(is_in_word) && found.ends_with(label)
+}
+
+/// The last word of `before` in lowercase, with the punctuation that follows it. Spaces and quotes differ between formats, and are left out.
+fn label_of(before: &str) -> String {
+    let near = before.ceil_char_boundary(before.len().saturating_sub(LABEL_BYTES_MAX));
+    let before = &before[near..];
+    let up_to_word = before.trim_end_matches(|it| !is_in_word(it));
+    let label = &before[up_to_word.trim_end_matches(is_in_word).len()..];
+    label
+        .replace(|it: char| it.is_whitespace() || "\"'\\".contains(it), "")
+        .to_lowercase()
+}
+
+pub(super) fn is_in_word(character: char) -> bool {
+    character.is_alphanumeric() || character == '_'
+}
