@@ -50,7 +50,6 @@ pub mod __private {
         json::written_number,
         recorded::{TAG, insert_recorded, names_in},
         template::{SEQUENCE, check_functions},
-        text::conceal_token,
     };
     pub use crate::file::chain::{has_mempool, mines_for_owner};
     pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
@@ -69,7 +68,7 @@ pub mod __private {
             Transport, failure_of_load,
             judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
             misspelling_of_load,
-            response::{Part, Response, Section},
+            response::{Part, Response, Section, is_command},
         },
         keys::{
             answerers::with_answerers,
@@ -79,7 +78,7 @@ pub mod __private {
         replica::implied::ImpliedKeys,
     };
     pub use crate::request::{
-        condition::existence_of,
+        condition::{advice_for, existence_of},
         cookies::CookieJar,
         parts::{recalled_by, with_cookies, with_form, with_media_type, with_recorded},
         payload::Field,

@@ -28,10 +28,14 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use reqwest::{Request, Url};
 use thiserror::Error;
-use tokio::{net::TcpStream, sync::Notify, task::yield_now, time::timeout};
+use tokio::{net::TcpStream, task::yield_now, time::timeout};
 use url::{Host, Position};
 
-use crate::{BodyError, HttpError, body, client::CONNECTED_WITHIN};
+use crate::{
+    BodyError, HttpError, body,
+    client::CONNECTED_WITHIN,
+    departure::{Departure, content_of},
+};
 
 /// How long an unused connection is kept, as in the client. A firewall may have forgotten an older one.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -44,7 +48,7 @@ pub struct Connections {
     idle: Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>,
     /// Replaces [`IDLE_MAX`] once a node has closed an idle connection just as a request arrived.
     idle_max: OnceLock<Duration>,
-    opened: Notify,
+    pub(crate) departure: Option<Departure>,
 }
 
 /// A request without a complete response.
@@ -56,11 +60,6 @@ pub enum SendError {
     /// Its body cannot be read.
     #[error(transparent)]
     Body(#[from] BodyError),
-}
-
-/// Waits until a request has opened a connection. That request is written before its future yields again.
-pub async fn opened(connections: &Connections) {
-    connections.opened.notified().await;
 }
 
 struct Connection {
@@ -103,11 +102,10 @@ impl Connections {
             let is_kept = kept.is_some();
             let mut connection = match kept {
                 Some(connection) => connection,
-                None => Connection::open(address)
-                    .await
-                    .inspect(|_| self.opened.notify_one())?,
+                None => Connection::open(address).await?,
             };
-            let sent = connection.sender.try_send_request(wire_form(request)?);
+            let wire = wire_form(request, self.departure.as_ref())?;
+            let sent = connection.sender.try_send_request(wire);
             let (head, body) = match connection.drive(sent).await {
                 Ok(response) => response.into_parts(),
                 // The node closed it before a byte was written, so nothing is sent twice.
@@ -208,10 +206,15 @@ impl Connection {
 }
 
 /// `request` with the headers that the client would add.
-fn wire_form(request: &Request) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
+fn wire_form(
+    request: &Request,
+    departure: Option<&Departure>,
+) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
     let url = request.url();
-    let body = request.body().and_then(reqwest::Body::as_bytes);
-    let body = Bytes::copy_from_slice(body.unwrap_or_default());
+    let body = match departure {
+        Some(departure) => departure.body_of(request),
+        None => Bytes::copy_from_slice(content_of(request)),
+    };
     let mut wire = hyper::Request::new(Full::new(body));
     *wire.method_mut() = request.method().clone();
     let target = url[Position::BeforePath..Position::AfterQuery].parse();

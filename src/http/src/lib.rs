@@ -15,6 +15,7 @@
 mod body;
 mod client;
 mod connections;
+mod departure;
 mod error;
 mod gateway;
 mod private_tls;
@@ -35,6 +36,6 @@ pub use rate_limit::RateLimit;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::connections::opened;
+    pub use crate::departure::{Departure, for_client};
     pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 }

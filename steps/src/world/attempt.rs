@@ -2,12 +2,13 @@
 
 use std::{
     path::PathBuf,
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use trellis_bootstrap::{Progress, RunLedger, Silent};
+use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
 use trellis_scenario::__private::UndeclaredFaults;
@@ -63,6 +64,8 @@ pub(crate) struct StepsSoFar {
     pub(crate) isolated: Option<NodeName>,
     /// The state of the nodes before each step, for claims about its effects.
     pub(crate) windows: Windows<Marks>,
+    /// When the first assertion passed after a command began in the background.
+    pub(crate) first_pass: Arc<OnceLock<Instant>>,
     /// The time of the last `nodes may be silent for`.
     pub(crate) silence_max: Option<Duration>,
 }

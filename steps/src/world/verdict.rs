@@ -1,6 +1,7 @@
 //! Verdicts: an asserting step passes only by handing in its evidence.
 
 use trellis_apps::Guard;
+use trellis_clock::Instant;
 use trellis_domain::Evidence;
 use trellis_sessions::StepResult;
 
@@ -23,6 +24,7 @@ impl Passed {
 impl TrellisWorld {
     /// Passes the current step: writes `evidence` to the event log, and shows it with `-v`.
     pub fn passed(&self, evidence: Evidence) -> Verdict {
+        self.attempt.steps.first_pass.get_or_init(Instant::now);
         self.attempt
             .journal
             .passed(self.attempt.journal.step(), evidence);

@@ -206,7 +206,12 @@ fn only_a_wait_for_one_node_leaves_an_answer() {
 fn a_failure_of_load_or_of_a_wait_quotes_no_cookie() {
     let load = format!("{LOAD}\n{WAIT}\n{NONE_FAILED}");
     let wait = "Then NODE_3 answers GET /items with 200 within 2 seconds";
-    for (steps, cookie) in [(&*load, "s3ssion-of-load"), (wait, "s3ssion-of-wait")] {
+    for (steps, cookie) in [
+        (&*load, "s3ssion-of-load"),
+        (wait, "s3ssion-of-wait"),
+        (&*load, "qzl"),
+        (wait, "qzw"),
+    ] {
         let response = Response::new(500, format!("bad session {cookie}"))
             .with_header("Set-Cookie", format!("id={cookie}"));
         let outcome = check_with(response, &[BREAK, steps], Violation, "bad session");

@@ -48,6 +48,8 @@ fn respond(request: &Request, polls: usize) -> Response {
     match &*request.path {
         "/cart" => Response::new(201, CART)
             .with_header("Location", "https://shop.invalid/jobs/7")
+            .with_header("Vary", "Accept")
+            .with_header("Vary", "Origin")
             .with_header("X-Total", 3),
         "/jobs/7" if polls < 3 => Response::new(404, "not yet"),
         "/jobs/7" if polls > 5 => Response::ok(r#"{"state": "done", "result": 4}"#),
@@ -60,6 +62,7 @@ fn respond(request: &Request, polls: usize) -> Response {
             .with_header("Location", "/private")
             .with_header("Set-Cookie", "id=1; Path=/; Secure; Domain=shop.invalid")
             .with_header("Set-Cookie", "admin=2; Path=/admin; Max-Age=60"),
+        "/demote" => Response::ok("").with_header("Set-Cookie", "admin=2; Path=/admin; Max-Age=0"),
         "/logout" => {
             Response::ok("").with_header("Set-Cookie", "id=; Expires=Thu, 01 Jan 1970 00:00:00 GMT")
         }
@@ -77,6 +80,12 @@ fn conditions_read_the_status_the_headers_and_the_body() {
         ("status = 200", Violation, "status = 200; it is 201"),
         ("status = paid", Mistake, "/status"),
         ("headers/X-Total = 3", Pass, ""),
+        ("headers/vary containing Origin", Pass, ""),
+        (
+            "headers/vary = Origin",
+            Violation,
+            "it is \"Accept, Origin\"",
+        ),
         ("headers/x-total != 3", Violation, "it is 3"),
         ("headers`has(\"etag\")` = false", Pass, ""),
         ("body/items/0/count = {{ id - 5 }}", Pass, ""),
@@ -269,7 +278,7 @@ fn cookies_are_kept_on_request_by_their_path_and_age() {
             "/administrator",
             "id=1",
         ),
-        ("the cluster runs for 61 seconds", "/admin", "id=1"),
+        ("I send POST /demote to NODE_1", "/admin", "id=1"),
         ("I send POST /logout to NODE_1", "/admin", "admin=2"),
         ("requests keep cookies", "/admin", ""),
     ] {
@@ -375,10 +384,52 @@ fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
     let steps = format!("{READ_CART}\nAnd I send noted to NODE_1\nThen the answer has / = false");
     for (name, verdict, text) in [
         ("note", Violation, "it is true"),
-        ("ntoe", Mistake, "did you mean"),
-        ("customer", Pass, ""),
+        ("ntoe", Mistake, "\"ntoe\""),
+        ("customer", Mistake, "\"customer\""),
+        ("customer.name", Mistake, "\"customer\""),
     ] {
         let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
         check(&app, &steps, verdict, text);
     }
+    let raw = r#"requests.noted = 'GET /cart | "{% raw %}{{ a }}{% endraw %}" | length != 7'"#;
+    check(raw, &steps, Pass, "");
+}
+
+#[test]
+fn a_header_overrules_the_media_type_of_a_doc_string() {
+    let steps = "And requests carry these headers:
+        | header       | value      |
+        | Content-Type | text/plain |
+        When I send POST / to NODE_1:
+        ```application/x-www-form-urlencoded
+        a=1
+        ```
+        Then the answer has /type = text/plain";
+    check("", steps, Pass, "");
+}
+
+#[test]
+fn the_name_of_a_watch_records_its_body() {
+    for (path, value, expected) in [
+        ("/cart", "status", "/ = {{ it }}"),
+        ("/cart", "status/id", "/id = {{ it }}"),
+        ("/cart", "status`.`", "status = {{ it }}"),
+        ("/stuck", "status", "status = {{ it }}"),
+    ] {
+        let steps = format!(
+            "When I send GET {path} to NODE_1
+            And I record {value} of the answer as \"it\"
+            Then the answer has {expected}"
+        );
+        check("watch.status = 'GET /cart'", &steps, Pass, "");
+    }
+}
+
+#[test]
+fn a_search_among_the_keys_of_an_object_says_so() {
+    let steps = "Given a cluster of 1 node
+        When I send GET /stuck to NODE_1
+        Then the answer has / containing queued";
+    let outcome = play(steps, "", |request| respond(request, 0));
+    assert!(outcome.message.contains("a whole key"), "{outcome:?}");
 }

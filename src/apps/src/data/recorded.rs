@@ -3,11 +3,15 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use minijinja::value::Serde;
+use readable::{
+    __private::{conceal_after, is_received},
+    masked,
+};
 use regex::{Captures, Regex};
 use serde_json::Value;
 
 use super::{
-    json, placeholder,
+    fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables},
 };
 
@@ -27,23 +31,36 @@ pub fn insert_recorded(
     recorded: &BTreeMap<String, Value>,
     is_template: bool,
 ) -> Result<String, String> {
-    let mut failure = None;
-    let filled = TAG.replace_all(text, |tag: &Captures<'_>| {
+    let mut filled = String::new();
+    let mut done = 0;
+    for tag in TAG.captures_iter(text) {
+        let range = tag.get_match().range();
+        filled += &text[done..range.start];
+        done = range.end;
         let Some(expression) = tag.name("name").map(|it| it.as_str()) else {
-            return if is_template { &tag[0] } else { &tag["raw"] }.to_owned();
+            filled += if is_template { &tag[0] } else { &tag["raw"] };
+            continue;
         };
-        if let Some(value) = recorded.get(expression) {
-            return placeholder(value);
+        let (value, names) = if let Some(value) = recorded.get(expression) {
+            (value.clone(), Vec::new())
+        } else if let Some(names) = operands(&tag[0], text, |name| recorded.contains_key(name)) {
+            let value = computed(expression, &names, recorded)
+                .map_err(|problem| format!("cannot compute {}: {problem}", &tag[0]))?;
+            (value, names)
+        } else {
+            filled += &tag[0];
+            continue;
+        };
+        // An encoded secret is still a secret, and a short header is recognised only by the text before it.
+        let mut sources = names.iter().filter_map(|name| recorded[name].as_str());
+        if let Some(inserted) = value.as_str()
+            && (is_received(inserted) || sources.any(|it| is_received(it) || masked(it) != it))
+        {
+            conceal_after(&fill_text(&filled), inserted);
         }
-        let Some(names) = operands(&tag[0], text, |name| recorded.contains_key(name)) else {
-            return tag[0].to_owned();
-        };
-        computed(expression, &names, recorded).unwrap_or_else(|problem| {
-            failure = Some(format!("cannot compute {}: {problem}", &tag[0]));
-            String::new()
-        })
-    });
-    failure.map_or(Ok(filled.into_owned()), Err)
+        filled += &placeholder(&value);
+    }
+    Ok(filled + &text[done..])
 }
 
 /// The names in a template that only a scenario can record. One with a dot is more likely a misspelt variable.
@@ -51,6 +68,14 @@ pub fn names_in(text: &str) -> Vec<String> {
     let mut names = template::variables_in(text).unwrap_or_default();
     names.retain(|name| !name.contains('.') && !is_built_in(name));
     names
+}
+
+/// The names in the tags of a filter, which has no other variables than recorded values.
+pub(crate) fn names_in_filter(code: &str) -> Vec<String> {
+    let tags = TAG.find_iter(code);
+    let paths = tags.flat_map(|tag| template::variables_in(tag.as_str()).unwrap_or_default());
+    let names = paths.filter_map(|path| path.split('.').next().map(str::to_owned));
+    names.filter(|name| !is_built_in(name)).collect()
 }
 
 /// A template of a file with a sample for each tag that uses only such names.
@@ -85,26 +110,18 @@ fn operands(tag: &str, text: &str, is_recorded: impl Fn(&str) -> bool) -> Option
     names.collect()
 }
 
-/// The placeholder for the result of `expression`.
+/// The result of `expression`.
 fn computed(
     expression: &str,
     names: &[String],
     recorded: &BTreeMap<String, Value>,
-) -> Result<String, String> {
+) -> Result<Value, String> {
     let variables: Variables = names
         .iter()
         .map(|name| (name.clone(), operand(&recorded[name])))
         .collect();
     let text = template::render(&format!("{{{{ ({expression}) | tojson }}}}"), &variables);
-    let result = json::parse_json(&text.map_err(|error| template::explain(&error))?)?;
-    // An encoded secret is still a secret.
-    let mut texts = names.iter().filter_map(|name| recorded[name].as_str());
-    if let Some(derived) = result.as_str()
-        && texts.any(|it| readable::masked(it) != it)
-    {
-        super::text::conceal_token(derived);
-    }
-    Ok(placeholder(&result))
+    json::parse_json(&text.map_err(|error| template::explain(&error))?)
 }
 
 fn operand(value: &Value) -> minijinja::Value {

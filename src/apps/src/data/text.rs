@@ -28,23 +28,6 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// Keeps the value of a cookie or a header out of all output, unless it cannot be a token.
-///
-/// Stars for each `3`, `dark` or `/account` would garble all reports, and the files that reproduce a failure.
-pub fn conceal_token(value: &str) {
-    if is_token(value) {
-        readable::conceal(value);
-    }
-}
-
-pub(crate) fn is_token(value: &str) -> bool {
-    const TOKEN_BYTES_MIN: usize = 6;
-    const WORD_BYTES_MAX: usize = 9;
-    let is_word =
-        |word: &str| word.len() <= WORD_BYTES_MAX && word.bytes().all(|it| it.is_ascii_lowercase());
-    value.len() >= TOKEN_BYTES_MIN && !value.split('/').all(is_word)
-}
-
 /// Parses a text as JSON, else as lines such as `role:master`, else as a string.
 pub(crate) fn parse_output(text: &str) -> Result<Value, String> {
     match json::read(text) {

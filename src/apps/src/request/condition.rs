@@ -128,6 +128,18 @@ pub fn existence_of(value: ValueRef) -> Condition {
     }
 }
 
+/// What a message adds if `found` does not meet `condition`.
+pub fn advice_for(condition: &Condition, found: Option<&Value>) -> &'static str {
+    match (&condition.test, found) {
+        (Test::Contains(_, text), Some(object @ Value::Object(_)))
+            if json_text(object).contains(text) =>
+        {
+            "\nin an object, `containing` looks for a whole key; to search the text, write `the answer contains`"
+        }
+        _ => "",
+    }
+}
+
 /// The literal after `=` or `!=`.
 fn operand(text: &str) -> Result<Value, String> {
     numeric_word(text).map_or_else(|| literal(text), Ok)

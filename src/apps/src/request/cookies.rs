@@ -1,41 +1,32 @@
 //! The cookies of a scenario.
 //!
-//! All nodes count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored, which the jar of a browser cannot do.
+//! All nodes count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored.
 
 use std::{
     cmp::Reverse,
-    collections::BTreeMap,
     fmt,
     sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
 };
 
-use cookie::{Cookie, time::OffsetDateTime};
+use cookie_store::{CookieStore, RawCookie};
+use readable::__private::{conceal_after, conceal_named, is_distinct, without_values};
 use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
-use trellis_clock::Instant;
+use serde_json::Value;
 use url::Url;
 
-use super::{Request, RequestKind, answer::Received};
-use crate::data::text::{conceal_token, is_token};
+use super::{Request, RequestKind};
+use crate::data::json;
 
 /// As in RFC 6265, 6.1.
 const COOKIES_MAX: usize = 3_000;
+/// How many occurrences of a cookie in one body are remembered. Messages show only the beginning of a body.
+const PLACES_MAX: usize = 100;
 
 /// The cookies that responses have set.
 #[derive(Default)]
 pub struct CookieJar {
-    cookies: Mutex<Cookies>,
+    cookies: Mutex<CookieStore>,
     is_snapshot: bool,
-}
-
-/// By path and name, with longer paths before their prefixes.
-type Cookies = BTreeMap<(Reverse<String>, String), Stored>;
-
-#[derive(Clone)]
-struct Stored {
-    value: String,
-    received: Instant,
-    lifetime: Duration,
 }
 
 impl CookieJar {
@@ -54,44 +45,28 @@ impl CookieJar {
             return;
         }
         conceal_cookies(headers);
-        let folder = url
-            .path()
-            .rsplit_once('/')
-            .map(|(folder, _)| folder)
-            .filter(|it| !it.is_empty());
+        let mut site = Url::parse("https://nodes.invalid").expect("it is a URL");
+        site.set_path(url.path());
         let mut cookies = self.cookies();
-        for cookie in cookies_in(headers) {
-            let path = cookie
-                .path()
-                .filter(|it| it.starts_with('/'))
-                .or(folder)
-                .unwrap_or("/");
-            let key = (Reverse(path.to_owned()), cookie.name().to_owned());
-            let stored = Stored {
-                value: cookie.value().to_owned(),
-                received: Instant::now(),
-                lifetime: lifetime(&cookie),
-            };
-            if cookies.len() < COOKIES_MAX || cookies.contains_key(&key) {
-                cookies.insert(key, stored);
+        for mut cookie in cookies_in(headers) {
+            cookie.unset_domain();
+            if cookies.iter_unexpired().count() < COOKIES_MAX {
+                // It refuses only a cookie that has already expired.
+                let _ = cookies.insert_raw(&cookie, &site);
             }
         }
     }
 
-    fn header_for(&self, path: &str) -> Option<HeaderValue> {
-        let mut cookies = self.cookies();
-        cookies.retain(|_, it| it.received.elapsed() < it.lifetime);
-        let pairs = cookies
-            .iter()
-            .filter_map(|((Reverse(scope), name), stored)| {
-                let rest = path.strip_prefix(scope)?;
-                (rest.is_empty() || rest.starts_with('/') || scope.ends_with('/'))
-                    .then(|| format!("{name}={}", stored.value))
-            });
+    fn header_for(&self, url: &Url) -> Option<HeaderValue> {
+        let cookies = self.cookies();
+        let sent = cookies.iter_unexpired().filter(|it| it.path.matches(url));
+        let mut sent: Vec<_> = sent.collect();
+        sent.sort_by_key(|it| (Reverse(it.path.len()), it.name()));
+        let pairs = sent.iter().map(|it| it.stripped().to_string());
         pairs.reduce(|all, pair| all + "; " + &pair)?.parse().ok()
     }
 
-    fn cookies(&self) -> MutexGuard<'_, Cookies> {
+    fn cookies(&self) -> MutexGuard<'_, CookieStore> {
         self.cookies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -108,7 +83,7 @@ impl Request {
         if let (Some(jar), RequestKind::Http { headers, .. }) = (&self.cookies, &self.kind)
             && !headers.keys().any(|it| it.eq_ignore_ascii_case("cookie"))
         {
-            match jar.header_for(http.url().path()) {
+            match jar.header_for(http.url()) {
                 Some(value) => http.headers_mut().insert(COOKIE, value),
                 None => http.headers_mut().remove(COOKIE),
             };
@@ -117,28 +92,56 @@ impl Request {
 }
 
 /// The valid cookies that a response sets.
-pub(crate) fn cookies_in(headers: &HeaderMap) -> impl Iterator<Item = Cookie<'_>> {
+pub(crate) fn cookies_in(headers: &HeaderMap) -> impl Iterator<Item = RawCookie<'_>> {
     headers
         .get_all(SET_COOKIE)
         .into_iter()
-        .filter_map(|it| Cookie::parse(str::from_utf8(it.as_bytes()).ok()?).ok())
+        .filter_map(|it| RawCookie::parse(str::from_utf8(it.as_bytes()).ok()?).ok())
 }
 
 pub(crate) fn conceal_cookies(headers: &HeaderMap) {
-    cookies_in(headers).for_each(|it| conceal_token(it.value_trimmed()));
+    cookies_in(headers).for_each(|it| conceal_named(it.name(), it.value_trimmed()));
 }
 
-/// The values of the cookies that a response sets, and also has in its body, which a message may quote.
-pub(crate) fn quoted_cookies(received: &Received) -> Vec<String> {
-    cookies_in(&received.headers)
+/// Conceals the cookies that a response sets, where its `body` has them too. A message may quote the body.
+pub(crate) fn conceal_quoted(headers: &HeaderMap, body: &str) {
+    for cookie in cookies_in(headers) {
+        let value = cookie.value_trimmed();
+        if quotes(body, value) {
+            conceal_named(cookie.name(), value);
+            body.match_indices(value)
+                .map(|(start, _)| &body[..start])
+                .filter(|before| !before.ends_with(char::is_alphanumeric))
+                .take(PLACES_MAX)
+                .for_each(|before| conceal_after(before, value));
+        }
+    }
+}
+
+pub(crate) fn cookie_values(headers: &HeaderMap) -> Vec<String> {
+    cookies_in(headers)
         .map(|cookie| cookie.value_trimmed().to_owned())
-        .filter(|value| is_token(value) && received.answer.text.contains(value))
         .collect()
 }
 
-fn lifetime(cookie: &Cookie<'_>) -> Duration {
-    let left = cookie
-        .max_age()
-        .or_else(|| Some(cookie.expires_datetime()? - OffsetDateTime::now_utc()));
-    left.map_or(Duration::MAX, |it| it.try_into().unwrap_or_default())
+/// Whether `body` has this value of a cookie or a header. These are strings, so the cookie `1` is not the number 1 of JSON.
+pub(crate) fn quotes(body: &str, value: &str) -> bool {
+    let has_word = |text: &str| without_values(text, &[value]) != text;
+    if is_distinct(value) {
+        return body.contains(value);
+    }
+    has_word(body)
+        && match json::read(body) {
+            Ok(parsed @ (Value::Array(_) | Value::Object(_))) => has_string(&parsed, &has_word),
+            _ => true,
+        }
+}
+
+fn has_string(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Value::String(text) => test(text),
+        Value::Array(items) => items.iter().any(|it| has_string(it, test)),
+        Value::Object(fields) => fields.values().any(|it| has_string(it, test)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{
     Request, RequestKind,
     cookies::CookieJar,
-    payload::{FORM, Field, Payload},
+    payload::{Field, Payload},
 };
 use crate::data::{
     self,
@@ -23,10 +23,11 @@ const CONTENT_TYPE: &str = "content-type";
 
 /// The recorded values that a request of a file needs.
 pub fn recalled_by(request: &Request) -> BTreeSet<String> {
-    request
-        .forms()
-        .flat_map(Request::templates)
+    let templates = request.forms().flat_map(Request::templates);
+    let filters = request.forms().filter_map(|it| it.filter.as_ref());
+    templates
         .flat_map(recorded::names_in)
+        .chain(filters.flat_map(|it| recorded::names_in_filter(it.code())))
         .collect()
 }
 
@@ -48,31 +49,12 @@ pub fn with_recorded(
             Err(problem) => result = Err(problem),
         });
         if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
-            check_spelling(filter.code(), recorded)?;
-            let code = data::fill_json(&insert_recorded(filter.code(), recorded, true)?);
+            let code = data::fill_json(&insert_recorded(filter.code(), &used, false)?);
             form.filter = Some(Arc::new(Filter::new(&code)?));
         }
         form.text = data::fill_text(&insert_recorded(&form.text, &used, true)?);
         result
     })
-}
-
-/// Braces in a filter may be plain text. A name in them that resembles a recorded one is not, and would let a claim of absence pass.
-fn check_spelling(code: &str, recorded: &BTreeMap<String, Value>) -> Result<(), String> {
-    let names = recorded::TAG
-        .find_iter(code)
-        .flat_map(|tag| recorded::names_in(tag.as_str()));
-    for name in names.filter(|it| !recorded.contains_key(it)) {
-        if let Some(similar) = recorded
-            .keys()
-            .find(|it| strsim::osa_distance(it, &name) <= name.len().div_ceil(3))
-        {
-            return Err(format!(
-                "the filter uses {name:?}, which no step has recorded; did you mean {similar:?}?"
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// `request` with the cookies of `jar`, which also gets those of its responses.
@@ -100,13 +82,12 @@ pub fn with_form(request: Request, fields: Vec<(String, Field)>) -> Result<Reque
     })
 }
 
-/// `request` with this `Content-Type`. A header may state a more exact type, but a form has only one.
+/// `request` with this `Content-Type`, unless it has that header.
 pub fn with_media_type(request: Request, media_type: &str) -> Request {
     request.changed(|it| {
         let RequestKind::Http { headers, .. } = &mut it.kind else {
             return;
         };
-        headers.retain(|name, _| media_type != FORM || !name.eq_ignore_ascii_case(CONTENT_TYPE));
         if !headers
             .keys()
             .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))

@@ -1,8 +1,10 @@
 //! Bodies that are not one template: forms and files.
 
+use futures::{FutureExt as _, TryStreamExt as _};
+use reqwest::multipart::{Form, Part};
 use url::form_urlencoded::Serializer;
 
-pub(super) const FORM: &str = "application/x-www-form-urlencoded";
+const FORM: &str = "application/x-www-form-urlencoded";
 /// The type of a body whose request states none.
 pub(crate) const JSON: &str = "application/json";
 
@@ -66,36 +68,27 @@ impl Payload {
     }
 }
 
-/// RFC 7578. The forms of `reqwest` are streams, which cannot be sent again after a redirect or as load.
+/// A form of `reqwest` is a stream. Its bytes are collected, so that they can be sent again after a redirect or as load.
 fn multipart<E>(
     fields: &[(String, Field)],
     render: impl Fn(&str) -> Result<String, E>,
 ) -> Result<(String, Vec<u8>), E> {
-    let boundary = format!("{:032x}", fastrand::u128(..));
-    let escaped = |name: &str| {
-        name.replace('"', "%22")
-            .replace('\r', "%0D")
-            .replace('\n', "%0A")
-    };
-    let mut body = Vec::new();
+    // Names are written as by a browser, since few servers read `name*=`.
+    let mut form = Form::new().percent_encode_noop();
     for (name, field) in fields {
-        let name = escaped(name);
-        body.extend(
-            format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"").bytes(),
-        );
-        match field {
-            Field::Text(text) => body.extend(format!("\r\n\r\n{}", render(text)?).bytes()),
-            Field::Upload(file, content) => {
-                let media_type = mime_guess::from_path(file).first_or_octet_stream();
-                let file = escaped(file);
-                body.extend(
-                    format!("; filename=\"{file}\"\r\nContent-Type: {media_type}\r\n\r\n").bytes(),
-                );
-                body.extend(content);
-            }
-        }
-        body.extend(b"\r\n");
+        let part = match field {
+            Field::Text(text) => Part::text(render(text)?),
+            Field::Upload(file, content) => Part::bytes(content.clone())
+                .file_name(file.clone())
+                .mime_str(mime_guess::from_path(file).first_or_octet_stream().as_ref())
+                .expect("it is a media type"),
+        };
+        form = form.part(name.replace('"', "%22"), part);
     }
-    body.extend(format!("--{boundary}--\r\n").bytes());
-    Ok((format!("multipart/form-data; boundary={boundary}"), body))
+    let content_type = format!("multipart/form-data; boundary={}", form.boundary());
+    let chunks = form.into_stream().try_collect::<Vec<_>>().now_or_never();
+    let chunks = chunks
+        .and_then(Result::ok)
+        .expect("all parts are in memory");
+    Ok((content_type, chunks.concat()))
 }

@@ -98,7 +98,7 @@ impl Expectation {
         }
         let seen = format!(
             "the filter gives {}",
-            json::shown_up_to(&answer.value, SHOWN_CHARS_MAX)
+            response.masked(&json::shown_up_to(&answer.value, SHOWN_CHARS_MAX))
         );
         Ok((request.confirms(answer), seen))
     }
@@ -119,7 +119,7 @@ impl Expectation {
         let shown = found.map_or("missing".to_owned(), |it| {
             json::shown_up_to(it, SHOWN_CHARS_MAX)
         });
-        let seen = format!("{value} is {shown}");
+        let seen = format!("{value} is {}", response.masked_part(value, &shown));
         if let Some(doubt) = part.doubt {
             return unknown(format!("{seen}; {doubt}"));
         }
@@ -137,8 +137,10 @@ impl Expectation {
         }
     }
 
-    fn failed(&self, Response { client, answer, .. }: &Response) -> Tested {
-        let body = shortened(answer.text.trim(), SHOWN_CHARS_MAX).replace('\n', " ");
+    fn failed(&self, response: &Response) -> Tested {
+        let Response { client, answer, .. } = response;
+        let body = response.masked(answer.text.trim());
+        let body = shortened(&body, SHOWN_CHARS_MAX).replace('\n', " ");
         let seen = format!(
             "the answer is {}: {}{}",
             answer.status,

@@ -1,6 +1,7 @@
 //! Requests and commands of application files: time limits, input, plain text, and messages.
 
 use std::{
+    fs,
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
     thread,
@@ -9,6 +10,7 @@ use std::{
 use super::{SLEEPER, assert_steps, with_file};
 
 const ONE: &str = "Given a cluster of 1 node";
+const WEB: &str = "image = 'none'\nports.http = 80\nready = ['GET /']";
 
 #[test]
 fn a_watch_has_its_own_time_limit() {
@@ -154,9 +156,8 @@ fn a_command_reads_a_doc_string_or_a_file() {
     assert_steps(&trellis, &steps, 1, &["expected / = 3; it is 2"]);
 }
 
-#[test]
-fn cookies_tokens_and_recorded_headers_stay_out_of_reports() {
-    let secrets @ [cookie, header, token] = ["c00kie-value", "h3ader-value", "t0ken-value"];
+/// The steps that name a server as WEB. It responds to everything with these headers and this body.
+fn serving(headers: String, body: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
@@ -165,16 +166,22 @@ fn cookies_tokens_and_recorded_headers_stay_out_of_reports() {
                 .lines()
                 .map_while(Result::ok)
                 .find(String::is_empty);
-            let head = format!("HTTP/1.0 200 OK\r\nSet-Cookie: id={cookie}\r\nX-Csrf: {header}");
-            let _ = write!(stream, "{head}\r\n\r\n{:?}", [cookie, header, token]);
+            let _ = write!(stream, "HTTP/1.0 200 OK\r\n{headers}\r\n\r\n{body}");
         }
     });
-    let trellis = with_file("image = 'none'\nports.http = 80\nready = ['GET /']");
+    format!(
+        "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready"
+    )
+}
+
+#[test]
+fn cookies_tokens_and_recorded_headers_stay_out_of_reports() {
+    let secrets @ [cookie, header, _] = ["c00kie-value", "h3ader-value", "t0ken-value"];
+    let headers = format!("Set-Cookie: id={cookie}\r\nX-Csrf: {header}");
+    let web = serving(headers, format!("{secrets:?}"));
+    let trellis = with_file(WEB);
     let steps = format!(
-        r#"Given external nodes:
-        | node | url |
-        | WEB | http://{address} |
-        And the nodes are ready
+        r#"{web}
         And requests keep cookies
         When I send POST /login to WEB
         And I record the header "X-Csrf" of the answer as "csrf"
@@ -192,5 +199,67 @@ fn cookies_tokens_and_recorded_headers_stay_out_of_reports() {
     assert!(reports.contains("get /***/***"));
     for secret in secrets {
         assert!(!reports.contains(secret), "{secret}");
+    }
+}
+
+#[test]
+fn short_and_lowercase_values_are_masked_where_they_stand() {
+    let headers = "Set-Cookie: lang=en\r\nSet-Cookie: sid=q-z\r\nSet-Cookie: word=opensesame\r\nSet-Cookie: server=1\r\nX-Pin: z-q";
+    let body = r#"{"count": 1, "seen": ["q-z", "z-q"]}"#;
+    let web = serving(headers.to_owned(), body.to_owned());
+    let trellis = with_file(WEB);
+    let steps = format!(
+        r#"{web}
+        When I send GET /en/green to WEB
+        And I record the header "X-Pin" of the answer as "pin"
+        And I send GET /pins/{{{{ pin }}}} to WEB:
+        | field | value |
+        | code | {{{{ pin }}}} |
+        Then the answer has:
+        | cookies/lang = de |
+        | cookies/server > 5 |
+        | cookies = {{}} |
+        | headers/set-cookie = none |
+        | headers/x-pin != {{{{ pin }}}} |
+        | /seen/0 = none |
+        | / = {{{{ pin }}}} |
+        | /count = 2 |"#
+    );
+    let parts = [
+        r#"= de; it is "***""#,
+        r#"> 5; it is "***""#,
+        "lang=***, sid=***, word=***, server=***",
+        "/count = 2; it is 1",
+        "GET /en/green",
+    ];
+    assert_steps(&trellis, &steps, 1, &parts);
+    let reports = super::texts_below(&trellis.path("target/trellis"));
+    assert!(reports.contains("GET /pins/***"));
+    for secret in ["lang=en", "q-z", "z-q", "opensesame"] {
+        let line = reports.lines().find(|line| line.contains(secret));
+        assert_eq!(line, None, "{secret}");
+    }
+}
+
+#[test]
+fn a_command_in_the_background_needs_a_sign_before_a_fault() {
+    let job = "run sh -c 'touch begun; until rm go; do sleep 0.1; done'";
+    let trellis = with_file(&format!("{SLEEPER}requests.job = \"{job}\""));
+    let sign = "Then \"rm begun\" succeeds on NODE_1 within 30 seconds";
+    let fault = "When I restart NODE_1";
+    let open = "Then no answer arrives for 100 ms";
+    for (steps, code, text) in [
+        (&[sign, open, fault][..], 0, "1 passed"),
+        (&[], 0, "1 passed"),
+        (&[fault, sign], 1, "a fault began or ended, but"),
+        (&[open], 1, "kind: inconclusive"),
+    ] {
+        let steps = format!(
+            "{ONE}\nWhen I begin sending job to NODE_1\n{}
+            When I run \"touch go\" on NODE_1\nThen the answer arrives within 30 seconds",
+            steps.join("\n")
+        );
+        let _ = fs::remove_file(trellis.path("go"));
+        assert_steps(&trellis, &steps, code, &[text]);
     }
 }

@@ -1,9 +1,10 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::{gherkin::Step, then};
+use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{OtherFields, first_difference},
+    __private::{OtherFields, advice_for, first_difference},
     Condition, ValueRef, is_same_in_any_order, parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
@@ -118,20 +119,20 @@ fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
 /// ```
 #[then(expr = "the header {string} of the answer is {string}")]
 fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdict {
-    let expected = world
-        .extension_mut::<ValueState>()
-        .fill(&unescape(&expected))?;
-
+    let (expected, shown) = expected_text(world, &expected)?;
     let response = last_answer(world)?;
     match response.header(&name) {
         Some(found) if found == expected => {
             world.passed(Evidence::of(response.client.node().name()))
         }
-        Some(found) => Err(StepError::violation(format!(
-            "the header {name} is {found:?}, not {expected:?}"
-        ))),
+        Some(found) => {
+            let found = response.masked_header(&format!("{found:?}"));
+            Err(StepError::violation(format!(
+                "the header {name} is {found}, not {shown:?}"
+            )))
+        }
         None => Err(StepError::violation(format!(
-            "the answer has no header {name}; expected {expected:?}"
+            "the answer has no header {name}; expected {shown:?}"
         ))),
     }
 }
@@ -210,15 +211,18 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdic
     let mut unmet = Vec::new();
     for text in conditions {
         let condition = condition_of(world, text)?;
-        let part = unread_answer(world)?.part_for(&condition).await?;
+        let response = unread_answer(world)?;
+        let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;
         if !condition.holds(found.as_ref()) {
             let mismatch = condition.mismatch(found.as_ref());
             is_refuted |= mismatch.is_none();
             let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
+            let advice = advice_for(&condition, found.as_ref());
             let found = found.as_ref().map_or("missing".to_owned(), shown);
+            let found = response.masked_part(&condition.value, &found);
             unmet.push(format!(
-                "expected {}; it is {found}{why}",
+                "expected {}; it is {found}{why}{advice}",
                 abridged(&condition.to_string())
             ));
         }
@@ -236,9 +240,7 @@ enum Relation {
 
 /// Passes if the text of the last answer and `expected` are in this `relation`.
 fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> Verdict {
-    let expected = world
-        .extension_mut::<ValueState>()
-        .fill(&unescape(expected))?;
+    let (expected, shown) = expected_text(world, expected)?;
     let response = match relation {
         Relation::Is | Relation::Contains => last_answer(world)?,
         Relation::Lacks => answer_for_absence(world)?,
@@ -256,10 +258,20 @@ fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> V
         let evidence = Evidence::of(response.client.node().name());
         return world.passed(evidence);
     }
-    let (expected, text) = (abridged(&expected), abridged(text));
+    let expected = abridged(&shown);
+    let text = abridged(&response.masked(text));
     Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}; the answer was {text:?}"
     )))
+}
+
+/// The `written` text with its recorded values, and its form for messages, which show no recorded header.
+fn expected_text(world: &mut TrellisWorld, written: &str) -> StepResult<(String, String)> {
+    let written = unescape(written);
+    let text = world.extension_mut::<ValueState>().fill(&written)?;
+    let is_private = text != written && is_received(&text);
+    let shown = if is_private { "***" } else { &text }.to_owned();
+    Ok((text, shown))
 }
 
 async fn compare_answer(
@@ -280,7 +292,8 @@ async fn compare_answer(
         Some(found) => difference(&expected, &found),
         None => Some(format!("expected {}; it is missing", shown(&expected))),
     };
-    judge_answer(world, unmet.as_slice())
+    let response = unread_answer(world)?;
+    judge_answer(world, unmet.map(|it| response.masked(&it)).as_slice())
 }
 
 fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
@@ -291,7 +304,7 @@ fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
     let unmet = unmet.join("\n");
     Err(StepError::violation(format!(
         "{unmet}\nthe answer was {}",
-        response.answer
+        response.masked(&response.answer.to_string())
     )))
 }
 

@@ -1,11 +1,18 @@
 //! Requests in the background: Use these steps to inject a fault while a request is in flight, and to check its response afterwards.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use cucumber::{gherkin::Step, then, when};
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
-use trellis_apps::{__private::Response, NodeClient, Request, RequestError, Variables};
+use trellis_apps::{
+    __private::{Response, is_command},
+    NodeClient, Request, RequestError, Variables,
+};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
@@ -15,7 +22,7 @@ use super::{
     exchanges::keep_exchange,
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::request_of,
-    requests::{accept, unanswered},
+    requests::{ANSWER_WITHIN, accept, unanswered},
 };
 use crate::{
     phrase::{
@@ -59,6 +66,8 @@ struct Pending {
     result: oneshot::Receiver<(Ended, Duration)>,
     /// Whether a step has shown that it hangs, so that it may stay open.
     is_judged: bool,
+    /// For a command, whose request Trellis cannot see: when a later assertion has shown that it is under way.
+    confirmed: Option<Arc<OnceLock<Instant>>>,
 }
 
 type Ended = Result<Response, RequestError>;
@@ -100,12 +109,38 @@ impl Pending {
         Evidence::of(self.client.node().name())
     }
 
+    /// Fails if it is a command, and a fault began or ended before an assertion showed that it was under way.
+    fn require_order(&self, world: &TrellisWorld) -> StepResult {
+        let Some(confirmed) = &self.confirmed else {
+            return Ok(());
+        };
+        let timeline = world.cluster()?.timeline();
+        let until_us = confirmed
+            .get()
+            .map_or(u64::MAX, |it| timeline.time_us(it.into_std()));
+        let unseen = timeline.time_us(self.begun.into_std())..until_us;
+        let view = timeline.view();
+        let mut faults = view.faults().iter();
+        if faults.any(|it| unseen.contains(&it.begin_us) || unseen.contains(&it.changed_us())) {
+            return Err(self.unconfirmed("a fault began or ended"));
+        }
+        Ok(())
+    }
+
+    fn unconfirmed(&self, event: &str) -> StepError {
+        StepError::inconclusive(format!(
+            "{event}, but Trellis cannot see whether {} had reached its node; directly after `I begin sending`, wait for a sign of the command, such as a line in the log of the node",
+            self.name()
+        ))
+    }
+
     /// Its response or the error of its connection; `None` if it is still open after this time.
     async fn wait(
         &mut self,
         world: &mut TrellisWorld,
         within: Duration,
     ) -> StepResult<Option<Ended>> {
+        self.require_order(world)?;
         let goal = format!("the answer to {}", self.name());
         let result = timeout(within, &mut self.result);
         let Ok(result) = world
@@ -161,7 +196,9 @@ impl Pending {
     }
 }
 
-/// Sends one request, and continues as soon as it is under way, without waiting for the response.
+/// Sends one request, and continues without waiting for the response.
+/// The step ends when the whole request has been written to its connection.
+/// For a command, it ends when the program has started, so [wait for a sign of the command](requests.md#commands-in-the-background) before a fault.
 /// Several such requests run concurrently.
 /// Later steps must await them, in the order in which they began.
 ///
@@ -210,10 +247,18 @@ async fn begin(
     forget_answer(world);
     let begun = Instant::now();
     let started = Response::begin(client.clone(), request.clone());
-    let response = world
-        .interruptible(started)
-        .await?
-        .map_err(|error| unanswered(&client, &request, error))?;
+    let Ok(response) = world.interruptible(timeout(ANSWER_WITHIN, started)).await? else {
+        return Err(StepError::inconclusive(format!(
+            "cannot send {} within {ANSWER_WITHIN:?}, because {name} does not read it; begin the request before the fault",
+            request.text()
+        )));
+    };
+    let response = response.map_err(|error| unanswered(&client, &request, error))?;
+    let first_pass = &mut world.attempt.steps.first_pass;
+    if first_pass.get().is_some() {
+        *first_pass = Arc::default();
+    }
+    let confirmed = is_command(&client, &request).then(|| Arc::clone(first_pass));
     let (mut sender, result) = oneshot::channel();
     let pending = Pending {
         client,
@@ -221,6 +266,7 @@ async fn begin(
         begun,
         result,
         is_judged: false,
+        confirmed,
     };
     world.cluster()?.tasks().spawn(pending.name(), async move {
         tokio::select! {
@@ -311,6 +357,10 @@ async fn hangs(world: &mut TrellisWorld, time: Within) -> Verdict {
             pending.name(),
             outcome(&ended)
         )));
+    }
+    let confirmed = pending.confirmed.as_ref();
+    if confirmed.is_some_and(|it| it.get().is_none()) {
+        return Err(pending.unconfirmed("there is no answer"));
     }
     pending.is_judged = true;
     let evidence = pending.evidence();

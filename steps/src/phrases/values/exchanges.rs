@@ -67,12 +67,16 @@ pub(super) fn keep_exchange(
         body.as_deref(),
         took,
     );
-    let exchange = match response.map(|it| &it.answer) {
-        // As in messages, what a filter drops is not shown.
-        Some(answer) if request.has_filter() && answer.is_success => {
-            exchange.answered(answer.status, &json_text(&answer.value))
+    let exchange = match response {
+        Some(response @ Response { answer, .. }) => {
+            // As in messages, what a filter drops is not shown.
+            let text = if request.has_filter() && answer.is_success {
+                &json_text(&answer.value)
+            } else {
+                &answer.text
+            };
+            exchange.answered(answer.status, &response.masked(text))
         }
-        Some(answer) => exchange.answered(answer.status, &answer.text),
         None => exchange,
     };
     let journal = world.attempt.journal.clone();
@@ -92,6 +96,14 @@ pub(super) fn keep_exchange(
     exchanges.kept.push_back(exchange);
 }
 
+/// Masks the exchange of the last `response` again, after a step has recorded one of its headers.
+pub(super) fn mask_last_exchange(world: &mut TrellisWorld, response: &Response) {
+    let last = world.extension_mut::<Exchanges>().kept.back_mut();
+    if let Some(text) = last.and_then(|it| it.answer.as_mut()) {
+        *text = response.masked(text);
+    }
+}
+
 /// Conceals what later steps will record as secrets of `response`, since a step before them may fail and show it.
 pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: &Response) {
     let mut secrets = world.attempt.plan.secrets.clone();
@@ -105,7 +117,7 @@ pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: 
             .ok()
             .and_then(|it| it.parse().ok());
         if let Some(value) = value
-            && let Ok(part) = response.part(&value).await
+            && let Ok(part) = response.part(&response.recorded_as(value)).await
         {
             part.value.iter().for_each(conceal);
         }

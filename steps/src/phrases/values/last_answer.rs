@@ -120,7 +120,8 @@ pub(super) fn require_reading_before_absence(world: &mut TrellisWorld) {
     let answer = &response.answer;
     if !answer.is_success && matches!(answer.status, 0 | 200..300) {
         let text = format!(
-            "the answer was {answer}\nan error lacks everything, so check it with `the answer has`"
+            "the answer was {}\nan error lacks everything, so check it with `the answer has`",
+            response.masked(&answer.to_string())
         );
         world.extension_mut::<LastAnswer>().failure_of_absence =
             Some((VerdictKind::Inconclusive, text));

@@ -1,6 +1,7 @@
 //! Builds the request of a step, with its body, and with the headers, cookies and recorded values of the scenario.
 
 use cucumber::gherkin::Step;
+use readable::__private::{conceal_named, is_received};
 use trellis_apps::{
     __private::{Field, read_beside, with_cookies, with_form, with_media_type, with_recorded},
     AppFile, Request, data,
@@ -41,7 +42,10 @@ pub(super) fn request_of(
     }
     if step.table.is_some() {
         let rows = form_rows(step).map_err(StepError::mistake)?.into_iter();
-        let fields = rows.map(|[name, cell]| Ok((name, field(world, values.file(), &cell)?)));
+        let fields = rows.map(|[name, cell]| {
+            let field = field(world, values.file(), &name, &cell)?;
+            Ok((name, field))
+        });
         return with_form(request, fields.collect::<StepResult<_>>()?).map_err(StepError::mistake);
     }
     if let Some(media_type) = media_type_of(step) {
@@ -67,12 +71,18 @@ pub(super) fn cell_template(world: &mut TrellisWorld, cell: &str) -> StepResult<
     state.template(&format!("{before}{}", rest.text()))
 }
 
-fn field(world: &mut TrellisWorld, app: &AppFile, cell: &str) -> StepResult<Field> {
+fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> StepResult<Field> {
     let Some(path) = cell
         .strip_prefix("file(")
         .and_then(|it| it.strip_suffix(')'))
     else {
-        return cell_template(world, cell).map(Field::Text);
+        let template = cell_template(world, cell)?;
+        let text = data::fill_text(&template);
+        // Reports show a field as `name=value`.
+        if text != cell && is_received(&text) {
+            conceal_named(name, &text);
+        }
+        return Ok(Field::Text(template));
     };
     let path = world.extension_mut::<ValueState>().fill(path)?;
     let content = read_beside(app, &path).map_err(StepError::mistake)?;

@@ -1,18 +1,16 @@
 //! Recorded answers: These steps save a value of the last response for later steps.
 
 use cucumber::when;
+use readable::__private::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::{
-    __private::{Section, conceal_token},
-    ValueRef,
-};
+use trellis_apps::{__private::Section, ValueRef};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState,
     answers::abridged,
     effects::{recalls, records},
-    exchanges::{conceal, expect_secret, secret_is_concealed},
+    exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed},
     last_answer::{unread_answer, value_in_answer},
 };
 use crate::{
@@ -103,29 +101,39 @@ pub(crate) async fn required_value(
 ) -> StepResult<Value> {
     let value = world.extension_mut::<ValueState>().fill_condition(value)?;
     let value: ValueRef = value.parse().map_err(StepError::mistake)?;
+    let response = unread_answer(world)?;
+    let value = response.recorded_as(value);
     let section = Section::of(&value).unwrap_or(Section::Body);
     let Some(found) = value_in_answer(world, &value).await? else {
-        let response = unread_answer(world)?;
         // A secret may be there under another name.
         let seen = if is_secret || section != Section::Body {
             format!("its keys are: {}", abridged(&response.names_in(section)))
         } else {
-            format!("it was {}", response.answer)
+            response.masked(&format!("it was {}", response.answer))
         };
         return Err(StepError::violation(format!(
             "the answer has no {value}; {seen}"
         )));
     };
-    match &found {
-        _ if is_secret => conceal(&found),
-        Value::String(text) if section == Section::Headers => {
-            conceal_token(text);
-            // The token of `Bearer TOKEN` may also appear by itself.
-            text.strip_prefix("Bearer ")
-                .into_iter()
-                .for_each(conceal_token);
-        }
-        _ => {}
+    if is_secret {
+        conceal(&found);
+    } else if section == Section::Headers {
+        conceal_header(&value.to_string(), &found);
+        mask_last_exchange(world, &response);
     }
     Ok(found)
+}
+
+fn conceal_header(name: &str, value: &Value) {
+    for (name, value) in value.as_object().into_iter().flatten() {
+        conceal_header(name, value);
+    }
+    if let Some(text) = value.as_str() {
+        conceal_named(name, text);
+        // The token of `Bearer TOKEN`, or an entity tag, may also appear by itself.
+        match text.strip_prefix("Bearer ") {
+            Some(token) => conceal_after("Bearer ", token),
+            None => conceal_named(name, text.trim_matches('"')),
+        }
+    }
 }

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// How long a node may take to answer a request.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 declare! {
     Topic::Values.phrase();
@@ -169,7 +169,7 @@ pub(super) async fn accept(
     world
         .journal()
         .note(format!("{answered} {}", answer.status));
-    let seen = format!("{answered} {answer}");
+    let seen = format!("{answered} {}", response.masked(&answer.to_string()));
     // A later step may want to read an error that comes with the status 200.
     let has_good_status = answer.is_success || matches!(answer.status, 0 | 200..300);
     if !status.map_or(has_good_status, |status| answer.status == status) {

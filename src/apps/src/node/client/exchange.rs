@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use node_http::{Connections, SendError};
+use node_http::{__private::for_client, Connections, SendError};
 use reqwest::{
     StatusCode,
     header::{CONTENT_TYPE, HeaderMap},
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     data::text::BYTES_MAX,
-    request::{Request, answer::Received, cookies::quoted_cookies},
+    request::{Request, answer::Received, cookies::conceal_quoted},
 };
 
 /// How a request travels.
@@ -102,9 +102,7 @@ impl NodeClient {
             received.headers = headers;
             // Load may get a new cookie with each response, so it masks only its own messages.
             if !matches!(route.resend, Resend::AsLoad) {
-                for cookie in quoted_cookies(&received) {
-                    readable::conceal(&cookie);
-                }
+                conceal_quoted(&received.headers, &received.answer.text);
             }
             return Ok(received);
         }
@@ -143,7 +141,7 @@ impl NodeClient {
                 })
             } else {
                 // Boxed, so that the other way does not pay for its size.
-                let sent: BoxFuture<_> = Box::pin(self.by_client(request, http));
+                let sent: BoxFuture<_> = Box::pin(self.by_client(request, http, route));
                 sent.await
             };
             let may_resend = match route.resend {
@@ -165,8 +163,13 @@ impl NodeClient {
         &self,
         request: &Request,
         http: &reqwest::Request,
+        route: Route<'_>,
     ) -> Result<Response, RequestError> {
-        let sent = self.http.execute(copy(http));
+        let mut outgoing = copy(http);
+        if let Some(connections) = route.connections {
+            for_client(connections, &mut outgoing);
+        }
+        let sent = self.http.execute(outgoing);
         let response = if self.has_custom_http && request.follows_redirects {
             sent.await
         } else {

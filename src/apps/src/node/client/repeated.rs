@@ -6,6 +6,7 @@ use std::{
 };
 
 use node_http::Connections;
+use readable::__private::without_values;
 use trellis_clock::timeout;
 
 use super::{
@@ -18,7 +19,7 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
-        cookies::quoted_cookies,
+        cookies::{cookie_values, quotes},
     },
 };
 
@@ -126,16 +127,25 @@ impl Unread<'_> {
     /// # Errors
     /// A success with broken JSON, or on which the filter does not begin `within` this time, fails, or gives `false`, `null` or nothing.
     pub async fn read(self, within: Duration) -> Result<Answer, RequestError> {
-        let cookies = quoted_cookies(&self.received);
-        let mut result = self.judged(within).await;
-        if let Ok(Answer { text, .. }) | Err(RequestError::Filter { problem: text, .. }) =
-            &mut result
-        {
-            for cookie in cookies {
-                *text = text.replace(&cookie, "***");
+        let client = self.client;
+        let cookies = cookie_values(&self.received.headers);
+        match self.judged(within).await {
+            result if cookies.is_empty() => result,
+            Ok(answer) if !answer.is_success => {
+                let masked = Answer {
+                    text: without_cookies(&answer.text, cookies),
+                    ..answer.clone()
+                };
+                // A cookie such as `flash=error` must not change the verdict.
+                let is_alike = is_unknown(client, &masked) == is_unknown(client, &answer);
+                Ok(if is_alike { masked } else { answer })
             }
+            Err(RequestError::Filter { request, problem }) => Err(RequestError::Filter {
+                request,
+                problem: without_cookies(&problem, cookies),
+            }),
+            result => result,
         }
-        result
     }
 
     async fn judged(self, within: Duration) -> Result<Answer, RequestError> {
@@ -175,4 +185,9 @@ impl Unread<'_> {
         }
         Ok(answer)
     }
+}
+
+fn without_cookies(text: &str, mut cookies: Vec<String>) -> String {
+    cookies.retain(|value| quotes(text, value));
+    without_values(text, &cookies).into_owned()
 }

@@ -1,12 +1,11 @@
 //! The response to the request of a step. Conditions read its status, its headers and its body.
 
-use std::{future::ready, sync::Arc, time::Duration};
+use std::{future::ready, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{__private::opened, Connections};
-use readable::__private::joined;
+use node_http::{__private::Departure, Connections};
+use readable::__private::{is_received, joined, without_values};
 use serde_json::{Map, Value};
-use trellis_clock::timeout;
 
 use super::{NodeClient, Purpose, Resend, Route, misspelling};
 use crate::{
@@ -18,13 +17,11 @@ use crate::{
         Request,
         answer::{Answer, Received},
         condition::Condition,
-        cookies::{conceal_cookies, cookies_in},
+        cookies::{conceal_cookies, cookie_values, cookies_in, quotes},
         error::RequestError,
     },
 };
 
-/// The time that a command, or a request through TLS or a proxy, gets to reach its node. Only a plain connection shows when it has.
-const HEAD_START: Duration = Duration::from_millis(500);
 /// The time limit of a request in the background. The step that awaits it has the real one.
 const BACKGROUND_WITHIN: Duration = Duration::from_hours(24);
 
@@ -104,7 +101,7 @@ impl Response {
         })
     }
 
-    /// Sends `request` exactly once. When it is under way, returns the future of its response.
+    /// Sends `request` exactly once. When it has been written to its connection, or its command has started, returns the future of its response.
     ///
     /// # Errors
     /// A request that has failed by then, such as one whose connection was refused.
@@ -112,8 +109,15 @@ impl Response {
         client: NodeClient,
         request: Request,
     ) -> Result<BoxFuture<'static, Result<Self, RequestError>>, RequestError> {
-        let connections = Arc::new(Connections::default());
-        let watched = Arc::clone(&connections);
+        let departure = Departure::default();
+        let connections = departure.connections();
+        // The first poll starts a command, and hands a request to a transport in memory.
+        let has_connection = !is_command(&client, &request) && client.transport.is_none();
+        let is_sent = async {
+            if has_connection {
+                departure.wait().await;
+            }
+        };
         let mut response: BoxFuture<_> = Box::pin(async move {
             let route = Route {
                 connections: Some(&connections),
@@ -131,7 +135,7 @@ impl Response {
         tokio::select! {
             biased;
             ended = &mut response => Ok(ready(Ok(ended?)).boxed()),
-            _ = timeout(HEAD_START, opened(&watched)) => Ok(response),
+            () = is_sent => Ok(response),
         }
     }
 
@@ -201,6 +205,54 @@ impl Response {
         let values = self.received.headers.get_all(name).iter();
         let values = values.map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned());
         values.reduce(|all, value| format!("{all}, {value}"))
+    }
+
+    /// A `message` about it, without the cookies and recorded headers that its body quotes.
+    pub fn masked(&self, message: &str) -> String {
+        let mut values = self.private_values();
+        values.retain(|value| quotes(&self.received.answer.text, value));
+        without_values(message, &values).into_owned()
+    }
+
+    /// The `text` of the part at `value`, without cookies and recorded headers.
+    pub fn masked_part(&self, value: &ValueRef, text: &str) -> String {
+        match Section::of(value) {
+            Some(Section::Headers | Section::Cookies) => self.masked_header(text),
+            Some(Section::Status) => text.to_owned(),
+            Some(Section::Body) | None => self.masked(text),
+        }
+    }
+
+    /// The same for a `text` from its headers.
+    pub fn masked_header(&self, text: &str) -> String {
+        without_values(text, &self.private_values()).into_owned()
+    }
+
+    fn private_values(&self) -> Vec<String> {
+        let headers = &self.received.headers;
+        let all = headers.keys().filter_map(|name| self.header(name.as_str()));
+        let all = all.map(|it| it.trim_matches('"').to_owned());
+        let mut values = cookie_values(headers);
+        values.extend(all.filter(|it| is_received(it)));
+        values
+    }
+
+    /// The value that `I record` reads. In the response of a watch, the name of that watch stands for the body, even if it is `status`.
+    pub fn recorded_as(&self, value: ValueRef) -> ValueRef {
+        let is_its_watch = |watch: Request| watch.text() == self.request.text();
+        match &value {
+            ValueRef::Watched { pointer, .. }
+                if value.filter().is_none()
+                    && Section::of(&value) != Some(Section::Body)
+                    && self.client.file.request_for(&value).is_ok_and(is_its_watch) =>
+            {
+                ValueRef::Watched {
+                    watch: None,
+                    pointer: pointer.clone(),
+                }
+            }
+            _ => value,
+        }
     }
 
     /// The names in a section, for a message that must show no value.
@@ -323,6 +375,11 @@ impl Response {
             hides_error: !was_success,
         })
     }
+}
+
+/// Whether another program sends `request` to the node of `client`.
+pub fn is_command(client: &NodeClient, request: &Request) -> bool {
+    client.own(request).is_ok_and(|it| it.port().is_none())
 }
 
 fn failure_of(value: &ValueRef) -> impl FnOnce(String) -> RequestError {

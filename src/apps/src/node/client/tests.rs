@@ -1,5 +1,6 @@
 //! Requests to a real server, and real commands.
 
+mod background;
 mod bad_answers;
 
 use std::{net::SocketAddr, path::Path};
@@ -41,13 +42,19 @@ fn node_at(addresses: &[(&str, SocketAddr)]) -> NodeClient {
 }
 
 fn node_of(file: &str, addresses: &[(&str, SocketAddr)]) -> NodeClient {
+    let urls = addresses
+        .iter()
+        .map(|(port, address)| (*port, format!("http://{address}")));
+    node_with_urls(file, &urls.collect::<Vec<_>>())
+}
+
+fn node_with_urls(file: &str, urls: &[(&str, String)]) -> NodeClient {
     let listed_in = "test".to_owned();
     let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
-    for (port, address) in addresses {
-        let url = format!("http://{address}");
+    for (port, url) in urls {
         sighting
             .endpoints
-            .insert(Endpoint::new(port.parse().unwrap(), &url).unwrap());
+            .insert(Endpoint::new(port.parse().unwrap(), url).unwrap());
     }
     let mut inventory = NodeInventory::default();
     inventory.merge([sighting]).unwrap();
