@@ -111,15 +111,22 @@ fn a_run_against_a_cluster_that_is_up_waits_for_its_dependencies() {
     let probe = r#"for file in "${0%/*}"/busy-*; do ! rm "$file"; exit; done"#;
     trellis.write("apps/needs/probe", probe);
     let up = trellis.up(&["mine", "--nodes", "1"]);
-    for number in 1..=3 {
-        trellis.write(&format!("apps/needs/busy-{number}"), "");
+    let attached = "Given the attached cluster \"up:mine\"\nAnd the nodes are ready";
+    for (given, call) in [
+        (
+            "Given a cluster of 1 node",
+            &["test", "--against", "up:mine"][..],
+        ),
+        (attached, &["test"]),
+    ] {
+        for number in 1..=3 {
+            trellis.write(&format!("apps/needs/busy-{number}"), "");
+        }
+        trellis.write_scenario(&format!(
+            "{given}\nWhen I run \"test ! -e apps/needs/busy-3\" on NODE_1"
+        ));
+        trellis.call(call).assert(0, &["1 passed"]);
     }
-    trellis.write_scenario(
-        "Given a cluster of 1 node\nWhen I run \"test ! -e apps/needs/busy-3\" on NODE_1",
-    );
-    trellis
-        .call(&["test", "--against", "up:mine"])
-        .assert(0, &["1 passed"]);
     trellis.ok(&["down"]);
     up.wait();
 }
