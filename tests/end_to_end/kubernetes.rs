@@ -406,3 +406,18 @@ fn log_files_that_vanish_with_their_pod_prove_no_absence() {
         None,
     );
 }
+
+#[test]
+fn a_pod_that_has_crashed_proves_no_absence_unless_its_logs_are_known() {
+    let Some(trellis) = project() else { return };
+    // Resuming the node also resumes its child, and so lets the script go on.
+    let script = "echo up; sh -c 'kill -STOP $$' & wait; echo on fire >/tmp/a.log; exit 1";
+    let steps = [
+        "When I pause NODE_1",
+        "And I resume NODE_1",
+        "Then NODE_1 ends by itself within 60 seconds",
+        ABSENT,
+    ];
+    container_logs::check(&trellis, script, "", &steps, Some("its pod has ended"));
+    container_logs::check(&trellis, script, "logs = ['!/**']", &steps, None);
+}

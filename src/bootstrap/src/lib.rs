@@ -100,7 +100,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 pub mod __private {
     pub use crate::backend::log_files::{
         FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, lost_end_reason,
-        naming_advice, unnamed_logs, unread_reason, unsearched_reason,
+        naming_advice, unnamed_logs, unread_reason,
     };
     pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};
     pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};

@@ -23,10 +23,7 @@ pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};
 pub use self::{
     cursor::FoundFile,
-    kept::{
-        LOST_FILE, UNFINISHED, lost_end_reason, naming_advice, unnamed_logs, unread_reason,
-        unsearched_reason,
-    },
+    kept::{LOST_FILE, UNFINISHED, lost_end_reason, naming_advice, unnamed_logs, unread_reason},
     selection::{Search, Selection},
 };
 
@@ -53,6 +50,11 @@ pub trait FileSource: Send + Sync {
 
     /// Whether the files outside the data folder are gone, as they are after the end of a pod.
     fn has_only_data(&self) -> bool {
+        false
+    }
+
+    /// Whether the node has ended by itself, so that no search came just before its end.
+    fn has_crashed(&self) -> bool {
         false
     }
 }
@@ -159,9 +161,10 @@ async fn look(copier: Locked, source: &dyn FileSource, look: Look) {
             continue;
         }
         let has_lost_files = look == Look::Last && source.has_only_data();
+        let has_crashed = source.has_crashed();
         let copied = spawn_blocking(move || {
             let found = if has_lost_files {
-                copier.mark_lost_files().and(found)
+                copier.mark_lost_files(has_crashed).and(found)
             } else {
                 found
             };
@@ -182,7 +185,7 @@ async fn find(
 ) -> io::Result<Vec<FoundFile>> {
     let mut found = Vec::new();
     let mut searches = selection.searches(look != Look::Named);
-    if look != Look::Named {
+    if look != Look::Named && !selection.ignores_all() {
         searches.extend(
             source
                 .other_places(selection)

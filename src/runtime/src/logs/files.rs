@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use trellis_bootstrap::{
-    __private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason, unsearched_reason},
+    __private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason},
     log_file,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -36,13 +36,7 @@ impl Cluster {
         let nodes = self.nodes_with_alarms();
         self.read_log_files_of(&nodes).await;
         for node in nodes {
-            let log = log_file(&logs.folder, &node);
-            if let Some(reason) = unsearched_reason(&log) {
-                self.tell(format!(
-                    "only the output of {node} was searched for alarms; {reason}"
-                ));
-            }
-            if let Some(reason) = unread_reason(&log) {
+            if let Some(reason) = unread_reason(&log_file(&logs.folder, &node)) {
                 let text = format!("cannot tell whether {node} logged an alarm: {reason}");
                 self.journal().failed(VerdictKind::Inconclusive, text);
             }

@@ -80,6 +80,20 @@ fn a_named_file_that_is_missing_or_was_truncated_proves_no_absence() {
 }
 
 #[test]
+fn a_failed_search_for_unnamed_files_proves_no_absence() {
+    // No path can be this long, so the search cannot enter the last folders.
+    let deep = format!("{}/", "x".repeat(250)).repeat(20);
+    let deep = writes(&format!("mkdir -p {deep}"));
+    for (alarm, claim) in [("", ABSENT), ("", NEVER), ("", UNCOUNTED), (ALARM, "")] {
+        let parts = ["inconclusive", r#"logs = ["!/**"]"#];
+        check(&[alarm], &[&deep, claim], 1, &parts);
+    }
+    let steps = [&deep, NEVER, ABSENT, UNCOUNTED];
+    check(&["logs = ['!/**']", ALARM], &steps, 0, &[]);
+    check(&[], &[&deep], 0, &[]);
+}
+
+#[test]
 fn each_line_counts_once_across_rotations_and_unfinished_lines() {
     let count = |lines| format!("Then NODE_1 has logged exactly {lines} lines matching \"^line\"");
     let steps = [

@@ -8,7 +8,7 @@ use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
 use trellis_apps::{__private::matching_lines, LogMarks, LogSearch, Quantifier};
 use trellis_bootstrap::{
-    __private::{naming_advice, unnamed_logs, unread_reason, unsearched_reason},
+    __private::{naming_advice, unnamed_logs, unread_reason},
     log_file,
 };
 use trellis_clock::timeout;
@@ -143,25 +143,8 @@ async fn ended_without(
     pending().await
 }
 
-/// Says so if a claim that limits lines has passed on the output of `node` alone.
-fn note_unsearched(world: &TrellisWorld, node: &NodeName) {
-    if let Some(reason) = unsearched_reason(&log_file(&world.nodes_folder(), node)) {
-        world.report(&format!(
-            "note: only the output of {node} was searched; {reason}"
-        ));
-    }
-}
-
 fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
     let evidence = search.evidence()?;
-    if matches!(
-        search.nodes,
-        Quantifier::No | Quantifier::AtMost(_) | Quantifier::Exactly(_)
-    ) {
-        for node in world.logging_nodes() {
-            note_unsearched(world, &node);
-        }
-    }
     match world.cluster().ok() {
         Some(cluster) if !matches!(search.nodes, Quantifier::Node(_)) => {
             world.passed(cluster.with_left_out(evidence))
@@ -285,9 +268,6 @@ async fn has_logged_lines(
     let node = name.clone();
     let checked = spawn_blocking(move || check_count(&node, &log, &pattern, amount));
     world.interruptible(checked).await???;
-    if !matches!(amount, Amount::AtLeast(_)) {
-        note_unsearched(world, &name);
-    }
     world.passed(Evidence::of(name))
 }
 

@@ -24,7 +24,7 @@ pub(super) struct NodeScan {
     scan: Scan,
     /// By the path of the copy.
     unnamed: BTreeMap<PathBuf, UnnamedScan>,
-    /// Why the log lacks lines of a named file.
+    /// Why its log files could not all be read.
     unread: Option<String>,
 }
 

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use futures::FutureExt as _;
 use quick_async_trait::async_trait;
 use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
 use trellis_clock::timeout;
@@ -73,6 +74,10 @@ impl FileSource for ContainerFiles {
 
     fn has_only_data(&self) -> bool {
         self.node.is_ephemeral() && self.has_ended()
+    }
+
+    fn has_crashed(&self) -> bool {
+        self.node.process().run().exited().now_or_never().is_some()
     }
 }
 

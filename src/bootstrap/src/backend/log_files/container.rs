@@ -11,9 +11,7 @@ use std::{
     time::SystemTime,
 };
 
-use futures::FutureExt as _;
-
-use super::{LogFiles, Selection, archive::ContainerFiles};
+use super::{FileSource as _, LogFiles, Selection, archive::ContainerFiles};
 use crate::backend::{ContainerNode, Signal};
 
 pub(crate) struct ContainerLogs {
@@ -54,10 +52,10 @@ impl ContainerLogs {
 
     /// Completes the files of an ended node, before its container or its data is replaced.
     pub(crate) async fn finish(&self) {
-        let node = &self.source.node;
-        let has_crashed = node.process().run().exited().now_or_never().is_some();
+        let source = &self.source;
         // It takes another pod to read an ended one, which would delay each restart of a node that has no log files.
-        let is_wanted = self.is_needed().await && (!node.is_ephemeral() || has_crashed);
+        let is_wanted =
+            self.is_needed().await && (!source.node.is_ephemeral() || source.has_crashed());
         if is_wanted || self.files.has_any().await {
             self.files.finish(&self.source).await;
         }

@@ -15,6 +15,9 @@ use crate::backend::node_log;
 const CHUNK_BYTES: u64 = 1 << 20;
 /// The most files that are searched for the cause of a failure.
 const TELLING_FILES_MAX: usize = 8;
+/// How a user settles a search that has failed.
+const SEARCH_ADVICE: &str =
+    r#"if the node writes no log files, add logs = ["!/**"] to the application file"#;
 
 /// The occasion on which the files were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,8 +52,10 @@ pub(super) struct Copier {
     seen: BTreeSet<PathBuf>,
     /// The length of the copy of each unnamed file before the latest start.
     earlier: BTreeMap<PathBuf, u64>,
-    /// The notes beside the log, by the name of their file.
-    notes: BTreeMap<&'static str, Option<String>>,
+    /// Why lines are missing that no later look can find.
+    gap: Option<String>,
+    /// The reason that is stored beside the log.
+    unread: Option<String>,
 }
 
 impl Copier {
@@ -83,7 +88,7 @@ impl Copier {
                 self.copy_all(&files, &places, look)
             }
         };
-        self.note(result);
+        self.note(result, look);
         None
     }
 
@@ -92,8 +97,13 @@ impl Copier {
     }
 
     /// Records that the last lines of the files outside the data folder are unknown. Blocks.
-    pub(super) fn mark_lost_files(&mut self) -> io::Result<()> {
+    pub(super) fn mark_lost_files(&mut self, has_crashed: bool) -> io::Result<()> {
         let selection = &self.selection;
+        if has_crashed && !selection.has_names() && !selection.ignores_all() {
+            self.gap = Some(format!(
+                "its pod has ended, and the files outside its data folder vanished unseen; name its log files in `logs`, or {SEARCH_ADVICE}"
+            ));
+        }
         let lost = self
             .cursors
             .extract_if(.., |it| !selection.is_in_data(&it.path));
@@ -128,6 +138,7 @@ impl Copier {
         if !self.log.exists() {
             // A start that is repeated on other ports begins a new log.
             kept::remove_copies(&self.log)?;
+            self.gap = None;
         }
         self.earlier.clear();
         for (_, copy) in unnamed_logs(&self.log) {
@@ -248,24 +259,24 @@ impl Copier {
     }
 
     /// Tells the readers of the log what could not be read.
-    fn note(&mut self, result: io::Result<()>) {
-        let error = result
-            .err()
-            .map(|error| format!("cannot read its log files: {error}"));
+    fn note(&mut self, result: io::Result<()>, look: Look) {
+        let error = result.err().map(|error| {
+            if self.selection.has_names() {
+                format!("cannot read its log files: {error}")
+            } else {
+                format!("cannot search for its log files: {error}; {SEARCH_ADVICE}")
+            }
+        });
+        // The next start skips what the files have by then.
+        if look == Look::Last && self.gap.is_none() {
+            self.gap.clone_from(&error);
+        }
         let missing = self.selection.unmatched(self.seen.iter()).map(|path| {
             format!("its log file {} does not exist, or is not a regular file; check `logs` in the application file", path.display())
         });
-        let notes = if self.selection.has_names() {
-            [(kept::UNREAD, error.or(missing)), (kept::UNSEARCHED, None)]
-        } else {
-            [(kept::UNREAD, None), (kept::UNSEARCHED, error)]
-        };
-        for (name, text) in notes {
-            if self.notes.get(name) != Some(&text)
-                && kept::set_note(&self.log, name, text.as_deref()).is_ok()
-            {
-                self.notes.insert(name, text);
-            }
+        let reason = self.gap.clone().or(error).or(missing);
+        if reason != self.unread && kept::set_unread_reason(&self.log, reason.as_deref()).is_ok() {
+            self.unread = reason;
         }
     }
 }

@@ -16,8 +16,7 @@ pub const LOST_FILE: Marker = Marker::LeftOut(0);
 const COPIES: &str = "logs";
 /// The folder among the copies for files that have an absolute name.
 const ROOT: &str = "_root";
-pub(super) const UNREAD: &str = "unread-logs.txt";
-pub(super) const UNSEARCHED: &str = "unsearched-logs.txt";
+const UNREAD: &str = "unread-logs.txt";
 /// The most of an unfinished line of the output that is repeated.
 const REPEATED_BYTES_MAX: u64 = 8 << 10;
 
@@ -58,18 +57,13 @@ pub fn lost_end_reason(name: &str) -> String {
     )
 }
 
-/// Why `log` may lack lines of the files that the application names.
+/// Why the log files of the node with this `log` could not all be read.
 pub fn unread_reason(log: &Path) -> Option<String> {
     fs::read_to_string(log.with_file_name(UNREAD)).ok()
 }
 
-/// Why the node with this `log`, whose application names no file, could not be searched for others.
-pub fn unsearched_reason(log: &Path) -> Option<String> {
-    fs::read_to_string(log.with_file_name(UNSEARCHED)).ok()
-}
-
-pub(super) fn set_note(log: &Path, name: &str, reason: Option<&str>) -> io::Result<()> {
-    let path = log.with_file_name(name);
+pub(super) fn set_unread_reason(log: &Path, reason: Option<&str>) -> io::Result<()> {
+    let path = log.with_file_name(UNREAD);
     match reason {
         Some(reason) => fs::write(path, &*readable::masked(reason)),
         None => node_log::remove(&path),

@@ -67,7 +67,13 @@ impl Selection {
 
     /// Whether a pattern such as `!data/**` ignores all files below `folder`.
     pub(super) fn ignores_folder(&self, folder: &Path) -> bool {
-        self.ignored.iter().any(|it| it.path == folder.join("**"))
+        let is_ignored = |above: &Path| self.ignored.iter().any(|it| it.path == above.join("**"));
+        folder.ancestors().any(is_ignored)
+    }
+
+    /// Whether the application says that it has no log files.
+    pub(super) fn ignores_all(&self) -> bool {
+        self.ignores_folder(Path::new("/"))
     }
 
     pub(super) fn is_in_data(&self, path: &Path) -> bool {
