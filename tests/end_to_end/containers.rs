@@ -376,6 +376,9 @@ fn network_faults_work_in_a_job_container_with_the_settings_of_the_manual() {
     }
 }
 
+/// A script that calls `docker` for NODE_1. Only the container of this run has the name of its folder.
+const OWN_CONTAINER: &str = r#"docker "$@" "$(docker ps -q -f "name=$(basename "$(realpath target/trellis/latest)")-.*node-1")""#;
+
 /// An empty project that runs its nodes in containers.
 fn in_containers() -> Option<TrellisCommand> {
     let trellis = TrellisCommand::new(env!("CARGO_BIN_EXE_trellis-command"));
@@ -408,9 +411,7 @@ fn a_container_that_another_program_ends_is_not_blamed_on_the_system() {
         args = ['-c', "trap 'kill -KILL $$' HUP; trap 'exit 0' TERM; echo up; sh -c 'kill -STOP $$' & wait"]
         ready = ['log up']"#;
     trellis.write("apps/mine.toml", file);
-    // Only the container of this run has the name of its folder.
-    let script = r#"docker "$@" "$(docker ps -q -f "name=$(basename "$(realpath target/trellis/latest)")-.*node-1")""#;
-    trellis.write("docker.sh", script);
+    trellis.write("docker.sh", OWN_CONTAINER);
     for (command, kind) in [
         ("kill", "kind: environment"),
         ("stop", "kind: environment"),
@@ -424,6 +425,28 @@ fn a_container_that_another_program_ends_is_not_blamed_on_the_system() {
             And I start NODE_1
             And I run "sh docker.sh {command}" on NODE_1
             Then NODE_1 logs "more" within 60 seconds"#
+        ));
+        trellis.call(&["test"]).assert(1, &[kind]);
+    }
+}
+
+#[test]
+fn a_claim_that_fails_during_a_stop_by_another_program_is_not_blamed_on_the_system() {
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    // Like a server that is slow to shut down, it outlives the claim.
+    let file = r#"program = 'sh'
+        args = ['-c', "trap : TERM HUP; echo up; sh -c 'kill -STOP $$' & while :; do wait; done"]
+        ready = ['log up']"#;
+    trellis.write("apps/mine.toml", file);
+    trellis.write("docker.sh", OWN_CONTAINER);
+    for (signal, kind) in [("TERM", "kind: environment"), ("HUP", "kind: violation")] {
+        trellis.write_scenario(&format!(
+            r#"Given a cluster of 1 node
+            When I run "sh docker.sh kill -s {signal}" on NODE_1
+            Then NODE_1 has logged "more"
+            "#
         ));
         trellis.call(&["test"]).assert(1, &[kind]);
     }

@@ -6,7 +6,10 @@ use std::{
     collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -19,7 +22,7 @@ use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use quick_async_trait::async_trait;
 use tokio::{fs::File, io::AsyncWriteExt as _};
 use trellis_bootstrap::{
-    __private::{is_end_requested, record_disruption},
+    __private::{forget_end_request, is_end_requested, record_disruption},
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -27,7 +30,7 @@ use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
     engine::{failed, is_conflict, is_missing},
-    events::fatal_signal,
+    events::foreign_signal,
     files,
     hooks::{self, Hooks},
 };
@@ -49,6 +52,8 @@ pub(crate) struct Container {
     /// The container of its network helper, which publishes them, if it has one.
     pub(crate) helper: Option<String>,
     pub(crate) run: NodeRun,
+    /// The number of stop signals that Trellis has tried to send since the last start.
+    stops: AtomicUsize,
     /// Added to the status of an end with exit code 0.
     pub(crate) advice_on_success: OnceLock<&'static str>,
     /// The hooks of its Compose service.
@@ -126,6 +131,7 @@ impl Container {
             ports,
             helper,
             run: NodeRun::new(node, log),
+            stops: AtomicUsize::new(0),
             advice_on_success: OnceLock::new(),
             hooks: OnceLock::new(),
         })
@@ -152,6 +158,7 @@ impl Container {
     /// Watches a running container, and writes its log from the first line that is not written yet.
     pub(crate) async fn follow(self: &Arc<Self>) -> Result<Instance, DynError> {
         self.run.begin(self.to_string()).await?;
+        self.stops.store(0, Ordering::Relaxed);
         // Ends with the container, which is ended by the teardown.
         tokio::spawn(self.clone().watch());
         let publisher = self.helper.as_ref().unwrap_or(&self.name);
@@ -171,13 +178,16 @@ impl Container {
     async fn watch(self: Arc<Self>) {
         let container = self.clone();
         let log = tokio::spawn(async move { container.write_log().await });
-        let state = self.until_ended().await;
-        let code = state.as_ref().ok().and_then(|state| state.exit_code);
+        let seen = self.until_ended().await;
+        let code = seen
+            .as_ref()
+            .ok()
+            .and_then(|it| it.state.as_ref()?.exit_code);
         if code.is_some_and(|code| code >= 0 && code != KILLED) {
             self.run.ended_without_kill().await;
         }
-        let mut end = match state {
-            Ok(state) => self.end_with_cause(state).await,
+        let mut end = match seen {
+            Ok(seen) => self.end_with_cause(seen).await,
             Err(reason) => record_disruption(&self.run, &reason),
         };
         if let Some(advice) = self.advice_on_success.get()
@@ -188,16 +198,18 @@ impl Container {
         self.run.finish(end, log).await;
     }
 
-    async fn end_with_cause(&self, state: ContainerState) -> RunEnd {
-        if !is_end_requested(&self.run).await
-            && let Some(signal) = fatal_signal(&self.docker, &self.name, &state).await
-        {
+    async fn end_with_cause(&self, seen: ContainerInspectResponse) -> RunEnd {
+        let is_requested = is_end_requested(&self.run).await;
+        let own_stops = is_requested.then(|| self.stops.load(Ordering::Relaxed));
+        if let Some(signal) = foreign_signal(&self.docker, &self.name, &seen, own_stops).await {
+            // A node that is shutting down may fail a claim, and so begin the teardown.
+            forget_end_request(&self.run).await;
             return record_disruption(
                 &self.run,
                 &format!("another client of Docker sent signal {signal} to its container"),
             );
         }
-        end_of(state)
+        end_of(seen.state.unwrap_or_default())
     }
 
     /// Copies the log until the container has ended.
@@ -253,7 +265,7 @@ impl Container {
     }
 
     /// Waits for the end of the container, even if the engine restarts. The error says how the engine has caused the end.
-    async fn until_ended(&self) -> Result<ContainerState, String> {
+    async fn until_ended(&self) -> Result<ContainerInspectResponse, String> {
         const REMOVED: &str = "its container was removed";
         let mut disconnected_since = None;
         loop {
@@ -268,7 +280,7 @@ impl Container {
                 .await;
             match self.inspect().await {
                 Ok(seen) => {
-                    let state = seen.state.unwrap_or_default();
+                    let state = seen.state.clone().unwrap_or_default();
                     if state.running != Some(true) {
                         if disconnected_since.is_some() {
                             return Err("the Docker engine was restarted".to_owned());
@@ -276,7 +288,7 @@ impl Container {
                         if matches!(state.status, Some(Status::REMOVING | Status::DEAD)) {
                             return Err(REMOVED.to_owned());
                         }
-                        return Ok(state);
+                        return Ok(seen);
                     }
                     disconnected_since = None;
                 }
@@ -329,6 +341,7 @@ impl Container {
         let own = self.run.stop_signal().map(|signal| format!("SIG{signal}"));
         let signal = own.or_else(|| seen.config?.stop_signal);
         let signal = signal.unwrap_or_else(|| "SIGTERM".to_owned());
+        self.stops.fetch_add(1, Ordering::Relaxed);
         Ok(self.kill(signal).await? || has_run_hooks)
     }
 }
