@@ -139,3 +139,29 @@ fn a_fault_after_the_claim_does_not_change_the_stored_verdict() {
     assert_eq!(outcome.verdict, Verdict::Pass, "{}", outcome.message);
     assert_eq!(outcome.stored.unwrap().verdict, Verdict::Pass);
 }
+
+#[test]
+fn writes_behind_a_cut_are_not_stored_as_lost() {
+    for (fault, expected) in [
+        ("When I isolate NODE_1", Verdict::Inconclusive),
+        ("When the cluster runs for 1 second", Verdict::Violation),
+    ] {
+        let steps = format!(
+            "Given a cluster of 3 nodes
+            When I write 'a' to key 'user'
+            {fault}
+            Then no acknowledged write is lost"
+        );
+        let mut data = BTreeMap::new();
+        let outcome = play(&steps, CLIENT, move |request| {
+            let mut parts = request.path.split('/').skip(2).map(str::to_owned);
+            let key = parts.next().unwrap_or_default();
+            // Only this key stays on the node that has taken it.
+            let place = ((key == "user").then_some(request.node), key);
+            data.extend(parts.next().map(|value| (place.clone(), value)));
+            Response::ok(json!({"value": data.get(&place)}))
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
+        assert_eq!(outcome.stored.unwrap().verdict, expected);
+    }
+}

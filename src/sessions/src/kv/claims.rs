@@ -297,6 +297,10 @@ impl KvSession {
                 if writer.as_str() != losses.node
                     && self.cluster().node(&writer)?.state.is_running() =>
             {
+                // The stored history must not show a loss either.
+                let mut history = self.store.history();
+                history.clear_final_reads();
+                history.set_silent(writer.as_str(), true);
                 Err(StepError::inconclusive(format!(
                     "{} lacks writes that {writer} may still have; heal the {cut} before this claim",
                     losses.node
