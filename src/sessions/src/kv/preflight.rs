@@ -15,7 +15,7 @@ use crate::{Needs, StepError, StepResult};
 /// Much longer than an election.
 const PASSED_WITHIN: Duration = Duration::from_secs(15);
 const GOAL: &str = "the operations of the clients to work without faults";
-/// How often a node is asked that refuses an operation. It may only be shedding load.
+/// How often a node is asked that refuses or fails an operation. It may only be shedding load.
 const TRIES_MAX: usize = 3;
 
 /// The last failure.
@@ -56,9 +56,26 @@ pub(super) async fn retry_refused<'a, T>(
     store: &Store,
     operation: impl Fn() -> BoxFuture<'a, Result<T, KvError>>,
 ) -> Result<T, KvError> {
+    retry(store, false, operation).await
+}
+
+/// Also repeats `operation` after an error. If each error restarted a long sequence, a rough store might never get through it.
+pub(super) async fn retry_idempotent<'a, T>(
+    store: &Store,
+    operation: impl Fn() -> BoxFuture<'a, Result<T, KvError>>,
+) -> Result<T, KvError> {
+    retry(store, true, operation).await
+}
+
+async fn retry<'a, T>(
+    store: &Store,
+    is_idempotent: bool,
+    operation: impl Fn() -> BoxFuture<'a, Result<T, KvError>>,
+) -> Result<T, KvError> {
     for _ in 1..TRIES_MAX {
         match operation().await {
             Err(KvError::NotLeader { .. }) => {}
+            Err(KvError::Other(_)) if is_idempotent => {}
             result => return result,
         }
         store.await_leader().await;

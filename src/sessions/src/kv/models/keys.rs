@@ -12,7 +12,11 @@ use trellis_domain::{Evidence, NodeHandle};
 pub(in crate::kv) use self::reads::KeyReads;
 use super::{ClientModel, FinalReads, Generator, Problem, Purpose, Store};
 use crate::StepResult;
-use crate::kv::{KvError, Read, preflight::retry_refused, store::no_node};
+use crate::kv::{
+    KvError, Read,
+    preflight::{retry_idempotent, retry_refused},
+    store::no_node,
+};
 
 /// The shared keys.
 #[derive(Default)]
@@ -34,7 +38,7 @@ impl ClientModel for Keys {
         let expect =
             |key, value, when| expect_read(store, node, key, Read::Linearizable, value, when);
         for value in ["first", "second"] {
-            retry_refused(store, || port.put(node, key, value)).await?;
+            retry_idempotent(store, || port.put(node, key, value)).await?;
             expect(key, Some(value), "after its write").await?;
         }
         let unwritten = store.next_key();
@@ -43,7 +47,12 @@ impl ClientModel for Keys {
             return Ok(());
         }
         for (old, is_equal, value) in [("first", false, "second"), ("second", true, "third")] {
-            let is_swapped = retry_refused(store, || port.swap(node, key, old, "third")).await?;
+            let swap = || port.swap(node, key, old, "third");
+            let is_swapped = if is_equal {
+                retry_refused(store, swap).await?
+            } else {
+                retry_idempotent(store, swap).await?
+            };
             if is_swapped != is_equal {
                 return Err(KvError::Other(format!(
                     "a compare-and-swap that expects {old:?} in a key with \"second\" returned {is_swapped}"
@@ -131,7 +140,7 @@ async fn expect_read(
     expected: Option<&str>,
     when: &str,
 ) -> Result<(), KvError> {
-    let found = retry_refused(store, || store.port.get(node, key, read)).await?;
+    let found = retry_idempotent(store, || store.port.get(node, key, read)).await?;
     if found.as_deref() == expected {
         return Ok(());
     }
