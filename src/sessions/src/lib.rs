@@ -45,7 +45,7 @@ pub mod __private {
     };
     pub use crate::kv::{
         checkpoint::settle,
-        findings::{too_few_successes, wrong_read},
+        findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
         trial::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
     };

@@ -218,6 +218,20 @@ fn each_world_gets_its_verdict() {
 }
 
 #[test]
+fn rare_worlds_get_their_verdicts() {
+    for (seed, case) in [
+        (1859, "a store fails some operations of the preflight"),
+        (1913, "a refused connection follows unknown responses"),
+        (4357, "Trellis stalls while the responses are unknown"),
+        (9663, "Trellis stalls after the end of the load"),
+    ] {
+        let played = Played::of(seed);
+        let is_right = played.accepted.contains(&played.outcome.verdict);
+        assert!(is_right, "{case}: {played}");
+    }
+}
+
+#[test]
 fn a_seed_replays_the_same_events() {
     for seed in (0..70).step_by(7) {
         let [one, other] = [(); 2].map(|()| {

@@ -15,6 +15,7 @@ use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
 use trellis_clock::{sleep, timeout, timeout_at};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::{__private::Excuses, Timeline};
+use trellis_sessions::__private::lack_of_success;
 
 use crate::{
     Context, Latencies, StepError, StepResult, checkpoint::Checkpoint, latency::micros,
@@ -107,6 +108,12 @@ impl Delivery {
         self.ledger().fail(node, amount, since_us, now_us);
     }
 
+    /// Notes that a failure of `node` rests on a guess, so that no lack of successes is blamed on it.
+    pub(super) fn note_unknown(&self, node: &NodeName, since: Instant, text: String) {
+        let since_us = self.timeline.time_us(since);
+        self.ledger().note_unknown(node, since_us, text);
+    }
+
     /// Adds the time from `since` until now, and moves `since` there.
     ///
     /// For clients that wait for each answer: they make few attempts while the system hangs, so a count would hide that.
@@ -121,15 +128,15 @@ impl Delivery {
     }
 
     pub(super) fn is_met(&self, share: Share) -> bool {
-        self.may_be_met(share, 0)
+        self.may_be_met(share, 0, 0)
     }
 
-    /// Whether it is met if so many of the failures were successes.
-    pub(super) fn may_be_met(&self, share: Share, unknown: u64) -> bool {
+    /// Whether it is met if so many `unknown` failures were successes, and the `skipped` operations too.
+    pub(super) fn may_be_met(&self, share: Share, unknown: u64, skipped: u64) -> bool {
         let (succeeded, unexplained) = self.counts();
         share.is_met(
-            succeeded + unknown.min(unexplained),
-            succeeded + unexplained,
+            succeeded + unknown.min(unexplained) + skipped,
+            succeeded + unexplained + skipped,
         )
     }
 
@@ -232,15 +239,16 @@ impl Delivery {
                 .clone()
                 .within("before a fault that has not ended"));
         }
-        let (nodes, length) = match ledger.hidden_outage(&view) {
-            Some((None, length)) => ("any node", length),
-            Some((Some(node), length)) if recovery.is_of_each_node => (node.as_str(), length),
+        let (node, length) = match ledger.hidden_outage(&view) {
+            Some((node, length)) if node.is_none() || recovery.is_of_each_node => (node, length),
             _ => return Ok(()),
         };
-        Err(StepError::violation(format!(
-            "it did not succeed on {nodes} in the end: it had failed for {:.1} s before a fault that has not ended",
+        let text = format!(
+            "it did not succeed on {} in the end: it had failed for {:.1} s before a fault that has not ended",
+            node.map_or("any node", NodeName::as_str),
             length.as_secs_f64()
-        )))
+        );
+        Err(lack_of_success(text, ledger.possible_success(node, 0)))
     }
 
     async fn await_successes<F: Future<Output = StepResult>>(
@@ -262,10 +270,16 @@ impl Delivery {
             }
             let begun = Instant::now();
             if trellis_clock::Instant::now() >= deadline {
-                let error = self.describe(&missing, recovery, last_error);
-                let from_us = self
-                    .ledger()
-                    .needed_from_us(&self.timeline.view(), recovery);
+                let text = self.describe(&missing, recovery, last_error);
+                let view = self.timeline.view();
+                let ledger = self.ledger();
+                let from_us = ledger.needed_from_us(&view, recovery);
+                // One node without a possible success is enough for a violation.
+                let unknown = missing
+                    .iter()
+                    .map(|node| ledger.possible_success(node.as_ref(), from_us))
+                    .reduce(Option::and);
+                let error = lack_of_success(text, unknown.flatten());
                 return Err(Outage {
                     nodes: missing,
                     from_us,
@@ -296,7 +310,7 @@ impl Delivery {
         missing: &[Option<NodeName>],
         recovery: Recovery,
         last_error: Option<StepError>,
-    ) -> StepError {
+    ) -> String {
         let nodes: Vec<&str> = missing.iter().flatten().map(NodeName::as_str).collect();
         let nodes = match &nodes[..] {
             [] => String::new(),
@@ -306,11 +320,11 @@ impl Delivery {
         let fault = self.ledger().last_fault(&view);
         let fault = fault.map(|it| format!(" after the last fault ({it})"));
         let seen = last_error.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
-        StepError::violation(format!(
+        format!(
             "it did not succeed{nodes} in the end: tried for {:?} more{}\n  last seen: {seen}",
             readable::rounded(recovery.within),
             fault.unwrap_or_default()
-        ))
+        )
     }
 
     /// The successes, and the failures that no fault explains.

@@ -181,7 +181,7 @@ impl Requests {
                 find_targets(),
                 node,
                 context.latencies().answer_within(),
-                &self.blame,
+                &delivery,
             )
         };
         let stopped = async {
@@ -205,8 +205,8 @@ impl Requests {
             .confirm(context, recovery(stopped_us), attempt)
             .await;
         confirmed.map_err(|error| {
-            if self.blame() == Blame::Unknown {
-                return error.with_kind(VerdictKind::Inconclusive);
+            if error.kind() == Some(VerdictKind::Inconclusive) {
+                return error;
             }
             let remedy = match mode {
                 Mode::Background => "aim the load, as in `.. a second to every api node`, or write `requests may keep failing`",
@@ -301,12 +301,12 @@ async fn probe_any(
     targets: Targets,
     node: Option<NodeName>,
     within: Duration,
-    blame: &Mutex<Blame>,
+    delivery: &Delivery,
 ) -> StepResult {
     let mut probes = Vec::new();
     for (_, request) in targets {
         if (node.as_ref()).is_none_or(|node| node == request.client().node().name()) {
-            probes.push(probe(request, within, blame).boxed());
+            probes.push(probe(request, within, delivery).boxed());
         }
     }
     if probes.is_empty() {

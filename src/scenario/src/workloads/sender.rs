@@ -61,7 +61,7 @@ pub(super) struct Job {
     pub(super) stop: CancellationToken,
     /// Cancelled at the first success.
     pub(super) first_success: CancellationToken,
-    /// What its last failure shows.
+    /// What its failures show.
     pub(super) blame: Arc<Mutex<Blame>>,
 }
 
@@ -109,6 +109,7 @@ pub(super) struct Sender {
     /// The requests that the harness was too late for, or has failed at.
     skipped: u64,
     last_own_error: Option<String>,
+    last_unknown: Option<String>,
     last_error: Option<String>,
 }
 
@@ -144,6 +145,7 @@ impl Sender {
             unsent: 0,
             skipped: 0,
             last_own_error: None,
+            last_unknown: None,
             last_error: None,
         };
         while !sender.job.stop.is_cancelled() {
@@ -249,8 +251,15 @@ impl Sender {
                 error,
                 blame,
             }) => {
-                *self.blame() = blame;
-                self.unknown += u64::from(blame == Blame::Unknown);
+                // No later failure rules out that an unknown response was a success.
+                if self.unknown == 0 {
+                    *self.blame() = blame;
+                }
+                if blame == Blame::Unknown {
+                    self.unknown += 1;
+                    self.job.delivery.note_unknown(&node, due, error.clone());
+                    self.last_unknown = Some(error.clone());
+                }
                 if self.job.mode == Mode::Workload || self.answered > 0 {
                     self.job.delivery.fail(Some(&node), 1, due);
                 }
@@ -295,16 +304,19 @@ impl Sender {
             lines.extend(self.describe_failures(required));
         }
         if !lines.is_empty() {
-            // The skipped requests might all have succeeded.
-            let is_certain = self.answered > 0 && self.job.delivery.is_certain(required, skipped);
-            let kind = if self.answered == 0 && is_kept {
-                self.blame().kind()
-            } else if is_kept && self.job.delivery.may_be_met(required, self.unknown) {
-                VerdictKind::Inconclusive
-            } else if has_failed && (is_certain || is_kept) {
-                VerdictKind::Violation
-            } else {
-                VerdictKind::Environment
+            let may_be_met = |skipped| {
+                self.job
+                    .delivery
+                    .may_be_met(required, self.unknown, skipped)
+            };
+            let kind = match (is_kept, self.answered) {
+                (true, 0) => self.blame().kind(),
+                (true, _) if may_be_met(0) => VerdictKind::Inconclusive,
+                // The skipped requests might all have succeeded.
+                (false, answered) if answered == 0 || may_be_met(skipped) => {
+                    VerdictKind::Environment
+                }
+                _ => VerdictKind::Violation,
             };
             return Err(StepError::of(kind, lines.join("\n  ")));
         }
@@ -365,6 +377,8 @@ impl Sender {
         }
         let error = self.last_error.as_ref();
         lines.extend(error.map(|error| format!("the last error: {error}")));
+        let unknown = self.last_unknown.as_ref().filter(|it| Some(*it) != error);
+        lines.extend(unknown.map(|error| format!("an earlier one: {error}")));
         if answered > 0 {
             let claim = match self.job.mode {
                 Mode::Background => "`the slowest of`",
@@ -380,17 +394,20 @@ impl Sender {
 pub(super) async fn probe(
     request: Arc<RepeatedRequest>,
     within: Duration,
-    blame: &Mutex<Blame>,
+    delivery: &Delivery,
 ) -> StepResult {
     let node = request.client().node();
+    let begun = Instant::now();
     let answer = async { request.send(within).await?.read(within).await };
-    let answer = answer.await;
-    if answer.as_ref().is_ok_and(|it| request.is_ambiguous(it)) {
-        *blame.lock().unwrap_or_else(PoisonError::into_inner) = Blame::Unknown;
-    }
-    match answer {
+    match answer.await {
         Ok(answer) if answer.is_success => Ok(()),
-        Ok(answer) => Err(StepError::violation(failure_of_load(&request, &answer))),
+        Ok(answer) => {
+            let text = failure_of_load(&request, &answer);
+            if request.is_ambiguous(&answer) {
+                delivery.note_unknown(node.name(), begun, text.clone());
+            }
+            Err(StepError::violation(text))
+        }
         Err(error) => Err(StepError::from(error).within(node)),
     }
 }

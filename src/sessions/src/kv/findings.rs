@@ -101,8 +101,13 @@ impl KvSession {
 pub fn too_few_successes(kv: &KvSession, since: Instant, text: String) -> StepError {
     let nodes = kv.cluster().inventory().snapshot();
     let unknown = nodes.nodes().find_map(|node| unknown_since(node, since));
+    lack_of_success(text, unknown.as_deref())
+}
+
+/// A violation, unless the response that is `unknown` may have been the success.
+pub fn lack_of_success(text: String, unknown: Option<&str>) -> StepError {
     match unknown {
-        Some(unknown) if text.contains(&unknown) => StepError::inconclusive(text),
+        Some(unknown) if text.contains(unknown) => StepError::inconclusive(text),
         Some(unknown) => StepError::inconclusive(format!("{text}\n  {unknown}")),
         None => StepError::violation(text),
     }

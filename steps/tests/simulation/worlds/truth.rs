@@ -44,7 +44,10 @@ impl Facts {
             Subject::OneLeader => 0.125,
             _ => return verdicts,
         };
-        if stalled_share(outcome).is_some_and(|share| share > share_max) {
+        // Load ends with the last step, so a later stall only delays the wait for a recovery.
+        let last_end = outcome.steps.last().map(|(_, time)| time.end);
+        let is_during_steps = outcome.stall.as_ref().map(|it| it.start) < last_end;
+        if is_during_steps && stalled_share(outcome).is_some_and(|share| share > share_max) {
             verdicts.remove(&Pass);
         }
         verdicts

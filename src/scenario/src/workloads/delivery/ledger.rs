@@ -27,6 +27,8 @@ pub(super) struct Ledger {
     success_us: Option<u64>,
     successes_us: BTreeMap<NodeName, u64>,
     last_failure_us: u64,
+    /// The begin and the text of each node's latest response that only looked like an error.
+    unknown: BTreeMap<NodeName, (u64, String)>,
     /// The time of the slowest success.
     longest_wait: Duration,
     /// The times of checkpoints. What is due then counts for no share, since the scenario did not ask for that time.
@@ -110,6 +112,20 @@ impl Ledger {
 
     pub(super) fn has_success_of(&self, node: &NodeName) -> bool {
         self.successes_us.contains_key(node)
+    }
+
+    pub(super) fn note_unknown(&mut self, node: &NodeName, since_us: u64, text: String) {
+        self.unknown.insert(node.clone(), (since_us, text));
+    }
+
+    /// A response of `node`, or of any node, that may have been a success after its last certain one.
+    pub(super) fn possible_success(&self, node: Option<&NodeName>, from_us: u64) -> Option<&str> {
+        let success_us = node.map_or(self.success_us, |it| self.successes_us.get(it).copied());
+        let from_us = from_us.max(success_us.unwrap_or(0));
+        self.unknown.iter().find_map(|(other, (since_us, text))| {
+            let is_meant = node.is_none_or(|node| node == other);
+            (is_meant && *since_us >= from_us).then_some(text.as_str())
+        })
     }
 
     pub(super) fn last_failure_us(&self) -> u64 {
