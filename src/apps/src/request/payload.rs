@@ -83,7 +83,8 @@ fn multipart<E>(
                 .mime_str(mime_guess::from_path(file).first_or_octet_stream().as_ref())
                 .expect("it is a media type"),
         };
-        form = form.part(name.replace('"', "%22"), part);
+        let name = name.replace('"', "%22");
+        form = form.part(name.replace('\r', "%0D").replace('\n', "%0A"), part);
     }
     let content_type = format!("multipart/form-data; boundary={}", form.boundary());
     let chunks = form.into_stream().try_collect::<Vec<_>>().now_or_never();
