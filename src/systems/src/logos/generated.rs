@@ -81,7 +81,7 @@ impl Generated {
             })
             .transpose()?;
         let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
-            serde_json::from_str(keys)?
+            ChainKeys::read(keys)?
         } else {
             let users = options.resources.iter();
             let users = users.map(|it| AccountRef::Index(it.account_index));

@@ -39,8 +39,7 @@ pub(super) struct KeyPair {
 }
 
 /// The purpose of a key. Snapshots store these names.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Holder {
     name: String,
     is_stake: bool,
@@ -51,12 +50,16 @@ pub(super) struct Holder {
 pub(super) struct KeySupply(Mutex<Vec<KeyPair>>);
 
 /// The ZK keys of one chain.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 pub(super) struct ChainKeys(Mutex<Assigned>);
 
 #[derive(Serialize, Deserialize)]
 struct Assigned {
-    held: BTreeMap<Holder, KeyPair>,
+    /// By the name of their holder.
+    held: BTreeMap<String, KeyPair>,
+    /// The names of the holders that are stakes.
+    #[serde(default)]
+    stakes: BTreeSet<String>,
     spare: Vec<KeyPair>,
 }
 
@@ -105,20 +108,6 @@ impl Holder {
     }
 }
 
-/// Snapshots keep their released format, which has only the name.
-impl From<String> for Holder {
-    fn from(name: String) -> Self {
-        let is_stake = name.starts_with("stake of ");
-        Self { name, is_stake }
-    }
-}
-
-impl From<Holder> for String {
-    fn from(holder: Holder) -> Self {
-        holder.name
-    }
-}
-
 impl KeySupply {
     /// Gives each of `holders` a key of `file`.
     pub(super) fn assign(
@@ -151,9 +140,19 @@ impl KeySupply {
         let needed = keys.len().max(holders.len() + SPARE);
         keys.resize_with(needed, KeyPair::random);
         let mut keys = keys.iter().cloned();
-        let held = holders.into_iter().zip(&mut keys).collect();
+        let stakes = holders.iter().filter(|it| it.is_stake);
+        let stakes = stakes.map(|it| it.name.clone()).collect();
+        let held = holders
+            .into_iter()
+            .map(|it| it.name)
+            .zip(&mut keys)
+            .collect();
         let spare = keys.take(SPARE).collect();
-        Ok(ChainKeys(Mutex::new(Assigned { held, spare })))
+        Ok(ChainKeys(Mutex::new(Assigned {
+            held,
+            stakes,
+            spare,
+        })))
     }
 }
 
@@ -197,23 +196,34 @@ fn pair_in(line: &str) -> Option<KeyPair> {
 }
 
 impl ChainKeys {
+    /// The keys in the settings of a snapshot.
+    pub(super) fn read(json: &str) -> StepResult<Self> {
+        let mut assigned: Assigned = serde_json::from_str(json)?;
+        // Snapshots of 0.1.2 and earlier list no stakes.
+        if assigned.stakes.is_empty() {
+            let names = assigned.held.keys().cloned();
+            assigned.stakes = names.filter(|it| it.starts_with("stake of ")).collect();
+        }
+        Ok(Self(Mutex::new(assigned)))
+    }
+
     fn assigned(&self) -> MutexGuard<'_, Assigned> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The public key of `holder`, which gets a spare one if it has none.
     pub(super) fn public(&self, holder: &Holder) -> StepResult<String> {
-        let Assigned { held, spare } = &mut *self.assigned();
-        if !held.contains_key(holder) {
+        let Assigned { held, spare, .. } = &mut *self.assigned();
+        if !held.contains_key(&holder.name) {
             let key = spare.pop().ok_or_else(|| {
                 StepError::mistake(format!(
                     "no key is left for {}; give it a row in the genesis block, which may have 0 tokens",
                     holder.name
                 ))
             })?;
-            held.insert(holder.clone(), key);
+            held.insert(holder.name.clone(), key);
         }
-        Ok(held[holder].public.clone())
+        Ok(held[&holder.name].public.clone())
     }
 
     /// The secret key that belongs to `public`, if that has a holder.
@@ -225,9 +235,13 @@ impl ChainKeys {
 
     /// The keys in the configuration of `node`: all but the stakes of others. Its own stake comes first, if it has one.
     pub(super) fn of_node(&self, node: &NodeName) -> Vec<KeyPair> {
-        let Assigned { held, spare } = &*self.assigned();
-        let shared = held.iter().filter(|(holder, _)| !holder.is_stake);
-        let own = held.get(&Holder::stake(node)).into_iter();
+        let Assigned {
+            held,
+            stakes,
+            spare,
+        } = &*self.assigned();
+        let shared = held.iter().filter(|(name, _)| !stakes.contains(*name));
+        let own = held.get(&Holder::stake(node).name).into_iter();
         own.chain(shared.map(|(_, key)| key))
             .chain(spare)
             .cloned()
@@ -270,6 +284,21 @@ pub(super) fn is_peer_id(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_gets_no_stake_of_another_one_from_a_new_or_an_old_snapshot() {
+        let key = |public: &str| serde_json::json!({"public": public, "secret": ""});
+        let held = serde_json::json!({"account 1": key("a"), "stake of ONE": key("1"), "stake of TWO": key("2")});
+        let old = serde_json::json!({"held": held, "spare": []}).to_string();
+        let new = serde_json::to_string(&ChainKeys::read(&old).unwrap()).unwrap();
+        for json in [old, new.replace("stake of ONE", "renamed")] {
+            let keys = ChainKeys::read(&json)
+                .unwrap()
+                .of_node(&"TWO".parse().unwrap());
+            let keys: Vec<&str> = keys.iter().map(|it| &*it.public).collect();
+            assert_eq!(keys, ["2", "a"], "{json}");
+        }
+    }
 
     /// The Ed25519 test vector of the libp2p specification of peer ids.
     #[test]
