@@ -90,6 +90,51 @@ fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
 }
 
 #[test]
+fn a_lost_final_transaction_includes_those_of_a_node_with_another_genesis() {
+    if !is_selected() {
+        return;
+    }
+    let file = include_str!("../../../systems/apps/devchain.toml")
+        .replace(
+            "[kinds]",
+            "[kinds]\nreset = { values = { network = '-reset' } }",
+        )
+        .replace("[values]", "[values]\nnetwork = ''")
+        .replace(
+            "chain_id: \"{{ cluster }}",
+            "chain_id: \"{{ cluster }}{{ values.network }}",
+        )
+        .replace(
+            "{{ node.data }}",
+            "{{ node.data }}/chain{{ values.network }}",
+        );
+    let paid = r#"Given the cluster uses cryptarchia security parameter 2
+        And the genesis block has the following wallet resources:
+          | account_index | token_count | token_amount |
+          | 1             | 1           | 500          |
+        And I start nodes with wallet resources:
+          | node_name | account_index | wallet_name | connected_to |
+          | NODE_1    | 1             | ALICE       |              |
+        When I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
+        And wallet "ALICE" has all submitted transactions settled in 30 seconds"#;
+    let reset = r#"And I restart NODE_1 as "reset""#;
+    let wiped = format!("And I stop NODE_1\nAnd I wipe the data of NODE_1\n{reset}");
+    let lost = [
+        "a final transaction is missing",
+        "is not that of the observed chain",
+        "kind: violation",
+    ];
+    for (steps, code, expected) in [
+        ("And I restart NODE_1", 0, &["1 passed"][..]),
+        (&wiped, 0, &["1 passed"]),
+        (reset, 1, &lost),
+    ] {
+        let trellis = super::with_file(&file);
+        super::assert_steps(&trellis, &format!("{paid}\n{steps}"), code, expected);
+    }
+}
+
+#[test]
 fn a_node_that_catches_up_for_longer_than_the_last_check_waits_has_lost_nothing() {
     if !is_selected() || !has_namespaces() {
         return;
