@@ -42,7 +42,7 @@ tar -cf - $files || [ $? = 1 ]
 const LIST: &str = r#"
 created=$1
 walk() {
-    for file in "$1"*.log "$1"*.log.* "$1"*.err; do
+    for file in "$1"*.log "$1"*.log.* "$1"*_log "$1"*.err "$1"*.out; do
         [ ! -f "$file" ] || [ "$file" -ot "$created" ] || printf '%s\n' "$file"
     done
     for inner in "$1"*/ "$1".[!.]*/; do

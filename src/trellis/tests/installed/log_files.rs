@@ -80,6 +80,24 @@ fn a_named_file_that_is_missing_or_was_truncated_proves_no_absence() {
 }
 
 #[test]
+fn a_compressed_log_proves_nothing() {
+    let packed = writes("echo bad | gzip >a.log");
+    let found = "Then NODE_1 has logged \"bad\"";
+    for (alarm, claim) in [("", ABSENT), ("", found), (ALARM, "")] {
+        let parts = ["inconclusive", "data/a.log is compressed"];
+        check(&[NAMED, alarm], &[&packed, claim], 1, &parts);
+    }
+}
+
+#[test]
+fn the_usual_names_of_logs_are_searched() {
+    for name in ["a.log.1", "error_log", "a.err", "catalina.out"] {
+        let bad = writes(&format!("echo bad >{name}"));
+        check(&[], &[&bad, ABSENT], 1, &["inconclusive", name]);
+    }
+}
+
+#[test]
 fn a_failed_search_for_unnamed_files_proves_no_absence() {
     // No path can be this long, so the search cannot enter the last folders.
     let deep = format!("{}/", "x".repeat(250)).repeat(20);

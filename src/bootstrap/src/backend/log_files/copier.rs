@@ -232,6 +232,11 @@ impl Copier {
     }
 
     fn copy(&self, cursor: &mut Cursor, file: &FoundFile, look: Look) -> io::Result<()> {
+        if cursor.position == 0 && file.is_compressed() {
+            let name = self.selection.relative(&file.path).display();
+            let problem = format!("{name} is compressed; let the node write it as plain text");
+            return Err(io::Error::other(problem));
+        }
         while cursor.position < file.length {
             let end = file.length.min(cursor.position + CHUNK_BYTES);
             let mut text = file.read(cursor.position, end)?;

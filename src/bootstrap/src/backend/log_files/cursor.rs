@@ -68,6 +68,13 @@ impl FoundFile {
             .is_ok_and(|head| head.contains(&0))
     }
 
+    /// Whether it begins with the magic number of gzip, Zstandard or xz.
+    pub(super) fn is_compressed(&self) -> bool {
+        const MAGIC: [&[u8]; 3] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ"];
+        let head = self.read(0, SAMPLE_BYTES).unwrap_or_default();
+        MAGIC.iter().any(|magic| head.starts_with(magic))
+    }
+
     /// The bytes from `begin`, and at most to `end`.
     pub(super) fn read(&self, begin: u64, end: u64) -> io::Result<Vec<u8>> {
         let count = end.min(self.length).saturating_sub(begin);

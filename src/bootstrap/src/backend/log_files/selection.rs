@@ -54,7 +54,8 @@ impl Selection {
     pub fn may_accept(&self, path: &Path) -> bool {
         let looks_like_log = path
             .extension()
-            .is_some_and(|it| it == "log" || it == "err")
+            .is_some_and(|it| it == "log" || it == "err" || it == "out")
+            || file_name(path).ends_with("_log")
             || file_name(path).contains(".log.");
         (looks_like_log || self.names(path)) && !self.ignored.iter().any(|it| it.matches(path))
     }
@@ -124,7 +125,9 @@ impl Search {
     pub(super) fn for_unnamed(path: PathBuf) -> Self {
         Self {
             path,
-            names: ["*.log", "*.log.*", "*.err"].map(str::to_owned).into(),
+            names: ["*.log", "*.log.*", "*_log", "*.err", "*.out"]
+                .map(str::to_owned)
+                .into(),
         }
     }
 }
