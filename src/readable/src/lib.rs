@@ -28,6 +28,7 @@ pub mod __private {
     pub use crate::error::panic_text;
     pub use crate::lists::{abridged, counted, joined};
     pub use crate::secrets::received::{
-        conceal_after, conceal_named, is_distinct, is_received, masked_source, without_values,
+        conceal_after, conceal_all_of, conceal_named, is_distinct, is_received, masked_source,
+        without_values,
     };
 }

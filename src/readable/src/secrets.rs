@@ -17,7 +17,7 @@ use std::{
 
 use serde_json::Value;
 
-use received::{ends_in_label, is_in_word};
+use received::{ends_in_label, found_after_names, is_in_word};
 use unquote::{Rewritten, unescaped, without_quotes};
 
 const STARS: &str = "***";
@@ -54,7 +54,12 @@ pub fn masked(text: &str) -> Cow<'_, str> {
     }
     starred(
         text,
-        [found_by(&SECRETS, text), found_by(&RECEIVED, text)].concat(),
+        [
+            found_by(&SECRETS, text),
+            found_by(&RECEIVED, text),
+            found_after_names(text),
+        ]
+        .concat(),
     )
 }
 

@@ -2,7 +2,8 @@
 
 use std::{
     borrow::Cow,
-    sync::{PoisonError, atomic::Ordering},
+    ops::Range,
+    sync::{PoisonError, RwLock, atomic::Ordering},
 };
 
 use super::{HAS_SECRETS, RECEIVED, SECRETS, found_by, starred};
@@ -11,6 +12,10 @@ use super::{HAS_SECRETS, RECEIVED, SECRETS, found_by, starred};
 const DISTINCT_BYTES_MIN: usize = 6;
 /// How far before a value its label can begin.
 const LABEL_BYTES_MAX: usize = 64;
+const NAMES_MAX: usize = 100;
+
+/// The cookies whose values are too many to remember.
+static NAMES: RwLock<Vec<String>> = RwLock::new(Vec::new());
 
 /// Masks `value` in all later output where it follows the last word and the punctuation of `before`, such as `lang=`.
 ///
@@ -31,6 +36,33 @@ pub fn conceal_named(name: &str, value: &str) {
     for separator in ['=', ':'] {
         conceal_after(&format!("{name}{separator}"), value);
     }
+}
+
+/// Masks each distinct value after `name=`. Load may get a new value of a cookie with each response.
+pub fn conceal_all_of(name: &str) {
+    let is_new = |names: &[String]| names.len() < NAMES_MAX && !names.iter().any(|it| it == name);
+    if is_new(&NAMES.read().unwrap_or_else(PoisonError::into_inner)) {
+        let mut names = NAMES.write().unwrap_or_else(PoisonError::into_inner);
+        names.push(name.to_owned());
+        HAS_SECRETS.store(true, Ordering::Release);
+    }
+}
+
+/// The values in `text` that [`conceal_all_of`] has asked for.
+pub(super) fn found_after_names(text: &str) -> Vec<Range<usize>> {
+    let is_end = |it: char| it.is_whitespace() || ";,\"'\\]}<&".contains(it);
+    let mut found = Vec::new();
+    for name in NAMES.read().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (start, _) in text.match_indices(name) {
+            let rest = text[start + name.len()..].strip_prefix('=').unwrap_or("");
+            let value = rest.split(is_end).next().unwrap_or("");
+            if is_distinct(value) && !text[..start].ends_with(is_in_word) {
+                let begin = text.len() - rest.len();
+                found.push(begin..begin + value.len());
+            }
+        }
+    }
+    found
 }
 
 /// Whether `value` is that of a known cookie or a recorded header.

@@ -242,6 +242,32 @@ fn short_and_lowercase_values_are_masked_where_they_stand() {
 }
 
 #[test]
+fn the_target_of_a_recorded_link_and_the_cookies_of_load_are_masked() {
+    let link = "Location: http://shop.invalid/reset?sig=s1gned";
+    for (headers, steps) in [
+        (
+            link,
+            "When I send GET / to WEB\nAnd I record the header \"Location\" of the answer as \"link\"",
+        ),
+        (
+            link,
+            "When I send GET / to WEB\nAnd I record headers/location of the answer as secret \"link\"",
+        ),
+        (
+            "Set-Cookie: sig=s1gned",
+            "When I keep sending GET / 5 times a second to WEB",
+        ),
+    ] {
+        let web = serving(headers.to_owned(), "{}".to_owned());
+        let trellis = with_file(WEB);
+        // It stands for a log in which a node repeats the value.
+        trellis.write("seen", "/reset?sig=s1gned");
+        let shown = "When I run \"cat seen\" on WEB\nThen the answer is \"none\"";
+        assert_steps(&trellis, &format!("{web}\n{steps}\n{shown}"), 1, &["***\""]);
+    }
+}
+
+#[test]
 fn a_command_in_the_background_needs_a_sign_before_a_fault() {
     let job = "run sh -c 'touch begun; until rm go; do sleep 0.1; done'";
     let trellis = with_file(&format!("{SLEEPER}requests.job = \"{job}\""));

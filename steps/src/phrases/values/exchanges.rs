@@ -5,6 +5,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use quick_async_trait::async_trait;
+use readable::__private::is_distinct;
 use serde_json::Value;
 use trellis_apps::{__private::Response, NodeClient, Request, Variables, json_text};
 use trellis_report::{ClusterEvent, Exchange};
@@ -127,7 +128,12 @@ pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: 
 /// Conceals `value`, and each string in it.
 pub(super) fn conceal(value: &Value) {
     let parts: Vec<&Value> = match value {
-        Value::String(text) => return readable::conceal(text),
+        Value::String(text) => {
+            return target_of_link(text)
+                .into_iter()
+                .chain([text.as_str()])
+                .for_each(readable::conceal);
+        }
         Value::Array(list) => list.iter().collect(),
         Value::Object(table) => table.values().collect(),
         _ => Vec::new(),
@@ -137,6 +143,14 @@ pub(super) fn conceal(value: &Value) {
     parts
         .filter(|it| it.is_string() || it.is_array() || it.is_object())
         .for_each(conceal);
+}
+
+/// The path and the query of an absolute link, which are all that a request for it shows.
+pub(super) fn target_of_link(text: &str) -> Option<&str> {
+    let rest = text
+        .strip_prefix("http://")
+        .or(text.strip_prefix("https://"))?;
+    Some(&rest[rest.find('/')?..]).filter(|target| is_distinct(target))
 }
 
 /// Notes that the current step records a secret; it may be a part of a composite step.

@@ -10,7 +10,7 @@ use super::{
     ValueState,
     answers::abridged,
     effects::{recalls, records},
-    exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed},
+    exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
     last_answer::{unread_answer, value_in_answer},
 };
 use crate::{
@@ -130,6 +130,9 @@ fn conceal_header(name: &str, value: &Value) {
     }
     if let Some(text) = value.as_str() {
         conceal_named(name, text);
+        if let Some(target) = target_of_link(text) {
+            conceal_named(name, target);
+        }
         // The token of `Bearer TOKEN`, or an entity tag, may also appear by itself.
         match text.strip_prefix("Bearer ") {
             Some(token) => conceal_after("Bearer ", token),

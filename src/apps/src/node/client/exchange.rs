@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_http::{__private::for_client, Connections, SendError};
+use readable::__private::conceal_all_of;
 use reqwest::{
     StatusCode,
     header::{CONTENT_TYPE, HeaderMap},
@@ -17,7 +18,11 @@ use super::{
 };
 use crate::{
     data::text::BYTES_MAX,
-    request::{Request, answer::Received, cookies::conceal_quoted},
+    request::{
+        Request,
+        answer::Received,
+        cookies::{conceal_quoted, cookies_in},
+    },
 };
 
 /// How a request travels.
@@ -100,8 +105,9 @@ impl NodeClient {
             );
             received.location = redirect::location(url, status, &headers);
             received.headers = headers;
-            // Load may get a new cookie with each response, so it masks only its own messages.
-            if !matches!(route.resend, Resend::AsLoad) {
+            if matches!(route.resend, Resend::AsLoad) {
+                cookies_in(&received.headers).for_each(|it| conceal_all_of(it.name()));
+            } else {
                 conceal_quoted(&received.headers, &received.answer.text);
             }
             return Ok(received);
