@@ -66,7 +66,10 @@ pub mod __private {
         },
         client::{
             Transport, failure_of_load,
-            judge::{always_looks_like_error, is_only_denial, is_unknown, looks_like_error},
+            judge::{
+                always_looks_like_error, doubtful_successes, is_only_denial, is_unknown,
+                looks_like_error,
+            },
             misspelling_of_load,
             response::{Part, Response, Section, is_command},
         },

@@ -88,6 +88,48 @@ fn what_a_request_has_always_answered_is_data_unless_it_is_only_an_error() {
 }
 
 #[test]
+fn a_wait_for_a_status_or_a_header_goes_on_after_a_declared_error() {
+    for expected in ["200", "status = 200", "headers"] {
+        let step = format!("Then NODE_1 answers GET /it with {expected} within 2 seconds");
+        check("", [BARE; 2], &step, Pass);
+        check("error = '.error'", [HEALTHY; 2], &step, Pass);
+        let outcome = check("error = '.error'", [BARE; 2], &step, Violation);
+        assert!(outcome.message.contains("no disk"), "{outcome:?}");
+    }
+}
+
+#[test]
+fn errors_before_the_first_clean_response_are_unknown_too() {
+    let wait = |seconds| format!("And the cluster runs for {seconds} seconds");
+    for (before_s, claim, expected) in [
+        (1, "", Pass),
+        (1, "Then no request has failed", Inconclusive),
+        (9, "", Inconclusive),
+    ] {
+        let steps = format!("{LOAD}\n{}\n{CHANGE}\n{}\n{claim}", wait(before_s), wait(4));
+        check("", [REPORT, HEALTHY], &steps, expected);
+        check("", [REPORT; 2], &steps, Pass);
+        check("error = 'false'", [REPORT, HEALTHY], &steps, Pass);
+    }
+}
+
+#[test]
+fn load_that_begins_during_a_fault_blames_no_node() {
+    for (nodes, fault, expected) in [
+        (1, "When I pause NODE_1", Inconclusive),
+        (3, "When I stop NODE_1 and NODE_2", Inconclusive),
+        (3, "When the cluster runs for 1 second", Violation),
+    ] {
+        let steps = format!("Given a cluster of {nodes} nodes\n{fault}\n{LOAD}");
+        let outcome = play(&steps, "", |request| match &*request.path {
+            "/it" => Response::new(500, ""),
+            _ => Response::ok(""),
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
+    }
+}
+
+#[test]
 fn an_expected_status_overrules_a_guess_but_not_the_file() {
     for step in [LOAD, SEND] {
         let step = format!("{step}, expecting 200");

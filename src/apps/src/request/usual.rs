@@ -24,6 +24,8 @@ pub(crate) struct Usual {
     pub(crate) sign: Option<Sign>,
     /// The fields with data of the first.
     fields: Vec<String>,
+    /// The number of responses to load that had a sign, and counted as successes.
+    suspects: u64,
 }
 
 impl UsualResponses {
@@ -40,11 +42,14 @@ impl UsualResponses {
         request: &str,
         body: &str,
         sign: Option<Sign>,
+        is_load: bool,
     ) {
+        let suspects = u64::from(is_load && sign.is_some());
         let mut all = self.all();
         let mut kinds = all.get_mut(request).into_iter().flatten();
         if let Some(usual) = kinds.find(|it| it.kind.as_ref() == kind) {
             usual.sign = usual.sign.and(sign);
+            usual.suspects += suspects;
             return;
         }
         let fields = Fields::of(body);
@@ -53,7 +58,21 @@ impl UsualResponses {
             kind: kind.cloned(),
             sign,
             fields: names.map(str::to_owned).collect(),
+            suspects,
         });
+    }
+
+    /// The number of responses to load that counted as successes, until a later one showed that their sign is not usual.
+    pub(crate) fn refuted(&self, request: Option<&str>) -> u64 {
+        let all = self.all();
+        let meant = all
+            .iter()
+            .filter(|(text, _)| request.is_none_or(|it| it == *text));
+        let kinds = meant.flat_map(|(_, kinds)| kinds);
+        kinds
+            .filter(|it| it.sign.is_none())
+            .map(|it| it.suspects)
+            .sum()
     }
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Usual>>> {

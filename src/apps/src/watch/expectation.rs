@@ -109,6 +109,10 @@ impl Expectation {
         if section != Some(Section::Status) && !response.answer.has_good_status() {
             return self.failed(response);
         }
+        let is_declared_error = !response.client.guesses() && response.answer.is_error_in_body();
+        if section != Some(Section::Body) && is_declared_error {
+            return self.failed(response);
+        }
         let part = response.part_for(condition).await.map_err(problem)?;
         let found = part.value.as_ref();
         if section == Some(Section::Body)

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     convert::Infallible,
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -13,11 +13,14 @@ use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
-    __private::{always_looks_like_error, check_functions, misspelling_of_load},
+    __private::{
+        always_looks_like_error, check_functions, doubtful_successes, misspelling_of_load,
+    },
     AppFile, NodeClient, RepeatedRequest, Request,
 };
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
+use trellis_runtime::__private::{Excuses, Symptom};
 use trellis_settings::Limit;
 
 use super::{
@@ -53,11 +56,20 @@ pub struct Requests {
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
     blame: Arc<Mutex<Blame>>,
+    /// The fault during or just after which a step has started it.
+    first_fault: Arc<OnceLock<String>>,
 }
 
-/// The kind of the failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
-pub fn kind_without_success(requests: &Requests) -> VerdictKind {
-    requests.blame().kind()
+/// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
+pub fn failure_without_success(requests: &Requests, text: String) -> StepError {
+    requests.excused(StepError::of(requests.blame().kind(), text))
+}
+
+/// The failure of a claim that depends on so many [`doubtful_successes`].
+pub(crate) fn taken_for_successes(count: u64) -> StepError {
+    StepError::inconclusive(format!(
+        "the first {count} responses to load had a sign of an error, and later ones had none; `error` in the application file defines what counts as one"
+    ))
 }
 
 /// `requests` with a request that a step has built, which may have cookies, a form and recorded values.
@@ -79,6 +91,7 @@ impl Requests {
             prepared: None,
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
+            first_fault: Arc::default(),
         }
     }
 
@@ -122,7 +135,22 @@ impl Requests {
     /// # Errors
     /// An invalid rate or request, or too few successes.
     pub async fn run_in_background(&self, context: &Context) -> StepResult {
-        self.send(context, Mode::Background).await
+        if let Some(fault) = recent_fault(context) {
+            self.first_fault.get_or_init(|| fault);
+        }
+        let sent = self.send(context, Mode::Background).await;
+        sent.map_err(|error| self.excused(error))
+    }
+
+    /// Load that has never worked blames no node if a fault was there before it.
+    fn excused(&self, error: StepError) -> StepError {
+        let is_blame = error.kind() == Some(VerdictKind::Violation);
+        match self.first_fault.get() {
+            Some(fault) if is_blame && !self.answered.is_cancelled() => StepError::inconclusive(
+                format!("{error}\n  the {fault} may explain that; start the load before the fault"),
+            ),
+            _ => error,
+        }
     }
 
     async fn send(&self, context: &Context, mode: Mode) -> StepResult {
@@ -201,6 +229,10 @@ impl Requests {
             judged?,
             always_looks_like_error(&any_client, &request),
         );
+        let doubtful = doubtful_successes(any_client.node(), Some(&request));
+        if !delivery.is_met_without(context.latencies().required(), doubtful) {
+            return Err(taken_for_successes(doubtful));
+        }
         let confirmed = delivery
             .confirm(context, recovery(stopped_us), attempt)
             .await;
@@ -284,6 +316,17 @@ impl Requests {
             None => request,
         })
     }
+}
+
+/// A fault that excuses failed requests, and is open or has ended within a failover.
+fn recent_fault(context: &Context) -> Option<String> {
+    let timeline = context.cluster.timeline();
+    let now_us = timeline.now_us();
+    let view = timeline.view();
+    let since_us = now_us.saturating_sub(micros(Excuses(&view).failover()));
+    let mut faults = view.during(since_us, now_us);
+    let fault = faults.find(|it| Excuses::are_given_by(it, Symptom::Failure));
+    fault.map(ToString::to_string)
 }
 
 /// Lets no verdict wait for a member that is not among the `targets`.

@@ -74,7 +74,7 @@ async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 }
 
 /// Asserts that the last response contains this text.
-/// Trellis searches the body as it was received, without parsing or filtering it.
+/// Trellis searches the text of the body, without parsing or filtering it.
 /// After a command, it searches both the output and the error output.
 ///
 /// ```gherkin

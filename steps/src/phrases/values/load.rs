@@ -8,7 +8,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::__private::with_cookies;
 use trellis_clock::timeout;
 use trellis_scenario::{
-    __private::{Aim, kind_without_success, with_prepared},
+    __private::{Aim, failure_without_success, with_prepared},
     Context, Latency, NoFailedRequest, Requests,
 };
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
@@ -158,7 +158,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 
 /// Sends the request at a constant rate until the scenario ends.
 /// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses.
-/// The step itself waits up to 10 seconds for the first success.
+/// The step itself waits up to 10 seconds for the first success, so start the load before any fault.
 /// Write `{{ sequence }}` for a number that is different in each request.
 ///
 /// The scenario fails at its end if more than half of the requests failed or could not be sent, unless `the slowest of` asks for a lower share of successes.
@@ -343,11 +343,11 @@ async fn start(
     let waiter = world.waiter();
     let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
     let answered = answered.await?.map_err(|_| {
-        let seen = seen();
-        StepError::of(
-            kind_without_success(&requests),
-            format!("waited {ANSWERED_WITHIN:?} for {goal}; last seen: {seen}"),
-        )
+        let text = format!(
+            "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {}",
+            seen()
+        );
+        failure_without_success(&requests, text)
     });
     load.report(answered)
 }

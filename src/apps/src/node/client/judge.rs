@@ -4,9 +4,12 @@
 
 use std::time::Duration;
 
+use trellis_domain::NodeHandle;
+
 use super::{NodeClient, RequestError};
 use crate::{
     data::json,
+    node::cluster::ClusterState,
     request::{
         Request, RequestKind,
         answer::{Answer, Received},
@@ -49,6 +52,14 @@ pub fn always_looks_like_error(client: &NodeClient, request: &Request) -> bool {
         usual.and_then(|it| it.sign),
         Some(Sign::Message | Sign::Flag)
     )
+}
+
+/// How many responses to load in the cluster of `node` looked like errors, and counted as successes only because they came first.
+///
+/// With a `request`, only those to that request.
+pub fn doubtful_successes(node: &NodeHandle, request: Option<&Request>) -> u64 {
+    let cluster = node.context.get::<ClusterState>();
+    cluster.map_or(0, |it| it.usual.refuted(request.map(Request::text)))
 }
 
 /// Whether `answer` is unknown only because of a false flag, which may mean that there was nothing to do.
@@ -135,7 +146,8 @@ impl NodeClient {
                 (_, _, None) => {}
             }
         }
-        self.cluster.usual.learn(kind, request.text(), body, sign);
+        let usual = &self.cluster.usual;
+        usual.learn(kind, request.text(), body, sign, purpose == Purpose::Load);
         false
     }
 }

@@ -97,7 +97,9 @@ impl Claim {
                 .map_or(Finding::Silent, |it| Finding::of(it.is_success)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {
                 let is_served = answer.is_success || answer.is_served_text();
-                Finding::of(expected.map_or(is_served, |status| answer.status == status))
+                // With an expected status there are no guesses, so only the key `error` gives advice.
+                let is_expected = |status| answer.status == status && answer.advice().is_empty();
+                Finding::of(expected.map_or(is_served, is_expected))
             }),
             Kind::Compares(_) => match self.reported.read(first, node) {
                 Ok(value) => self.compare(name, node.incarnation, value),
