@@ -174,9 +174,10 @@ impl Delivery {
         let confirmed = async {
             drop(context.arbiter.all().await);
             self.refuse_hidden_outage(recovery)?;
-            self.await_successes(recovery, attempt)
-                .await
-                .map_err(|it| it.error)
+            let awaited = self.await_successes(recovery, attempt).await;
+            awaited.map_err(|it| it.error)?;
+            // The fault of a checkpoint that has just ended may have taken its node only during this wait.
+            self.refuse_hidden_outage(recovery)
         };
         let confirmed = context.interrupt.run_until_cancelled(confirmed).await;
         confirmed.unwrap_or(Ok(()))
