@@ -34,7 +34,7 @@ fn check(app: &str, bodies: [&'static str; 2], steps: &str, expected: Verdict) -
     let outcome = play(&steps, app, move |request| {
         is_changed |= request.path == "/change";
         match &*request.path {
-            "/it" => Response::ok(bodies[usize::from(is_changed)]),
+            "/it" => Response::ok(bodies[usize::from(is_changed)]).with_header("x-cache", "miss"),
             _ => Response::ok("OK"),
         }
     });
@@ -89,7 +89,7 @@ fn what_a_request_has_always_answered_is_data_unless_it_is_only_an_error() {
 
 #[test]
 fn a_wait_for_a_status_or_a_header_goes_on_after_a_declared_error() {
-    for expected in ["200", "status = 200", "headers"] {
+    for expected in ["200", "status = 200", "headers/x-cache = miss"] {
         let step = format!("Then NODE_1 answers GET /it with {expected} within 2 seconds");
         check("", [BARE; 2], &step, Pass);
         check("error = '.error'", [HEALTHY; 2], &step, Pass);

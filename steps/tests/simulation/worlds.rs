@@ -42,6 +42,8 @@ struct Played {
     scenario: Scenario,
     outcome: Outcome,
     accepted: BTreeSet<Verdict>,
+    /// Whether a message went missing after the claim about losses. Only the stored history is checked for that.
+    has_later_loss: bool,
     /// The habits of the system and what it has done, for a failure message.
     facts: String,
     requests: Vec<String>,
@@ -81,7 +83,7 @@ impl Played {
         let (_, passed) = steps.split_last()?;
         let had_clients = passed.iter().any(|(step, _)| step.contains("clients keep"));
         // A history does not record the stalls of Trellis.
-        (had_clients && *verdict != Verdict::Environment)
+        (had_clients && *verdict != Verdict::Environment && !self.has_later_loss)
             .then(|| stored.as_ref().expect("clients leave a history").verdict)
     }
 }

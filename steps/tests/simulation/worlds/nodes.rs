@@ -68,6 +68,7 @@ pub(super) fn play(number: usize, random: &mut Rng) -> Played {
         scenario,
         outcome,
         accepted,
+        has_later_loss: !facts.missing_later.is_empty(),
         facts: format!("{world:?}\n{facts:?}"),
         requests: std::mem::take(requests),
     }
@@ -94,9 +95,9 @@ impl System for Nodes {
         };
         if request.path.starts_with("/dequeue") && !is_error() {
             self.facts.unanswered -= 1;
-            self.facts
-                .swallowed
-                .retain(|message| !response.body.contains(&format!("{message:?}")));
+            for missing in [&mut self.facts.swallowed, &mut self.facts.missing_later] {
+                missing.retain(|message| !response.body.contains(&format!("{message:?}")));
+            }
         }
     }
 
@@ -380,8 +381,12 @@ impl Nodes {
                 } else {
                     self.append(queue, value, false);
                     // The claim about losses is over by then.
-                    let is_claimed = is_answered && self.step != script::NO_DOUBLES;
-                    self.waiting.extend(is_claimed.then(|| value.to_owned()));
+                    let messages = if self.step == script::NO_DOUBLES {
+                        &mut self.facts.missing_later
+                    } else {
+                        &mut self.waiting
+                    };
+                    messages.extend(is_answered.then(|| value.to_owned()));
                 }
                 json!(true)
             }

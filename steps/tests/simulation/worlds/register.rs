@@ -92,6 +92,7 @@ client.read = "GET /{{ key }}FILTER""#;
         scenario,
         outcome,
         accepted: [verdict].into(),
+        has_later_loss: false,
         facts: format!("{register:?}"),
         requests: Vec::new(),
     }

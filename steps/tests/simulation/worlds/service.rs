@@ -42,6 +42,7 @@ pub(super) fn play(random: &mut Rng) -> Played {
         scenario,
         outcome,
         accepted: [verdict].into(),
+        has_later_loss: false,
         facts,
         requests: Vec::new(),
     }

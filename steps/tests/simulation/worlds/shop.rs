@@ -79,6 +79,7 @@ pub(super) fn play(random: &mut Rng) -> Played {
         scenario,
         outcome,
         accepted: [verdict].into(),
+        has_later_loss: false,
         facts: format!("{shop:?}"),
         requests: Vec::new(),
     }

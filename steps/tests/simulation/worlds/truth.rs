@@ -31,6 +31,8 @@ pub(super) struct Facts {
     pub(super) unanswered: usize,
     /// The acknowledged messages that those have taken.
     pub(super) swallowed: BTreeSet<String>,
+    /// The messages that were acknowledged after the claim about losses, and that no client has received.
+    pub(super) missing_later: BTreeSet<String>,
 }
 
 impl Facts {
