@@ -44,6 +44,18 @@ pub(crate) fn unnamed_files_are_searched(trellis: &TrellisCommand) {
         None,
     );
 
+    for path in ["data/access.txt", "/tmp/messages"] {
+        let dated = format!("echo 14:05:59 on fire >{path}");
+        check(trellis, &dated, "", &[ABSENT], Some(path));
+    }
+    check(
+        trellis,
+        "echo on fire >data/orders.txt",
+        "",
+        &[ABSENT],
+        None,
+    );
+
     let at_stop = "trap 'echo on fire >data/a.log; exit' TERM";
     check(
         trellis,

@@ -59,7 +59,7 @@ pub trait NodeProcess: Send + Sync {
     }
 
     /// Writes the file or folder `path` to `archive` as tar, with names relative to its parent; nothing if it does not exist.
-    /// Files whose name matches none of the shell patterns `names` can be left out.
+    /// Files whose name matches none of the shell patterns `names` can be left out. Without any pattern, so can those that cannot be logs.
     async fn download(
         &self,
         _path: &Path,
@@ -69,7 +69,7 @@ pub trait NodeProcess: Send + Sync {
         Err("its backend cannot read the files of a node".into())
     }
 
-    /// The paths that the node has added or changed outside its volumes, as far as the backend can tell.
+    /// The files and folders outside its volumes in which the node may have written logs.
     async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
         Ok(Vec::new())
     }

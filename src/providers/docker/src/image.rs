@@ -39,7 +39,7 @@ const LIBRARIES: &str = "trellis/lib";
 const INTERPRETER: &str = "interpreter";
 
 /// A shell and programs that copy files: for users, and for backends that can only run commands in a container.
-const TOOLS: [&str; 3] = ["sh", "cp", "tar"];
+const TOOLS: [&str; 4] = ["sh", "cp", "head", "tar"];
 
 /// The users, for programs that look one up.
 const USERS: &str = "root:x:0:0::/trellis:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n";

@@ -14,7 +14,15 @@ use crate::{
     tools::Tools,
 };
 
-/// Packs the files of `$1` in the folder `$0` whose names match a further argument. `tar` ends with 1 if a file grows meanwhile.
+/// Lets through at least the files that `Selection` takes for logs, so that a download leaves out the data.
+const MAY_BE_LOG: &str = r#"
+may_be_log() {
+    case ${1##*/} in *.log | *.log.* | *_log | *.err | *.out) return ;; esac
+    case $(head -c 4096 "$1") in *[0-9]:[0-9][0-9]:[0-9][0-9]*) ;; *) return 1 ;; esac
+}
+"#;
+
+/// Packs the files of `$1` in the folder `$0` whose names match a further argument, or else those that may be logs. `tar` ends with 1 if a file grows meanwhile.
 const PACK: &str = r#"
 list() {
     entry=$1
@@ -23,6 +31,8 @@ list() {
         return
     elif [ -d "$entry" ]; then
         for inner in "$entry"/* "$entry"/.[!.]*; do list "$inner" "$@"; done
+    elif [ -f "$entry" ] && [ $# = 0 ]; then
+        ! may_be_log "./$entry" || echo "./$entry"
     elif [ -f "$entry" ]; then
         for name; do
             case ${entry##*/} in $name) echo "./$entry"; return ;; esac
@@ -42,11 +52,11 @@ tar -cf - $files || [ $? = 1 ]
 const LIST: &str = r#"
 created=$1
 walk() {
-    for file in "$1"*.log "$1"*.log.* "$1"*_log "$1"*.err "$1"*.out; do
-        [ ! -f "$file" ] || [ "$file" -ot "$created" ] || printf '%s\n' "$file"
+    for file in "$1"*; do
+        [ ! -f "$file" ] || [ "$file" -ot "$created" ] || ! may_be_log "$file" || printf '%s\n' "$file"
     done
     for inner in "$1"*/ "$1".[!.]*/; do
-        case $inner in /proc/ | /sys/ | /dev/ | "$0"/) continue ;; esac
+        case $inner in /proc/ | /sys/ | /dev/ | "$0"/ | "$created"/) continue ;; esac
         [ ! -d "$inner" ] || [ -L "${inner%/}" ] || walk "$inner"
     done
 }
@@ -59,7 +69,7 @@ pub(crate) async fn new_logs(
     pod: &str,
     tools: &Tools,
 ) -> Result<Vec<PathBuf>, DynError> {
-    let mut command = tools.shell(LIST);
+    let mut command = tools.shell(&[MAY_BE_LOG, LIST].concat());
     // The folder of the configuration has the time at which the pod was created, by the clock of its machine.
     command.extend([DATA, CONFIG].map(str::to_owned));
     let mut output = Vec::new();
@@ -79,7 +89,7 @@ pub(crate) async fn download(
     names: &[String],
     archive: &mut File,
 ) -> Result<(), DynError> {
-    let mut command = tools.shell(PACK);
+    let mut command = tools.shell(&[MAY_BE_LOG, PACK].concat());
     command.push(path.parent().unwrap_or(path).display().to_string());
     command.push(
         path.file_name()

@@ -76,7 +76,7 @@ impl Walk {
                 self.pending
                     .extend(kind.map(|kind| (path.join(entry.file_name()), kind)));
             }
-        } else if kind.is_file() && self.selection.may_accept(path) {
+        } else if kind.is_file() && !self.selection.ignores(path) {
             let file = FoundFile::new(path.to_owned(), File::open(self.reach(path))?)?;
             if self.selection.accepts(&file) {
                 self.found.push(file);

@@ -98,6 +98,14 @@ fn the_usual_names_of_logs_are_searched() {
 }
 
 #[test]
+fn a_file_with_another_name_is_a_log_if_its_first_line_has_a_time() {
+    let log = writes("(echo 01/Jan/2027:14:05:59 good; echo bad) >access.txt");
+    check(&[], &[&log, ABSENT], 1, &["inconclusive", "access.txt"]);
+    let data = writes("(echo bad; echo 14:05:59) >orders.txt");
+    check(&[], &[&data, ABSENT], 0, &[]);
+}
+
+#[test]
 fn a_failed_search_for_unnamed_files_proves_no_absence() {
     // No path can be this long, so the search cannot enter the last folders.
     let deep = format!("{}/", "x".repeat(250)).repeat(20);

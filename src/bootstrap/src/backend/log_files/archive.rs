@@ -62,7 +62,7 @@ impl FileSource for ContainerFiles {
                 ))
             })?
             .map_err(|error| failed(&error))?;
-        places.retain(|path| selection.may_accept(path));
+        places.retain(|path| !selection.ignores(path));
         places.extend(process.volumes().await.map_err(|error| failed(&error))?);
         places.retain(|path| !selection.is_in_data(path));
         Ok(places)

@@ -18,6 +18,11 @@ const SAMPLE_BYTES: u64 = 256;
 
 static TIME_OF_DAY: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?-u)\d:\d\d:\d\d|\d{10}").expect("the expression is valid"));
+/// Unlike a number of seconds, this is no part of a key or an id.
+static CLOCK_IN_FIRST_LINE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(?-u)\A.*\d:\d\d:\d\d.*\n").expect("the expression is valid"));
+/// The longest first line that is searched for it.
+const FIRST_LINE_BYTES_MAX: u64 = 4096;
 
 /// A file of a node, with the length that it had when it was found.
 #[derive(Debug)]
@@ -66,6 +71,12 @@ impl FoundFile {
         !self
             .read(0, SAMPLE_BYTES)
             .is_ok_and(|head| head.contains(&0))
+    }
+
+    /// Whether its first line has a time of day, as the lines of a log do.
+    pub(super) fn is_dated(&self) -> bool {
+        self.read(0, FIRST_LINE_BYTES_MAX)
+            .is_ok_and(|head| CLOCK_IN_FIRST_LINE.is_match(&head))
     }
 
     /// Whether it begins with the magic number of gzip, Zstandard or xz.

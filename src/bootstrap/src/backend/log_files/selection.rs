@@ -21,7 +21,7 @@ pub struct Selection {
 pub struct Search {
     /// A file, or a folder with all below it.
     pub path: PathBuf,
-    /// Patterns with `*` for the names of the files. Others can be left out.
+    /// Patterns with `*` for the names of the files. Others can be left out. Without any, each file that may be a log is wanted.
     pub names: Vec<String>,
 }
 
@@ -50,20 +50,19 @@ impl Selection {
         }
     }
 
-    /// Whether a file at `path` is worth opening.
-    pub fn may_accept(&self, path: &Path) -> bool {
-        let looks_like_log = path
-            .extension()
-            .is_some_and(|it| it == "log" || it == "err" || it == "out")
-            || file_name(path).ends_with("_log")
-            || file_name(path).contains(".log.");
-        (looks_like_log || self.names(path)) && !self.ignored.iter().any(|it| it.matches(path))
+    /// Whether the application says that the file at `path` is data.
+    pub fn ignores(&self, path: &Path) -> bool {
+        self.ignored.iter().any(|it| it.matches(path))
     }
 
-    /// Whether `file` is a log. The write-ahead logs of many stores have such names too, but are not text. Blocks.
+    /// Whether `file` may be a log, by its name or by its first line. Blocks.
+    ///
+    /// The write-ahead logs of many stores have such names too, but are not text.
     pub fn accepts(&self, file: &FoundFile) -> bool {
-        let is_spelt_out = self.named.iter().any(|it| it.path == file.path);
-        self.may_accept(&file.path) && (is_spelt_out || file.is_text())
+        let path = &file.path;
+        let is_spelt_out = self.named.iter().any(|it| it.path == *path);
+        let may_be_log = || self.names(path) || has_name_of_log(path) || file.is_dated();
+        !self.ignores(path) && (is_spelt_out || may_be_log() && file.is_text())
     }
 
     /// Whether a pattern such as `!data/**` ignores all files below `folder`.
@@ -125,9 +124,7 @@ impl Search {
     pub(super) fn for_unnamed(path: PathBuf) -> Self {
         Self {
             path,
-            names: ["*.log", "*.log.*", "*_log", "*.err", "*.out"]
-                .map(str::to_owned)
-                .into(),
+            names: Vec::new(),
         }
     }
 }
@@ -162,6 +159,12 @@ impl Pattern {
             names: vec![file_name(&self.path)],
         }
     }
+}
+
+fn has_name_of_log(path: &Path) -> bool {
+    let name = file_name(path);
+    let endings = [".log", "_log", ".err", ".out"];
+    endings.iter().any(|it| name.ends_with(it)) || name.contains(".log.")
 }
 
 fn file_name(path: &Path) -> String {
