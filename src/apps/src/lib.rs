@@ -60,7 +60,7 @@ pub mod __private {
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
             driver::{ChainDriverError, ChainProgram},
-            mempool, mine_for, submit,
+            mempool, mine_for, mining_calls, submit,
             transfers::{ChainOutput, ChainTransfer},
             transfers_of,
         },

@@ -27,7 +27,7 @@ pub use waiter::Waiter;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::chain::resending::until_admitted;
+    pub use crate::chain::resending::{until_admitted, until_admitted_once};
     pub use crate::chain::search::{Reception, Sought};
     pub use trellis_consistency::__private::{
         CLIENT_KINDS, Claim, Found, Judgement, anomalies, judge, words_of,
@@ -36,7 +36,7 @@ pub mod __private {
     pub use crate::app::needed_nodes;
     pub use crate::chain::driver::{
         Absent, Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,
-        Unsigned, driver_lacks,
+        SigningAudit, Unsigned, driver_lacks,
     };
     pub use crate::chain::epochs::{ChainClock, TimeUnit};
     pub use crate::chain::finality::settle_finality;

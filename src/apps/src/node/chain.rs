@@ -6,6 +6,7 @@ pub(crate) mod transfers;
 mod values;
 
 use std::{
+    iter::{RepeatN, repeat_n},
     sync::{Arc, LazyLock},
     time::Duration,
 };
@@ -268,7 +269,11 @@ impl ChainClient {
     /// As [`ChainClient::mine`], and returns the beginning of the last answer.
     #[doc(hidden)]
     pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
-        mine_for(self, blocks, "").await
+        let mut answer = None;
+        for count in mining_calls(self, blocks) {
+            answer = Some(mine_for(self, count, "").await?);
+        }
+        Ok(answer)
     }
 
     async fn flag(&self, request: &Request) -> Asked<bool> {
@@ -443,22 +448,23 @@ pub async fn submit(client: &ChainClient, transaction: &str) -> Asked<Option<Str
     Ok(result.as_str().map(str::to_owned))
 }
 
-/// As [`ChainClient::mine_with_answer`], with a reward for `owner`.
-pub async fn mine_for(client: &ChainClient, blocks: u32, owner: &str) -> Asked<Option<String>> {
+/// The `count` of each call that it takes to mine `blocks` blocks.
+pub fn mining_calls(client: &ChainClient, blocks: u32) -> RepeatN<u32> {
+    if client.table.mines_many {
+        repeat_n(blocks, usize::from(blocks > 0))
+    } else {
+        repeat_n(1, blocks as usize)
+    }
+}
+
+/// Makes one of those calls, with a reward for `owner`, and returns the beginning of its answer.
+pub async fn mine_for(client: &ChainClient, count: u32, owner: &str) -> Asked<String> {
     let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
     let request = client.table.mine.as_ref().ok_or_else(absent)?;
-    let (calls, count) = if client.table.mines_many {
-        (blocks.min(1), blocks)
-    } else {
-        (blocks, 1)
-    };
-    let mut answer = None;
-    for _ in 0..calls {
-        let operands = [("count", count.into()), ("owner", owner.into())];
-        let received = client.send(request, &operands, MINE_EACH * count).await?;
-        answer = Some(shown(&received));
-        confirmed(request, received).await?;
-    }
+    let operands = [("count", count.into()), ("owner", owner.into())];
+    let received = client.send(request, &operands, MINE_EACH * count).await?;
+    let answer = shown(&received);
+    confirmed(request, received).await?;
     Ok(answer)
 }
 

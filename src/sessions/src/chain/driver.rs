@@ -14,10 +14,11 @@ use trellis_domain::NodeHandle;
 
 pub use self::{
     absence::Absent,
+    audit::SigningAudit,
     program::{ProgramDriver, driver_lacks},
     wallets::DriverWallets,
 };
-pub(super) use self::{absence::confirm_signing, audit::SigningAudit, program::account_name};
+pub(super) use self::{absence::confirm_signing, program::account_name};
 use super::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs};
 use crate::StepResult;
 
@@ -79,6 +80,8 @@ pub struct Unsigned {
     pub outputs: Vec<(Owner, u64)>,
     /// The bytes that it writes into the chain.
     pub inscription: Option<Vec<u8>>,
+    /// The account that writes them. It has no input if a sponsor pays.
+    pub author: Option<AccountRef>,
     /// The value by which the inputs exceed the outputs.
     pub fee: u64,
 }
@@ -114,6 +117,11 @@ impl TryFrom<Box<serde_json::value::RawValue>> for Encoded {
 }
 
 impl Unsigned {
+    /// The owner of each input.
+    pub fn payers(&self) -> Vec<Owner> {
+        self.inputs.iter().map(|it| it.owner.clone()).collect()
+    }
+
     /// The transaction with its id and its `signed` form. The operation with the index `operation` has its outputs.
     pub fn into_built(self, id: TxId, signed: String, operation: usize) -> BuiltTransaction {
         let outputs = self.outputs.into_iter().map(|(owner, value)| Output {

@@ -26,6 +26,7 @@ use super::{
     ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets, Pace,
     driver::{DriverWallets, driver_lacks},
     port::node_at,
+    resending::until_admitted,
 };
 use crate::{StepError, StepResult};
 
@@ -312,7 +313,7 @@ impl ChainDeployment for FileChain {
         let answer = source.mine(blocks, owner.as_str()).await?;
         if let Some(accounts) = self.accounts.as_ref().filter(|_| pays_owner && blocks > 0)
             && !self.table.is_always_steady()
-            && let Some(tip) = source.tip().await?
+            && let Some(tip) = until_admitted(|| source.tip()).await?
             && tip.block.parent.is_some()
         {
             accounts.check_reward(&tip.block, owner)?;

@@ -1,4 +1,4 @@
-//! Sends a transaction again that a node had no room for.
+//! Sends a request again that a node had no room for.
 
 use std::time::Duration;
 
@@ -12,11 +12,36 @@ const UNAVAILABLE_FOR: Duration = Duration::from_secs(5);
 /// The pause if the node asks for none.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Repeats `call` while the node sheds load, after each pause that it asks for. The node has executed none of those calls.
+/// Repeats `call` while the node sheds load, after each pause that it asks for. It must be harmless to execute the call twice.
 ///
 /// # Errors
 /// Any other error, or a limit that lasts too long.
 pub async fn until_admitted<T, F>(call: impl Fn() -> F) -> Result<T, SourceError>
+where
+    F: Future<Output = Result<T, SourceError>>,
+{
+    repeat(call, pause_and_patience).await
+}
+
+/// The same for a call that must be executed at most once, such as one that pays.
+///
+/// # Errors
+/// Also a bare 503, which a gateway may send after the node has executed the call.
+pub async fn until_admitted_once<T, F>(call: impl Fn() -> F) -> Result<T, SourceError>
+where
+    F: Future<Output = Result<T, SourceError>>,
+{
+    repeat(call, |error| match error.kind {
+        SourceErrorKind::Node { code: 503, .. } => None,
+        _ => pause_and_patience(error),
+    })
+    .await
+}
+
+async fn repeat<T, F>(
+    call: impl Fn() -> F,
+    pause_and_patience: fn(&SourceError) -> Option<(Duration, Duration)>,
+) -> Result<T, SourceError>
 where
     F: Future<Output = Result<T, SourceError>>,
 {
@@ -89,6 +114,29 @@ mod tests {
                 (is_admitted, took_s),
                 "{error}"
             );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_payment_is_not_repeated_after_a_status_that_may_come_from_a_gateway() {
+        for (code, expected_calls) in [(429, 2), (503, 1)] {
+            let calls = std::cell::Cell::new(0);
+            let error = SourceError {
+                node: "NODE_1".into(),
+                call: "transfer".to_owned(),
+                kind: SourceErrorKind::Node {
+                    code,
+                    message: String::new(),
+                },
+            };
+            let call = || {
+                let is_first = calls.replace(calls.get() + 1) == 0;
+                std::future::ready(if is_first { Err(error.clone()) } else { Ok(()) })
+            };
+
+            let answer = until_admitted_once(call).await;
+
+            assert_eq!((answer.is_ok(), calls.get()), (code == 429, expected_calls));
         }
     }
 }

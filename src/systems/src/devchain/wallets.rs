@@ -151,8 +151,8 @@ impl ChainDriver for DevchainWallets {
 
     async fn sign(&self, _: &NodeHandle, unsigned: Unsigned) -> StepResult<BuiltTransaction> {
         let mut ops: Vec<(Op, Wallet)> = Vec::new();
-        if let Some(bytes) = unsigned.inscription {
-            let wallet = self.signer(&unsigned.inputs);
+        if let Some((bytes, author)) = unsigned.inscription.zip(unsigned.author) {
+            let wallet = self.wallet(&author);
             let inscription = Payload::Inscription {
                 channel_id: wallet.public_key(),
                 inscription: hex::encode(bytes),

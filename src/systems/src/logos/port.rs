@@ -18,7 +18,7 @@ use trellis_chain::{
 };
 use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
 use trellis_sessions::{
-    __private::{ChainDriver, DriverWallets, driver_lacks},
+    __private::{ChainDriver, DriverWallets, SigningAudit, driver_lacks},
     StepError, StepResult,
     chain::{
         ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainSession, ChainWallets, Faucet,
@@ -213,6 +213,7 @@ impl ChainApp for LogosPort {
             app,
             is_devchain,
             reported: ReportedWallets::default(),
+            audit: Arc::default(),
         }))
     }
 
@@ -308,6 +309,8 @@ struct Logos {
     app: LogosApp,
     is_devchain: bool,
     reported: ReportedWallets,
+    /// That of the built-in driver.
+    audit: Arc<SigningAudit>,
     /// Replaces the built-in driver of real nodes.
     driver: Option<Arc<dyn ChainDriver>>,
 }
@@ -318,6 +321,7 @@ impl Logos {
             generated: self.app.generated.clone()?,
             app: self.app.clone(),
             reported: self.reported.clone(),
+            audit: Arc::clone(&self.audit),
         })
     }
 

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use trellis_chain::{Owner, ReportedWallets, SourceError, SourceErrorKind, TxId};
 use trellis_domain::NodeHandle;
 use trellis_sessions::{
-    __private::{Accounts, ChainDriver, Input, Unsigned},
+    __private::{Accounts, ChainDriver, Input, SigningAudit, Unsigned},
     StepError, StepResult,
-    chain::{AccountRef, BuiltTransaction, Defect, FeeByInputs},
+    chain::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs},
 };
 
 use super::{
@@ -28,6 +28,8 @@ pub(super) struct LogosWallets {
     pub(super) app: LogosApp,
     pub(super) generated: Arc<Generated>,
     pub(super) reported: ReportedWallets,
+    /// A newer release may be unable to read what this driver signs.
+    pub(super) audit: Arc<SigningAudit>,
 }
 
 #[derive(Deserialize)]
@@ -65,8 +67,47 @@ impl ChainDriver for LogosWallets {
         }))
     }
 
+    async fn sign(&self, node: &NodeHandle, transaction: Unsigned) -> StepResult<BuiltTransaction> {
+        let payers = transaction.payers();
+        let built = self.build(node, transaction).await?;
+        self.audit.add_payment(&built, payers)?;
+        Ok(built)
+    }
+
+    async fn forge(
+        &self,
+        node: &NodeHandle,
+        mut transaction: Unsigned,
+        defect: Defect,
+    ) -> StepResult<BuiltTransaction> {
+        let rightful = transaction.inputs.first().map(|it| it.owner.as_str());
+        let mut keys = self.generated.keys.of_node(node.name()).into_iter();
+        let other = keys.find(|key| Some(key.public.as_str()) != rightful);
+        let other = other.ok_or_else(|| StepError::mistake("the node has only one key"))?;
+        let owner = Owner::from(other.public);
+        match (defect, transaction.inputs.first_mut()) {
+            (Defect::BadSignature, Some(input)) => input.owner = owner,
+            (Defect::UnknownInput, _) => transaction.inputs.push(Input {
+                id: format!("01{:062}", 0).into(),
+                value: 0,
+                owner,
+                account: None,
+            }),
+            _ => {}
+        }
+        let forged = self.build(node, transaction).await?;
+        self.audit.add(&forged)?;
+        Ok(forged)
+    }
+
+    fn attach(&self, session: &ChainSession) {
+        self.audit.attach(session);
+    }
+}
+
+impl LogosWallets {
     /// Has `node` sign each operation.
-    async fn sign(&self, node: &NodeHandle, mut it: Unsigned) -> StepResult<BuiltTransaction> {
+    async fn build(&self, node: &NodeHandle, mut it: Unsigned) -> StepResult<BuiltTransaction> {
         let signer = self.generated.node_key(node.name()).public;
         let inscription = it.inscription.take().map(|content| Op::Inscription {
             channel: keys::random(),
@@ -115,29 +156,5 @@ impl ChainDriver for LogosWallets {
         let ops: Vec<Value> = ops.iter().map(Op::to_json).collect();
         let transaction = json!({"mantle_tx": {"ops": ops}, "ops_proofs": proofs});
         Ok(it.into_built(id, transaction.to_string(), operation))
-    }
-
-    async fn forge(
-        &self,
-        node: &NodeHandle,
-        mut transaction: Unsigned,
-        defect: Defect,
-    ) -> StepResult<BuiltTransaction> {
-        let rightful = transaction.inputs.first().map(|it| it.owner.as_str());
-        let mut keys = self.generated.keys.of_node(node.name()).into_iter();
-        let other = keys.find(|key| Some(key.public.as_str()) != rightful);
-        let other = other.ok_or_else(|| StepError::mistake("the node has only one key"))?;
-        let owner = Owner::from(other.public);
-        match (defect, transaction.inputs.first_mut()) {
-            (Defect::BadSignature, Some(input)) => input.owner = owner,
-            (Defect::UnknownInput, _) => transaction.inputs.push(Input {
-                id: format!("01{:062}", 0).into(),
-                value: 0,
-                owner,
-                account: None,
-            }),
-            _ => {}
-        }
-        self.sign(node, transaction).await
     }
 }

@@ -376,6 +376,24 @@ fn in_python_a_forgery_tests_a_node_only_if_its_driver_can_sign() {
 }
 
 #[test]
+fn a_forgery_of_the_built_in_driver_tests_only_a_node_with_its_format() {
+    let newer = forked("");
+    let file = fs::read_to_string(newer.path("apps/mine.toml")).unwrap();
+    let fitting = forked("");
+    fitting.write("apps/mine.toml", &file.replace("DEVCHAIN_FORK", "UNUSED"));
+    let absent = FORGES.replace(
+        "is rejected during preverification",
+        "is not included in 1 second",
+    );
+    let steps = absent
+        .replace("I submit invalid transfer", "I try to submit invalid")
+        .replace("to node \"NODE_1\"", "to NODE_1");
+    assert_steps(&fitting, &format!("{WALLETS}\n{steps}"), 0, &["1 passed"]);
+    let unproven = "has not shown that it can sign";
+    assert_fails(&newer, &steps, "kind: inconclusive", unproven);
+}
+
+#[test]
 fn in_python_a_limit_on_submissions_changes_no_verdict() {
     if !has_python() {
         return;

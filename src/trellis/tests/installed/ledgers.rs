@@ -11,6 +11,16 @@ use test_support::{
 
 use super::{histories::copy, number, trellis};
 
+const PAID: &str = r#"Given the cluster uses cryptarchia security parameter 2
+    And the genesis block has the following wallet resources:
+      | account_index | token_count | token_amount |
+      | 1             | 1           | 500          |
+    And I start nodes with wallet resources:
+      | node_name | account_index | wallet_name | connected_to |
+      | NODE_1    | 1             | ALICE       |              |
+    When I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
+    And wallet "ALICE" has all submitted transactions settled in 30 seconds"#;
+
 const FEATURE: &str = "explore/ledger.feature";
 
 /// The files of devchain with this bug, and the scenario of the fixture with this name, as `FILE:LINE`.
@@ -68,16 +78,6 @@ fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
     if !is_selected() {
         return;
     }
-    let steps = r#"Given the cluster uses cryptarchia security parameter 2
-        And the genesis block has the following wallet resources:
-          | account_index | token_count | token_amount |
-          | 1             | 1           | 500          |
-        And I start nodes with wallet resources:
-          | node_name | account_index | wallet_name | connected_to |
-          | NODE_1    | 1             | ALICE       |              |
-        When I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
-        And wallet "ALICE" has all submitted transactions settled in 30 seconds
-        And I restart NODE_1"#;
     for (bug, code, expected) in [
         ("", 0, "1 passed"),
         ("forgets-final", 1, "a final transaction is missing"),
@@ -85,7 +85,12 @@ fn a_lost_final_transaction_fails_a_scenario_that_claims_nothing_about_it() {
         let (trellis, _) = with_bug(bug, "Kills");
         // Slow blocks, so that few more are final before the restart.
         let slow = "Given I have deployment config override \"block_time_ms\" as \"600\"";
-        super::assert_steps(&trellis, &format!("{slow}\n{steps}"), code, &[expected]);
+        super::assert_steps(
+            &trellis,
+            &format!("{slow}\n{PAID}\nAnd I restart NODE_1"),
+            code,
+            &[expected],
+        );
     }
 }
 
@@ -108,15 +113,6 @@ fn a_lost_final_transaction_includes_those_of_a_node_with_another_genesis() {
             "{{ node.data }}",
             "{{ node.data }}/chain{{ values.network }}",
         );
-    let paid = r#"Given the cluster uses cryptarchia security parameter 2
-        And the genesis block has the following wallet resources:
-          | account_index | token_count | token_amount |
-          | 1             | 1           | 500          |
-        And I start nodes with wallet resources:
-          | node_name | account_index | wallet_name | connected_to |
-          | NODE_1    | 1             | ALICE       |              |
-        When I send 1 transactions of 100 LGO each from wallet "ALICE" to wallet "ALICE"
-        And wallet "ALICE" has all submitted transactions settled in 30 seconds"#;
     let reset = r#"And I restart NODE_1 as "reset""#;
     let wiped = format!("And I stop NODE_1\nAnd I wipe the data of NODE_1\n{reset}");
     let lost = [
@@ -130,7 +126,7 @@ fn a_lost_final_transaction_includes_those_of_a_node_with_another_genesis() {
         (reset, 1, &lost),
     ] {
         let trellis = super::with_file(&file);
-        super::assert_steps(&trellis, &format!("{paid}\n{steps}"), code, expected);
+        super::assert_steps(&trellis, &format!("{PAID}\n{steps}"), code, expected);
     }
 }
 

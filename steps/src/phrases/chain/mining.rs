@@ -5,7 +5,9 @@ use std::time::Duration;
 use cucumber::when;
 use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView};
 use trellis_domain::Operation;
-use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature};
+use trellis_sessions::{
+    __private::until_admitted, Needs, StepError, StepResult, chain::ChainFeature,
+};
 
 use crate::{
     phrase::{NodeRef, Topic, declare},
@@ -76,15 +78,17 @@ async fn mine_on(
     };
     let source = chain.source(&miner)?;
     let mined = async {
-        let before = source.head().await?;
+        let before = until_admitted(|| source.head()).await?;
         let mined = chain.deployment().mine_with_answer(&miner, blocks, &owner);
         let answer = mined.await?;
         let mut wanted = before.height.saturating_add(blocks.into());
         // The first of these blocks may be block 0.
-        if before.tip == NO_BLOCK && source.identity().await?.genesis.is_some() {
+        let identity = || until_admitted(|| source.identity());
+        if before.tip == NO_BLOCK && identity().await?.genesis.is_some() {
             wanted = wanted.saturating_sub(1);
         }
-        StepResult::Ok((wanted, answer, source.head().await?.height >= wanted))
+        let after = until_admitted(|| source.head()).await?;
+        StepResult::Ok((wanted, answer, after.height >= wanted))
     };
     let (wanted, answer, is_there) = world.interruptible(mined).await??;
     if is_there {

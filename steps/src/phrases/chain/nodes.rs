@@ -7,6 +7,7 @@ use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_report::ClusterEvent;
 use trellis_sessions::{
+    __private::until_admitted,
     StepError, StepResult,
     chain::{AccountRef, ChainFeature, NamedWallet},
 };
@@ -364,7 +365,7 @@ async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepRe
     let cluster = chain.cluster();
     let address = chain.deployment().peer_address(&cluster.node(&to)?)?;
     let source = chain.source(&cluster.node(&node)?)?;
-    let connect = async { Ok(source.connect(&address).await?) };
+    let connect = async { Ok(until_admitted(|| source.connect(&address)).await?) };
     change_peers(world, "connect", &node, &format!("to {to}"), connect).await
 }
 

@@ -1,6 +1,6 @@
 //! Decides whether missing payments count against the nodes, and missing forgeries for them.
 //!
-//! A correct node may accept a badly signed transaction and drop it later. Only a block shows that a program can sign.
+//! A correct node may accept a badly signed transaction and drop it later. Only a block shows that a driver can sign.
 
 use trellis_chain::{ChainView, Owner, TxId};
 use trellis_domain::VerdictKind;
@@ -23,7 +23,7 @@ pub enum Absent<'a> {
 }
 
 impl Absent<'_> {
-    /// Makes a violation inconclusive if the program of `[chain_driver]` may have caused it.
+    /// Makes a violation inconclusive if the chain driver may have caused it.
     pub fn blame(self, chain: &ChainSession, error: StepError) -> StepError {
         let failures = chain.cluster().journal().failures();
         // A fork or a crash ends a wait too.
@@ -36,7 +36,7 @@ impl Absent<'_> {
         self.explain(chain, error)
     }
 
-    /// Puts the doubt about that program before `error`, if there is any.
+    /// Puts the doubt about that driver before `error`, if there is any.
     pub(in crate::chain) fn explain(self, chain: &ChainSession, error: StepError) -> StepError {
         let Some(audit) = chain.state().audit.clone() else {
             return error;
@@ -58,7 +58,7 @@ impl Absent<'_> {
     }
 }
 
-/// Checks that the program that has made the transaction `id`, if any, can make one that nodes take.
+/// Checks that the driver that has made the transaction `id`, if any, can make one that nodes take.
 ///
 /// # Errors
 /// A payment that a node refuses, or that gets into no block.
@@ -107,12 +107,14 @@ async fn pay_to_itself(chain: &ChainSession) -> StepResult {
     for is_named in [true, false] {
         for wallet in chain.wallets(is_named, !is_named).await? {
             let held = wallet.read(&view, &chain.spent());
-            if held.is_ok_and(|it| it.available_balance() > 0) {
+            // No step has asked for this payment, so it must not change a borrowed node.
+            let is_own = chain.gateway(&wallet).is_ok_and(|it| it.is_managed());
+            if is_own && held.is_ok_and(|it| it.available_balance() > 0) {
                 return chain.pay(&wallet, &[], chain.included_within()).await;
             }
         }
     }
     Err(StepError::inconclusive(
-        "no wallet has a coin for one on a running node; wait for a payment to be included earlier in the scenario",
+        "no wallet has a coin for one on a running node that Trellis has started; wait for a payment to be included earlier in the scenario",
     ))
 }

@@ -1,20 +1,30 @@
-//! Compares what a program was asked to sign with what the nodes show.
+//! Compares what a driver was asked to sign with what the nodes show.
 //!
 //! Trellis cannot read a signed transaction. With a wrong id or a wrong amount in it, a correct node would seem to lose payments.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
     hash::{BuildHasher as _, RandomState},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
 use trellis_chain::{BlockId, ChainView, OutputId, Owner, Transaction, TxId};
+use trellis_runtime::Journal;
 
 use super::Absent;
-use crate::{StepError, StepResult, chain::BuiltTransaction};
+use crate::{
+    StepError, StepResult,
+    chain::{BuiltTransaction, ChainSession},
+    error::fail_in_background,
+};
 
+/// The transactions of a driver that may not fit the nodes: a program, or code that was written for another release.
 #[derive(Default)]
-pub(in crate::chain) struct SigningAudit(Mutex<Known>);
+pub struct SigningAudit {
+    known: Mutex<Known>,
+    journal: OnceLock<Journal>,
+    reported: OnceLock<()>,
+}
 
 #[derive(Default)]
 struct Known {
@@ -32,8 +42,37 @@ struct Known {
 }
 
 impl SigningAudit {
-    /// Remembers a transaction, and refuses an id that belongs to another one.
-    pub(super) fn add(&self, built: &BuiltTransaction) -> StepResult {
+    /// Checks the blocks of `session` from now on.
+    pub fn attach(self: &Arc<Self>, session: &ChainSession) {
+        let cluster = session.cluster();
+        self.journal.get_or_init(|| cluster.journal().clone());
+        session.state().audit = Some(Arc::clone(self));
+        let audit = Arc::clone(self);
+        let mut snapshots = session.chain().snapshots();
+        cluster.tasks().spawn_to_end("chain driver", async move {
+            while let Some(seen) = snapshots.changed().await {
+                if let Err(error) = audit.check_blocks(&seen.snapshot) {
+                    audit.fail(error);
+                    return;
+                }
+            }
+        });
+    }
+
+    /// Also fails the scenario, since a workload would count `error` as a payment that a node has failed.
+    pub(super) fn fail(&self, error: StepError) -> StepError {
+        if let Some(journal) = self.journal.get() {
+            self.reported
+                .get_or_init(|| fail_in_background(journal, &error));
+        }
+        error
+    }
+
+    /// Remembers a transaction.
+    ///
+    /// # Errors
+    /// An id that belongs to another one.
+    pub fn add(&self, built: &BuiltTransaction) -> StepResult {
         let known = &mut *self.known();
         let asked = &built.effect;
         if known
@@ -41,10 +80,10 @@ impl SigningAudit {
             .get(&asked.id)
             .is_some_and(|earlier| difference(earlier, asked).is_some())
         {
-            return Err(StepError::mistake(format!(
+            return Err(self.fail(StepError::mistake(format!(
                 "the chain driver gave two different transactions the id {}",
                 asked.id
-            )));
+            ))));
         }
         known
             .by_text
@@ -61,7 +100,10 @@ impl SigningAudit {
     }
 
     /// As [`SigningAudit::add`], for a transaction of `payers` that is meant to be valid.
-    pub(super) fn add_payment(&self, built: &BuiltTransaction, payers: Vec<Owner>) -> StepResult {
+    ///
+    /// # Errors
+    /// The same.
+    pub fn add_payment(&self, built: &BuiltTransaction, payers: Vec<Owner>) -> StepResult {
         self.add(built)?;
         let mut known = self.known();
         known.payments.insert(built.effect.id);
@@ -70,12 +112,12 @@ impl SigningAudit {
         Ok(())
     }
 
-    /// Whether the program has given a transaction this `id`.
+    /// Whether the driver has given a transaction this `id`.
     pub(super) fn has_made(&self, id: &TxId) -> bool {
         self.known().asked.contains_key(id)
     }
 
-    /// Whether a block has shown a payment of the program.
+    /// Whether a block has shown a payment of the driver.
     pub(super) fn is_proven(&self) -> bool {
         self.known().is_proven
     }
@@ -119,7 +161,7 @@ impl SigningAudit {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     fmt::Write as _,
-    sync::{Arc, Once, OnceLock},
+    sync::{Arc, OnceLock},
 };
 
 use quick_async_trait::async_trait;
@@ -11,13 +11,11 @@ use serde_json::{Value, json};
 use trellis_apps::__private::{ChainDriverError, ChainProgram};
 use trellis_chain::{Owner, TxId};
 use trellis_domain::NodeHandle;
-use trellis_runtime::Journal;
 
 use super::{ChainDriver, Encoded, Input, Unsigned, audit::SigningAudit};
 use crate::{
     StepError, StepResult,
     chain::{AccountRef, BuiltTransaction, ChainFeature, ChainSession, Defect, FeeByInputs},
-    error::fail_in_background,
 };
 
 /// Gives the JSON object that a binding adds to an operation, from the id of the cluster, the node and the inputs.
@@ -28,9 +26,8 @@ pub struct ProgramDriver {
     program: ChainProgram,
     fields: Box<Fields>,
     audit: Arc<SigningAudit>,
-    /// The id and the journal of the cluster, once that runs.
-    cluster: OnceLock<(String, Journal)>,
-    reported: Arc<Once>,
+    /// The id of the cluster, once that runs.
+    cluster: OnceLock<String>,
 }
 
 #[derive(Deserialize)]
@@ -86,7 +83,6 @@ impl ProgramDriver {
             fields: Box::new(fields),
             audit: Arc::default(),
             cluster: OnceLock::new(),
-            reported: Arc::new(Once::new()),
         }
     }
 
@@ -108,17 +104,8 @@ impl ProgramDriver {
     /// Fails the scenario if the driver gave the `signed` transaction another id than the node did.
     pub(in crate::chain) fn confirm_id(&self, signed: &str, of_node: TxId) {
         if let Err(error) = self.audit.check_id(signed, of_node) {
-            self.fail(error);
+            self.audit.fail(error);
         }
-    }
-
-    /// Also fails the scenario, since a workload would count `error` as a payment that a node has failed.
-    fn fail(&self, error: StepError) -> StepError {
-        if let Some((_, journal)) = self.cluster.get() {
-            self.reported
-                .call_once(|| fail_in_background(journal, &error));
-        }
-        error
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -128,14 +115,14 @@ impl ProgramDriver {
         inputs: &[Input],
         expected: &str,
     ) -> StepResult<T> {
-        let cluster = self.cluster.get().map_or("", |(id, _)| id);
+        let cluster = self.cluster.get().map_or("", String::as_str);
         let fields = (self.fields)(cluster, node, inputs)?;
         if let (Value::Object(all), Value::Object(more)) = (&mut operation, fields) {
             all.extend(more);
         }
         let result = self.program.ask(node, operation, expected).await;
         result.map_err(|error| match error {
-            ChainDriverError::Broken(_) => self.fail(error.into()),
+            ChainDriverError::Broken(_) => self.audit.fail(error.into()),
             ChainDriverError::Unknown(_) => error.into(),
         })
     }
@@ -197,21 +184,15 @@ impl ChainDriver for ProgramDriver {
             let text = format!(
                 "the chain driver answered the operation \"fee\" with []; expected {expected}"
             );
-            return Err(self.fail(StepError::mistake(text)));
+            return Err(self.audit.fail(StepError::mistake(text)));
         }
         Ok(Box::new(move |inputs| fee_for(&fees, inputs)))
     }
 
     async fn sign(&self, node: &NodeHandle, transaction: Unsigned) -> StepResult<BuiltTransaction> {
-        let payers = transaction
-            .inputs
-            .iter()
-            .map(|it| it.owner.clone())
-            .collect();
+        let payers = transaction.payers();
         let built = self.build(node, transaction, None).await?;
-        self.audit
-            .add_payment(&built, payers)
-            .map_err(|error| self.fail(error))?;
+        self.audit.add_payment(&built, payers)?;
         Ok(built)
     }
 
@@ -231,12 +212,12 @@ impl ChainDriver for ProgramDriver {
         if defect == Defect::BadSignature
             && self.build(node, transaction, None).await?.signed == forged.signed
         {
-            return Err(self.fail(StepError::mistake(
+            return Err(self.audit.fail(StepError::mistake(
                 "the chain driver gave the same transaction for \"forge\" as for \"sign\"; for the defect \"bad_signature\" it must sign with another key",
             )));
         }
         // Under a wrong id, it would never seem to be included.
-        self.audit.add(&forged).map_err(|error| self.fail(error))?;
+        self.audit.add(&forged)?;
         Ok(forged)
     }
 
@@ -245,21 +226,9 @@ impl ChainDriver for ProgramDriver {
     }
 
     fn attach(&self, session: &ChainSession) {
-        let cluster = session.cluster();
-        let journal = cluster.journal().clone();
         self.cluster
-            .get_or_init(|| (cluster.id().to_owned(), journal.clone()));
-        session.state().audit = Some(Arc::clone(&self.audit));
-        let audit = Arc::clone(&self.audit);
-        let reported = Arc::clone(&self.reported);
-        let mut snapshots = session.chain().snapshots();
-        cluster.tasks().spawn_to_end("chain driver", async move {
-            while let Some(seen) = snapshots.changed().await {
-                if let Err(error) = audit.check_blocks(&seen.snapshot) {
-                    return reported.call_once(|| fail_in_background(&journal, &error));
-                }
-            }
-        });
+            .get_or_init(|| session.cluster().id().to_owned());
+        self.audit.attach(session);
     }
 }
 

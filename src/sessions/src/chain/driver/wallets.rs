@@ -134,8 +134,8 @@ impl ChainWallets for DriverWallets {
         let transaction = Unsigned {
             inputs: self.inputs(from, node, coins).await?,
             outputs: vec![(to.clone(), paid)],
-            inscription: None,
             fee: worth.saturating_sub(paid),
+            ..Unsigned::default()
         };
         self.driver.forge(node, transaction, defect).await
     }
@@ -168,6 +168,7 @@ impl ChainWallets for DriverWallets {
         fee: u64,
     ) -> StepResult<BuiltTransaction> {
         let mut transaction = Unsigned {
+            author: Some(from.clone()),
             fee,
             ..Unsigned::default()
         };

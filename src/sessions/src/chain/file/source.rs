@@ -13,9 +13,10 @@ use std::{
     time::Duration,
 };
 
+use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
-use trellis_apps::__private::mine_for;
+use trellis_apps::__private::{mine_for, mining_calls};
 use trellis_chain::{
     __private::NO_BLOCK, Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry,
     Freshness, Head, Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
@@ -76,8 +77,16 @@ impl FileSource {
     }
 
     pub(super) async fn mine(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
-        let mined = mine_for(&self.headers.client, blocks, owner).await;
-        mined.map_err(|error| self.headers.error("mine", error))
+        let client = &self.headers.client;
+        let mut answer = None;
+        for count in mining_calls(client, blocks) {
+            let mine = || async move {
+                let mined = mine_for(client, count, owner).await;
+                mined.map_err(|error| self.headers.error("mine", error))
+            };
+            answer = Some(until_admitted_once(mine).await?);
+        }
+        Ok(answer)
     }
 
     /// `None` if the node has no block yet.

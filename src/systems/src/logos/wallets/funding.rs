@@ -40,8 +40,8 @@ impl LogosWallets {
                     .iter()
                     .map(|it| (it.pk.as_str().into(), it.value))
                     .collect(),
-                inscription: None,
                 fee: worth.saturating_sub(outputs.iter().map(|it| it.value).sum()),
+                ..Unsigned::default()
             };
             let built = driver.sign(signer, transfer).await?;
             // The nodes may not be connected yet, or at all.

@@ -23,9 +23,11 @@ const SYNCED: &str = r#""verdict":"synced""#;
 const STALLED: &str = r#""why":"stalled""#;
 
 /// A node of [`TABLE`] with the blocks from `first` on. With the `age_s` of its head, each seventh block has a time.
+/// Its rate limit refuses the second call to mine.
 fn described(chain: Chain, first: u64, age_s: Option<u64>) -> String {
     let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
     let top = AtomicU64::new(chain.top);
+    let calls_to_mine = AtomicU64::new(0);
     serve(move |path, _| {
         let chain = Chain {
             top: top.load(Relaxed),
@@ -34,6 +36,9 @@ fn described(chain: Chain, first: u64, age_s: Option<u64>) -> String {
         let height = match path.rsplit_once('/') {
             Some(("", "head")) => {
                 return json!({"id": (chain.top >= first).then(|| chain.id(chain.top))});
+            }
+            Some(("", "mine")) if calls_to_mine.fetch_add(1, Relaxed) == 1 => {
+                return json!({"error": {"code": -32005, "message": "limit exceeded"}});
             }
             Some(("", "mine")) => return json!({"height": top.fetch_add(1, Relaxed) + 1}),
             Some(("/at", height)) => height.parse().ok(),

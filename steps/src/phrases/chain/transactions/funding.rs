@@ -8,7 +8,7 @@ use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::{
-    __private::until_admitted,
+    __private::until_admitted_once,
     Needs, StepError, StepResult,
     chain::{ChainFeature, Payload, WalletView, funding_wallet},
 };
@@ -108,7 +108,7 @@ impl Transfer {
         }
         let (to, chain) = (wallet(world, &self.to).await?.owner, world.chain()?);
         let source = chain.source(&chain.cluster().node(&self.node)?)?;
-        let request = until_admitted(|| source.transfer(&funding, &to, self.value));
+        let request = until_admitted_once(|| source.transfer(&funding, &to, self.value));
         let answer = world.interruptible(request).await?;
         if let Ok(id) = answer {
             chain.update_spent(|it| it.add_funded_by(id, funding));
