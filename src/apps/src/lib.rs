@@ -83,7 +83,9 @@ pub mod __private {
     pub use crate::request::{
         condition::{advice_for, existence_of},
         cookies::CookieJar,
-        parts::{recalled_by, with_cookies, with_form, with_media_type, with_recorded},
+        parts::{
+            named_in_filter, recalled_by, with_cookies, with_form, with_media_type, with_recorded,
+        },
         payload::Field,
     };
     pub use crate::watch::{

@@ -186,7 +186,8 @@ fn starred(text: &str, mut found: Vec<Range<usize>>) -> Cow<'_, str> {
         return text.into();
     }
     found.sort_by_key(|range| range.start);
-    let (mut shown, mut done) = (String::new(), 0);
+    let mut shown = String::new();
+    let mut done = 0;
     for range in found {
         if range.start >= done {
             shown.push_str(&text[done..range.start]);

@@ -1,6 +1,6 @@
 //! The values and requests that phrases use.
 
-use trellis_apps::{__private::recalled_by, AppFile, ValueRef};
+use trellis_apps::{AppFile, Request, ValueRef};
 
 /// A value or request of a phrase, which the check looks up in the application file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,13 +16,13 @@ pub enum Reads {
 }
 
 impl Reads {
-    /// The recorded values that it needs, if it is a request that `file` names.
-    pub(crate) fn recalled_in(&self, file: &AppFile) -> Vec<String> {
+    /// The request that it stands for, if `file` names one.
+    pub(crate) fn named_request(&self, file: &AppFile) -> Option<Request> {
         match self {
             Self::Request(name) | Self::Repeated(name) if !name.contains(' ') => {
-                file.request(name).iter().flat_map(recalled_by).collect()
+                file.request(name).ok()
             }
-            _ => Vec::new(),
+            _ => None,
         }
     }
 

@@ -385,14 +385,41 @@ fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
     for (name, verdict, text) in [
         ("note", Violation, "it is true"),
         ("ntoe", Mistake, "\"ntoe\""),
-        ("customer", Mistake, "\"customer\""),
-        ("customer.name", Mistake, "\"customer\""),
+        ("ntoe.text", Mistake, "\"ntoe\""),
     ] {
         let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
         check(&app, &steps, verdict, text);
     }
     let raw = r#"requests.noted = 'GET /cart | "{% raw %}{{ a }}{% endraw %}" | length != 7'"#;
     check(raw, &steps, Pass, "");
+}
+
+#[test]
+fn other_braces_in_such_a_filter_are_text_with_a_note() {
+    let app = r#"requests.rendered = 'GET /page | contains("{{ customer }}") | not'"#;
+    let steps = "Given a cluster of 1 node
+        When I send rendered to NODE_1
+        Then the answer has / = true";
+    for (page, verdict) in [("\"Ann\"", Pass), ("\"{{ customer }}\"", Violation)] {
+        let outcome = play(steps, app, move |_| Response::ok(page));
+        assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
+        assert!(outcome.events.iter().any(|it| it.contains("is plain text")));
+    }
+}
+
+#[test]
+fn a_service_that_takes_only_json_fails_a_doc_string_of_another_type() {
+    for (media_type, verdict) in [("", Pass), ("json", Pass), ("text/csv", Violation)] {
+        let steps = format!(
+            "Given a cluster of 1 node\nWhen I send POST / to NODE_1:\n```{media_type}\n1\n```"
+        );
+        let outcome = play(&steps, "", |request| {
+            let sent = request.headers.get("content-type");
+            let is_json = sent.is_none_or(|it| it == "application/json");
+            Response::new(if is_json { 200 } else { 415 }, "")
+        });
+        assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
+    }
 }
 
 #[test]
@@ -409,7 +436,7 @@ fn a_header_overrules_the_media_type_of_a_doc_string() {
 }
 
 #[test]
-fn the_name_of_a_watch_records_its_body() {
+fn the_name_of_a_watch_or_a_request_records_its_body() {
     for (path, value, expected) in [
         ("/cart", "status", "/ = {{ it }}"),
         ("/cart", "status/id", "/id = {{ it }}"),
@@ -422,6 +449,7 @@ fn the_name_of_a_watch_records_its_body() {
             Then the answer has {expected}"
         );
         check("watch.status = 'GET /cart'", &steps, Pass, "");
+        check("requests.status = 'GET /cart'", &steps, Pass, "");
     }
 }
 

@@ -24,10 +24,14 @@ const CONTENT_TYPE: &str = "content-type";
 /// The recorded values that a request of a file needs.
 pub fn recalled_by(request: &Request) -> BTreeSet<String> {
     let templates = request.forms().flat_map(Request::templates);
+    templates.flat_map(recorded::names_in).collect()
+}
+
+/// The names in double braces in its filter. Those that are not recorded stay text, since a filter may look for a template that was not rendered.
+pub fn named_in_filter(request: &Request) -> BTreeSet<String> {
     let filters = request.forms().filter_map(|it| it.filter.as_ref());
-    templates
-        .flat_map(recorded::names_in)
-        .chain(filters.flat_map(|it| recorded::names_in_filter(it.code())))
+    filters
+        .flat_map(|filter| recorded::names_in_filter(filter.code()))
         .collect()
 }
 
@@ -39,7 +43,7 @@ pub fn with_recorded(
     request: Request,
     recorded: &BTreeMap<String, Value>,
 ) -> Result<Request, String> {
-    let needed = recalled_by(&request);
+    let needed = &recalled_by(&request) | &named_in_filter(&request);
     let mut used = recorded.clone();
     used.retain(|name, _| needed.contains(name));
     request.try_changed(|form| {

@@ -56,6 +56,14 @@ impl Planner<'_> {
         }
     }
 
+    /// Whether `name` is at most one slip away from that of a recorded value.
+    pub(super) fn resembles_recorded(&self, name: &str) -> bool {
+        let known = self.names.recorded.get(&Recorded::Value).into_iter();
+        known
+            .flatten()
+            .any(|known| strsim::osa_distance(known, name) <= 1)
+    }
+
     /// Refuses a name that no earlier step has recorded.
     pub(super) fn recall(&mut self, kind: Recorded, name: &str, step: &Step) {
         let known = self.names.recorded.get(&kind);

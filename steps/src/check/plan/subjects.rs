@@ -1,6 +1,7 @@
 //! Subjects in a plan: refuses steps that the application of the scenario does not support, such as key-value steps on a chain.
 
 use cucumber::gherkin::Step;
+use trellis_apps::__private::{named_in_filter, recalled_by};
 use trellis_sessions::kv::KvFeature;
 
 use super::Planner;
@@ -37,12 +38,16 @@ impl Planner<'_> {
 
     /// Refuses a value or a request that the application does not have.
     pub(super) fn check_reads(&mut self, reads: &Reads, step: &Step) {
-        let mut recalled = Vec::new();
+        let mut named = None;
         let lacking = |app: &SuiteApp| {
-            recalled = reads.recalled_in(&app.file());
+            named = reads.named_request(&app.file());
             reads.missing_in(&app.file())
         };
         self.check_app(lacking, step);
+        let Some(request) = named else { return };
+        let mut recalled = recalled_by(&request);
+        let in_filter = named_in_filter(&request).into_iter();
+        recalled.extend(in_filter.filter(|name| self.resembles_recorded(name)));
         for name in recalled {
             self.recall(Recorded::Value, &name, step);
         }

@@ -3,7 +3,10 @@
 use cucumber::gherkin::Step;
 use readable::__private::{conceal_named, is_received};
 use trellis_apps::{
-    __private::{Field, read_beside, with_cookies, with_form, with_media_type, with_recorded},
+    __private::{
+        Field, named_in_filter, read_beside, with_cookies, with_form, with_media_type,
+        with_recorded,
+    },
     AppFile, Request, data,
 };
 use trellis_sessions::{StepError, StepResult};
@@ -22,6 +25,7 @@ pub(super) fn request_of(
     body: Option<&Step>,
 ) -> StepResult<Request> {
     let values = world.values()?;
+    let journal = world.journal().clone();
     let state = world.extension_mut::<ValueState>();
     let text = state.template(&written.to_string())?;
     let mut request = values
@@ -29,6 +33,12 @@ pub(super) fn request_of(
         .request(&text)
         .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
     if !text.contains(' ') {
+        let names = named_in_filter(&request).into_iter();
+        for name in names.filter(|name| !state.recorded.contains_key(name)) {
+            journal.note(format!(
+                "no step has recorded {name:?}, so {{{{ {name} }}}} is plain text in the filter of {text}"
+            ));
+        }
         request = with_recorded(request, &state.recorded).map_err(StepError::mistake)?;
     }
     request = request.with_headers(state.headers.clone());

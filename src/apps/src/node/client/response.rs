@@ -237,14 +237,23 @@ impl Response {
         values
     }
 
-    /// The value that `I record` reads. In the response of a watch, the name of that watch stands for the body, even if it is `status`.
+    /// The value that `I record` reads. In the response of a watch or a named request, that name stands for the body, even if it is `status`.
     pub fn recorded_as(&self, value: ValueRef) -> ValueRef {
-        let is_its_watch = |watch: Request| watch.text() == self.request.text();
+        let file = &self.client.file;
+        let is_its_name = |name: &str| {
+            let named = [file.request_for(&value), file.request(name)];
+            named
+                .iter()
+                .flatten()
+                .any(|it| it.text() == self.request.text())
+        };
         match &value {
-            ValueRef::Watched { pointer, .. }
-                if value.filter().is_none()
-                    && Section::of(&value) != Some(Section::Body)
-                    && self.client.file.request_for(&value).is_ok_and(is_its_watch) =>
+            ValueRef::Watched {
+                watch: Some(name),
+                pointer,
+            } if value.filter().is_none()
+                && Section::of(&value) != Some(Section::Body)
+                && is_its_name(name) =>
             {
                 ValueRef::Watched {
                     watch: None,

@@ -50,7 +50,11 @@ async fn a_request_without_a_body_is_sent_unchanged_and_a_refused_one_is_not() {
             "{head}"
         );
 
-        drop(listener);
+        // A bound socket that does not listen refuses connections, and keeps its port from other tests.
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let mut client = node_at(&[("http", closed.local_addr().unwrap())]);
+        client.has_custom_http = is_by_client;
         assert!(Response::begin(client, request).await.is_err());
     }
 }
