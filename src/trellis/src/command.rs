@@ -69,7 +69,7 @@ enum Command {
     Init(init::Arguments),
     Steps(steps::Arguments),
     Test(test::Arguments),
-    Explore(explore::Arguments),
+    Explore(trellis_search::Arguments),
     Run(run::Arguments),
     CheckHistory(check_history::Arguments),
     History(history::Arguments),
@@ -186,7 +186,7 @@ impl Trellis {
     /// Runs the command with the arguments of this process.
     pub fn main(self) -> ExitCode {
         trellis_systems::serve_as_node();
-        explore::end_with_search();
+        trellis_search::end_with_search();
         raise_open_files();
         console::mask_panics();
         let matches = ignore_empty_variables(help::with_groups(Arguments::command())).get_matches();

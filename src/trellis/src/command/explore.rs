@@ -1,123 +1,37 @@
-//! `trellis explore`: runs a scenario with one seed or crash point after the other, and shrinks the faults of the first failure.
+//! `trellis explore`: connects a search to the screen, the signals and the exit code.
 
-mod call;
-mod points;
-mod scenario;
-mod seeds;
-mod shrink;
-mod trial;
-mod verdict;
+use std::sync::Arc;
 
-use std::{ffi::OsString, num::NonZeroUsize, path::PathBuf, sync::Arc, time::Duration};
-
-use clap::Args;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::VerdictKind;
-use trellis_sessions::__private::TRIAL;
+use trellis_search::{Arguments, Ending, Surroundings};
+use trellis_settings::RunSettings;
 
-use self::{
-    call::Options,
-    scenario::Template,
-    trial::{Ended, Trials},
-    verdict::Verdict,
-};
 use super::{
     OUT, StateArguments, block_on,
-    console::{Console, print_progress},
+    console::{Console, print_progress, print_result},
     exit::{FAILED, Failure, INTERRUPTED},
     signals::cancel_on_signal,
 };
 
-/// The number of runs in a row that the environment must fail to end a search.
-const TROUBLED_MAX: usize = 3;
-
-/// Searches for a failure with random faults, and shrinks it to a short feature.
-///
-/// The scenario needs a step `I inject random ..`, and runs with one seed after the other.
-/// At the first failure, it tries the faults that were active then, and removes and shortens more for as long as the same failure remains.
-/// With --crash-points, it instead crashes each node at each of its file calls, and in its recovery.
-/// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
-///
-/// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.
-#[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
-pub(crate) struct Arguments {
-    /// Feature file; with the line of a scenario or an example (`a.feature:12`) if several have random faults
-    #[arg(value_name = "FEATURE[:LINE]")]
-    feature: String,
-    /// Try each file call of the nodes in place of the random step, with its kills, power losses or failing disks
-    #[arg(long)]
-    crash_points: bool,
-    /// How long new runs are begun
-    #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = humantime::parse_duration)]
-    search_for: Duration,
-    /// How long a failure is shrunk
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = humantime::parse_duration)]
-    shrink_for: Duration,
-    /// Runs of the shrunk feature that measure its hit rate
-    #[arg(long, value_name = "N", default_value = "10")]
-    confirm: NonZeroUsize,
-    /// Runs at the same time [default: one for each core, at most 8]
-    #[arg(short, long, value_name = "N")]
-    jobs: Option<NonZeroUsize>,
-    /// The first seed; the next ones count up from it [default: random]
-    #[arg(long, value_name = "N")]
-    seed: Option<u64>,
-    /// Options of `trellis test` for each run, such as `-- --on docker`
-    #[arg(last = true, value_name = "OPTIONS")]
-    options: Vec<OsString>,
-}
-
 pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
-    let template = Template::load(&arguments.feature)?;
-    let out: PathBuf = state.settings()?.out.unwrap_or_else(|| OUT.into());
-    let options = Options::resolve(state, &arguments.options)?;
-    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let jobs = arguments.jobs.map_or(cores.min(8), NonZeroUsize::get);
+    let interrupt = CancellationToken::new();
+    let surroundings = Surroundings {
+        out: state.settings()?.out.unwrap_or_else(|| OUT.into()),
+        state: state.state.clone(),
+        config: state.config.clone(),
+        variables: RunSettings::from_environment()?,
+        interrupt: interrupt.clone(),
+        progress: |text| print_progress(text),
+    };
     block_on(async {
-        let interrupt = CancellationToken::new();
         cancel_on_signal(interrupt.clone(), Arc::new(Console::new(false)))?;
-        let trials = Trials::new(
-            template,
-            &out,
-            state.state.clone(),
-            options,
-            jobs,
-            interrupt,
-        )?;
-        let search = async || {
-            if arguments.crash_points {
-                Box::pin(points::explore(&trials, arguments)).await
-            } else {
-                Box::pin(seeds::explore(&trials, arguments)).await
+        let ending = Box::pin(trellis_search::explore(arguments, surroundings)).await;
+        match ending.map_err(|error| Failure::usage(error.to_string()))? {
+            Ending::Clean(text) | Ending::Found(text) if interrupt.is_cancelled() => {
+                Err(Failure::new(INTERRUPTED, text))
             }
-        };
-        let mut found = search().await?;
-        if found.is_none() && trials.has_late_writes.get() && !trials.interrupt.is_cancelled() {
-            print_progress("these writes were late, not lost; searching again with the full waits");
-            found = search().await?;
-        }
-        match found {
-            Some(result) => {
-                let is_interrupted = trials.interrupt.is_cancelled();
-                let code = if is_interrupted { INTERRUPTED } else { FAILED };
-                Err(Failure::new(code, result))
-            }
-            None if trials.interrupt.is_cancelled() => {
-                Err(Failure::new(INTERRUPTED, "interrupted"))
-            }
-            None => Ok(()),
+            Ending::Clean(text) => print_result(text),
+            Ending::Found(text) => Err(Failure::new(FAILED, text)),
         }
     })?
-}
-
-/// Makes the process of a trial release its nodes and end if its search is killed.
-pub(crate) fn end_with_search() {
-    if std::env::var_os(TRIAL).is_some() {
-        trellis_os::own_process::end_with_parent();
-    }
-}
-
-fn is_troubled(trial: &Ended) -> bool {
-    matches!(trial.record.verdict, Verdict::Invalid { kind, .. } if kind == VerdictKind::Environment)
 }

@@ -2,9 +2,8 @@
 
 use std::{
     cell::Cell,
-    env,
+    env, fmt,
     fs::{self, File},
-    io,
     path::{Path, PathBuf},
     process::Stdio,
     time::{Duration, Instant},
@@ -16,32 +15,33 @@ use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
 use trellis_sessions::__private::{SEARCHING, TRIAL};
 
-use super::{
+use crate::{SearchError, Surroundings, error::cannot_write};
+use crate::{
     call::{Call, Options},
     scenario::{Faults, Template},
     verdict::{Record, Verdict},
 };
-use crate::command::exit::Failure;
 
 /// What all trials of one call have in common.
-pub(super) struct Trials {
-    pub(super) template: Template,
-    pub(super) jobs: usize,
-    pub(super) interrupt: CancellationToken,
+pub(crate) struct Trials {
+    pub(crate) template: Template,
+    pub(crate) jobs: usize,
+    pub(crate) interrupt: CancellationToken,
+    progress: fn(&str),
     options: Options,
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The folder with the run ledgers, if the command line names it.
     state: Option<PathBuf>,
     count: Cell<usize>,
     /// Whether a run has passed after a likely loss. All later ones then wait as usual.
-    pub(super) has_late_writes: Cell<bool>,
+    pub(crate) has_late_writes: Cell<bool>,
 }
 
 /// A run that has ended. Dropping it removes its folder, unless that is kept.
-pub(super) struct Ended {
-    pub(super) seed: u64,
-    pub(super) record: Record,
-    pub(super) took: Duration,
+pub(crate) struct Ended {
+    pub(crate) seed: u64,
+    pub(crate) record: Record,
+    pub(crate) took: Duration,
     folder: PathBuf,
     removal: Temporary,
 }
@@ -50,25 +50,26 @@ pub(super) struct Ended {
 struct Temporary(Option<PathBuf>);
 
 impl Trials {
-    pub(super) fn new(
+    pub(crate) fn new(
         template: Template,
-        out: &Path,
-        state: Option<PathBuf>,
+        surroundings: Surroundings,
         options: Options,
         jobs: usize,
-        interrupt: CancellationToken,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, SearchError> {
         let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
         let now = now.to_string().replace([':', '-'], "");
-        let folder = out.join(format!("explore-{now}-{}", std::process::id()));
+        let folder = surroundings
+            .out
+            .join(format!("explore-{now}-{}", std::process::id()));
         fs::create_dir_all(&folder).map_err(cannot_write(&folder))?;
         let trials = Self {
             template,
             jobs,
-            interrupt,
+            interrupt: surroundings.interrupt,
+            progress: surroundings.progress,
             options,
             folder,
-            state,
+            state: surroundings.state,
             count: Cell::new(0),
             has_late_writes: Cell::new(false),
         };
@@ -77,12 +78,17 @@ impl Trials {
         Ok(trials)
     }
 
+    /// Prints a line of progress.
+    pub(crate) fn say(&self, text: impl fmt::Display) {
+        (self.progress)(&text.to_string());
+    }
+
     /// Runs the scenario as it is, with `seed`.
-    pub(super) async fn run_seed(
+    pub(crate) async fn run_seed(
         &self,
         seed: u64,
         stop: &CancellationToken,
-    ) -> Result<Ended, Failure> {
+    ) -> Result<Ended, SearchError> {
         let mut selected = self.template.path.clone().into_os_string();
         selected.push(format!(":{}", self.template.line));
         self.run(&self.call(selected.as_ref(), seed), SEARCHING, stop)
@@ -90,19 +96,19 @@ impl Trials {
     }
 
     /// Runs it with `faults` in place of its random steps.
-    pub(super) async fn run_faults(
+    pub(crate) async fn run_faults(
         &self,
         faults: &impl Faults,
         seed: u64,
         phase: &str,
         stop: &CancellationToken,
-    ) -> Result<Ended, Failure> {
+    ) -> Result<Ended, SearchError> {
         let file = self.write_feature(faults)?;
         let path = file.0.as_deref().expect("it is not kept");
         self.run(&self.call(path, seed), phase, stop).await
     }
 
-    pub(super) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
+    pub(crate) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
         let options = &self.options;
         Call {
             options,
@@ -112,7 +118,7 @@ impl Trials {
     }
 
     /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
-    fn write_feature(&self, faults: &impl Faults) -> Result<Temporary, Failure> {
+    fn write_feature(&self, faults: &impl Faults) -> Result<Temporary, SearchError> {
         let name = format!(
             ".explore-{}-{}.trial",
             std::process::id(),
@@ -125,12 +131,12 @@ impl Trials {
     }
 
     /// The `phase` is a value of [`TRIAL`].
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &self,
         call: &Call<'_>,
         phase: &str,
         stop: &CancellationToken,
-    ) -> Result<Ended, Failure> {
+    ) -> Result<Ended, SearchError> {
         let path = self.folder.join(self.next_number().to_string());
         let is_kept = self.options.keep_all_runs();
         let removal = Temporary(Some(path.clone()).filter(|_| !is_kept));
@@ -179,7 +185,7 @@ impl Trials {
         let record = record.ok_or_else(|| {
             let printed = fs::read_to_string(&log).unwrap_or_default();
             let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
-            Failure::usage(format!("{text}\n{}", printed.trim_end()))
+            SearchError::new(format!("{text}\n{}", printed.trim_end()))
         })?;
         if record.has_likely_loss && record.verdict == Verdict::Passed {
             self.has_late_writes.set(true);
@@ -207,7 +213,7 @@ impl Drop for Trials {
 
 impl Ended {
     /// Keeps its run folder, and returns that.
-    pub(super) fn keep(&mut self) -> PathBuf {
+    pub(crate) fn keep(&mut self) -> PathBuf {
         self.removal.0 = None;
         self.folder.join("latest")
     }
@@ -220,8 +226,4 @@ impl Drop for Temporary {
             let _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
         }
     }
-}
-
-pub(super) fn cannot_write(path: &Path) -> impl FnOnce(io::Error) -> Failure {
-    move |error| Failure::usage(format!("cannot write {}: {error}", path.display()))
 }

@@ -9,7 +9,7 @@ use std::{
 
 use trellis_gherkin::{Pickle, PickleStep, StepType};
 
-use crate::command::exit::Failure;
+use crate::SearchError;
 
 const RANDOM: &str = "I inject random ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
@@ -17,7 +17,7 @@ const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
 
 /// What a trial has in place of the random steps.
-pub(super) trait Faults: Clone + Eq + Hash {
+pub(crate) trait Faults: Clone + Eq + Hash {
     /// The steps for the random step with this number.
     fn steps(&self, source: usize) -> String;
 
@@ -28,10 +28,10 @@ pub(super) trait Faults: Clone + Eq + Hash {
 }
 
 /// One scenario with the steps of its backgrounds and the values of its example.
-pub(super) struct Template {
-    pub(super) path: PathBuf,
+pub(crate) struct Template {
+    pub(crate) path: PathBuf,
     /// The line by which `trellis test` selects it.
-    pub(super) line: usize,
+    pub(crate) line: usize,
     feature: String,
     name: String,
     /// Without `@retry`, which would hide the failure.
@@ -47,14 +47,15 @@ struct Step {
 
 impl Template {
     /// Reads the scenario that `selected` names, as `FILE` or `FILE:LINE`.
-    pub(super) fn load(selected: &str) -> Result<Self, Failure> {
+    pub(crate) fn load(selected: &str) -> Result<Self, SearchError> {
         let split = selected.rsplit_once(':');
         let split = split.and_then(|(path, line)| Some((path, line.parse().ok()?)));
         let (path, line) = split.map_or((selected, None), |(path, line)| (path, Some(line)));
         let text = fs::read_to_string(path);
-        let text = text.map_err(|error| Failure::usage(format!("cannot read {path}: {error}")))?;
+        let text =
+            text.map_err(|error| SearchError::new(format!("cannot read {path}: {error}")))?;
         Self::parse(path.as_ref(), &text, line)
-            .map_err(|it| Failure::usage(format!("{path}: {it}")))
+            .map_err(|it| SearchError::new(format!("{path}: {it}")))
     }
 
     fn parse(path: &Path, text: &str, line: Option<usize>) -> Result<Self, String> {
@@ -85,19 +86,19 @@ impl Template {
     }
 
     /// Whether `text` is one of its own steps, and none that injects random faults or comes from their schedule.
-    pub(super) fn has_step(&self, text: &str) -> bool {
+    pub(crate) fn has_step(&self, text: &str) -> bool {
         !text.starts_with(RANDOM) && self.steps.iter().any(|step| step.text == text)
     }
 
     /// What follows `I inject random ` in each of its random steps.
-    pub(super) fn random_steps(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn random_steps(&self) -> impl Iterator<Item = &str> {
         self.steps
             .iter()
             .filter_map(|it| it.text.strip_prefix(RANDOM))
     }
 
     /// A feature with this scenario alone. `comment` is its first lines.
-    pub(super) fn with(&self, faults: &impl Faults, comment: &str) -> String {
+    pub(crate) fn with(&self, faults: &impl Faults, comment: &str) -> String {
         let (mut text, mut sources) = (String::new(), 0..);
         let mut add = |indent: &str, lines: &str| {
             for line in lines.lines() {

@@ -14,38 +14,38 @@ use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_sessions::__private::SHRINKING;
 
-use super::{
+use crate::{
     Arguments,
     call::Call,
     scenario::Faults,
-    trial::{Ended, Trials, cannot_write},
+    trial::{Ended, Trials},
     verdict::Verdict,
 };
-use crate::command::{console::print_progress, exit::Failure};
+use crate::{SearchError, error::cannot_write};
 
 /// Fewer faults are kept if one of so many runs fails. At a hit rate of 60 %, all of them pass in 3 % of the cases.
-pub(super) const REMOVAL: Test = Test { runs: 4, hits: 1 };
+pub(crate) const REMOVAL: Test = Test { runs: 4, hits: 1 };
 /// Shorter waits are kept only if they cost no reliability.
-pub(super) const SHORTENING: Test = Test { runs: 4, hits: 4 };
+pub(crate) const SHORTENING: Test = Test { runs: 4, hits: 4 };
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Test {
-    pub(super) runs: usize,
+pub(crate) struct Test {
+    pub(crate) runs: usize,
     /// The failures that it needs; it ends as soon as it has them, or cannot get them.
     hits: usize,
 }
 
-pub(super) struct Shrinker<'a, F> {
-    pub(super) trials: &'a Trials,
-    pub(super) found: Ended,
+pub(crate) struct Shrinker<'a, F> {
+    pub(crate) trials: &'a Trials,
+    pub(crate) found: Ended,
     kind: String,
-    pub(super) best: F,
+    pub(crate) best: F,
     /// The last run of `best` that failed.
-    pub(super) example: Option<Ended>,
+    pub(crate) example: Option<Ended>,
     output: PathBuf,
     tried: HashSet<F>,
     /// Whether all simpler faults were tried.
-    pub(super) is_complete: bool,
+    pub(crate) is_complete: bool,
     /// Whether the written feature has failed with the usual waits. Its loss is then certain.
     is_confirmed: Cell<bool>,
     /// Says what shrinking has achieved.
@@ -54,12 +54,12 @@ pub(super) struct Shrinker<'a, F> {
 
 impl<'a, F: Faults> Shrinker<'a, F> {
     /// `found` has failed with these `faults`.
-    pub(super) fn new(
+    pub(crate) fn new(
         trials: &'a Trials,
         found: Ended,
         faults: F,
         progress: fn(&Self) -> String,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, SearchError> {
         let Verdict::Failed { kind, .. } = found.record.verdict.clone() else {
             unreachable!("the search returns failures");
         };
@@ -78,14 +78,14 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// Lets `reduce` work until its token is cancelled. Returns the last lines of the command, or `None` if the failure came only from a shortened wait.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         mut self,
         arguments: &Arguments,
-        reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), Failure>,
-    ) -> Result<Option<String>, Failure> {
+        reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), SearchError>,
+    ) -> Result<Option<String>, SearchError> {
         let was_hasty = self.found.record.has_likely_loss && !self.trials.has_late_writes.get();
         self.save("not measured")?;
-        print_progress(format_args!(
+        self.trials.say(format_args!(
             "shrinking for up to {}: {}; it came after {}",
             humantime::format_duration(arguments.shrink_for),
             self.kind,
@@ -97,7 +97,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             () = cancel_after(arguments.shrink_for, &stop) => {}
         }
         if stop.is_cancelled() && !self.trials.interrupt.is_cancelled() {
-            print_progress("the time for shrinking is over");
+            self.trials.say("the time for shrinking is over");
         }
         let rate = self.measure(arguments.confirm.get()).await?;
         if was_hasty && self.trials.has_late_writes.get() && !self.is_confirmed.get() {
@@ -112,12 +112,12 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// Makes the first of the `candidates` that passes `test` the best. Returns whether there is one.
-    pub(super) async fn take_first(
+    pub(crate) async fn take_first(
         &mut self,
         candidates: Vec<F>,
         test: Test,
         stop: &CancellationToken,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, SearchError> {
         for candidate in candidates {
             if stop.is_cancelled() || !self.tried.insert(candidate.clone()) {
                 continue;
@@ -125,7 +125,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             let subject = Some((&candidate, test));
             let (mut hits, runs) = self.repeat(subject, test.runs, stop).await?;
             if runs > 0 {
-                print_progress(format_args!(
+                self.trials.say(format_args!(
                     "  {}: {} of {runs} runs fail",
                     candidate.summary(),
                     hits.len()
@@ -141,10 +141,11 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// By new runs, because those that selected the schedule would overstate it.
-    async fn measure(&mut self, runs: usize) -> Result<String, Failure> {
+    async fn measure(&mut self, runs: usize) -> Result<String, SearchError> {
         let stop = &self.trials.interrupt;
         if !stop.is_cancelled() {
-            print_progress(format_args!("measuring the hit rate with {runs} runs"));
+            self.trials
+                .say(format_args!("measuring the hit rate with {runs} runs"));
         }
         let (mut hits, runs) = self.repeat(None, runs, stop).await?;
         let rate = match runs {
@@ -163,7 +164,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         candidate: Option<(&F, Test)>,
         runs: usize,
         stop: &CancellationToken,
-    ) -> Result<(Vec<Ended>, usize), Failure> {
+    ) -> Result<(Vec<Ended>, usize), SearchError> {
         let stop = &stop.child_token();
         let due = (0..runs).take_while(|_| !stop.is_cancelled());
         let trials = stream::iter(due).map(|_| async move {
@@ -210,7 +211,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// Replaces the feature with the best so far, and returns its comment.
-    fn save(&self, rate: &str) -> Result<String, Failure> {
+    fn save(&self, rate: &str) -> Result<String, SearchError> {
         let (template, found) = (&self.trials.template, &self.found);
         let comment = format!(
             "Found in {}:{} with the seed {}: {}.\n{}. Hit rate: {rate}.\nRun it with: {}",
@@ -230,14 +231,14 @@ impl<'a, F: Faults> Shrinker<'a, F> {
 }
 
 /// Never ends, so that the runs beside it can release their nodes.
-pub(super) async fn cancel_after(limit: Duration, stop: &CancellationToken) {
+pub(crate) async fn cancel_after(limit: Duration, stop: &CancellationToken) {
     tokio::time::sleep(limit).await;
     stop.cancel();
     std::future::pending::<()>().await;
 }
 
 /// Creates `NAME-shrunk.feature`, or the first free name with a number after that.
-fn create_beside(feature: &Path) -> Result<PathBuf, Failure> {
+fn create_beside(feature: &Path) -> Result<PathBuf, SearchError> {
     let stem = feature.file_stem().unwrap_or_default().to_string_lossy();
     let (mut number, mut suffix) = (1, String::new());
     loop {

@@ -20,16 +20,13 @@ use self::{
     plan::{Actions, Plan},
     queue::{Queue, Trial},
 };
-use super::{
+use crate::SearchError;
+use crate::{
     Arguments, TROUBLED_MAX,
     scenario::Faults as _,
     shrink::{SHORTENING, Shrinker},
     trial::{Ended, Trials},
     verdict::Verdict,
-};
-use crate::command::{
-    console::{print_progress, print_result},
-    exit::Failure,
 };
 
 /// Two profiles show which parts of a name are random.
@@ -49,11 +46,11 @@ struct Search<'a> {
 }
 
 /// Returns the last lines of the command if it finds a failure.
-pub(super) async fn explore(
+pub(crate) async fn explore(
     trials: &Trials,
     arguments: &Arguments,
-) -> Result<Option<String>, Failure> {
-    let (actions, window) = Actions::of(&trials.template).map_err(Failure::usage)?;
+) -> Result<Option<String>, SearchError> {
+    let (actions, window) = Actions::of(&trials.template).map_err(SearchError::new)?;
     let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
     let mut search = Search {
         trials,
@@ -87,9 +84,9 @@ pub(super) async fn explore(
 
 impl Search<'_> {
     /// Returns false if it was interrupted.
-    async fn profile(&mut self, seed: u64) -> Result<bool, Failure> {
+    async fn profile(&mut self, seed: u64) -> Result<bool, SearchError> {
         let (trials, plan) = (self.trials, Plan::Profile(self.window));
-        print_progress(format_args!(
+        self.trials.say(format_args!(
             "listing the file calls of {}, with the seed {seed}",
             humantime::format_duration(self.window)
         ));
@@ -104,7 +101,7 @@ impl Search<'_> {
                 Verdict::Failed { report, .. } | Verdict::Invalid { report, .. } => {
                     run.keep();
                     let text = format!("the scenario fails without any fault:\n{report}");
-                    return Err(Failure::usage(text));
+                    return Err(SearchError::new(text));
                 }
             }
             // The first list of each node has what came before the random step.
@@ -113,7 +110,7 @@ impl Search<'_> {
             }
         }
         if self.names.is_empty() {
-            return Err(Failure::usage(
+            return Err(SearchError::new(
                 "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
             ));
         }
@@ -121,7 +118,7 @@ impl Search<'_> {
         // A trial adds a stall and a start.
         let each = overhead + Duration::from_secs(2);
         let seconds = each.as_secs() * count.div_ceil(trials.jobs) as u64;
-        print_progress(format_args!(
+        self.trials.say(format_args!(
             "{} in the workload; the first round has {}, {} at a time, and takes about {}",
             counted(2 * self.names.len(), "point"),
             counted(count, "trial"),
@@ -132,7 +129,7 @@ impl Search<'_> {
     }
 
     /// Runs trials until one fails, none is left, or the time is over.
-    async fn run(&mut self, limit: Duration) -> Result<Option<(Plan, Ended)>, Failure> {
+    async fn run(&mut self, limit: Duration) -> Result<Option<(Plan, Ended)>, SearchError> {
         let (trials, stop) = (self.trials, &self.trials.interrupt.child_token());
         let (mut running, mut result) = (FuturesUnordered::new(), Ok(None));
         loop {
@@ -167,7 +164,7 @@ impl Search<'_> {
         trial: Trial,
         plan: Plan,
         mut ended: Ended,
-    ) -> Result<Option<(Plan, Ended)>, Failure> {
+    ) -> Result<Option<(Plan, Ended)>, SearchError> {
         self.ended += 1;
         let is_missed = ended.record.has_failed_fault;
         let (outcome, words) = match &ended.record.verdict {
@@ -178,7 +175,7 @@ impl Search<'_> {
                 if *kind != VerdictKind::Environment || self.troubled >= TROUBLED_MAX {
                     let text = format!("cannot go on, since {}:\n{report}", kind.meaning());
                     ended.keep();
-                    return Err(Failure::usage(text));
+                    return Err(SearchError::new(text));
                 }
                 (Outcome::NotTried, "no result")
             }
@@ -201,7 +198,7 @@ impl Search<'_> {
         if matches!(outcome, Outcome::NotReached | Outcome::NotTried) {
             self.queue.repeat(trial);
         }
-        print_progress(format_args!(
+        self.trials.say(format_args!(
             "{:>5} s  {} of {}: {}: {words}",
             self.began.elapsed().as_secs(),
             self.ended,
@@ -211,7 +208,7 @@ impl Search<'_> {
         if matches!(outcome, Outcome::Failed) {
             // The feature of a trial is gone by now.
             let report = readable::text(&ended.record.report_without_command);
-            print_progress(format_args!("\n{report}\n"));
+            self.trials.say(format_args!("\n{report}\n"));
             ended.keep();
             return Ok(Some((plan, ended)));
         }
@@ -246,21 +243,21 @@ impl Search<'_> {
     }
 
     /// Prints the coverage. If the search `is_clean`, it adds the last line.
-    fn report(&self, is_clean: bool) -> Result<(), Failure> {
+    fn report(&self, is_clean: bool) -> Result<(), SearchError> {
         let file = self.coverage.write(&self.names, &self.trials.folder)?;
         let table = self.coverage.table(&self.names);
         let table = format!("\n{}all points: {}", readable::text(&table), file.display());
         if !is_clean {
-            print_progress(format_args!("{table}\n"));
+            self.trials.say(format_args!("{table}\n"));
             return Ok(());
         }
-        print_result(table)?;
+        self.trials.say(table);
         let (passed, left) = (self.coverage.passed_trials, self.queue.left(&self.names));
         if self.trials.interrupt.is_cancelled() {
             return Ok(());
         }
         if passed == 0 {
-            return Err(Failure::usage(
+            return Err(SearchError::new(
                 "no trial reached its point and passed; allow a longer --for, or a longer random step",
             ));
         }
@@ -268,10 +265,10 @@ impl Search<'_> {
             0 => String::new(),
             left => format!("; the time ran out with {left} more to go"),
         };
-        print_result(format_args!(
+        self.trials.say(format_args!(
             "no failure in {}{rest}",
             counted(passed, "trial")
-        ))?;
+        ));
         Ok(())
     }
 }

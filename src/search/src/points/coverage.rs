@@ -14,7 +14,7 @@ use super::{
     names::{Names, Phase},
     queue::Shot,
 };
-use crate::command::{exit::Failure, explore::trial::cannot_write};
+use crate::{SearchError, error::cannot_write};
 
 /// The number of points that are listed as not reached.
 const LISTED_MAX: usize = 10;
@@ -56,7 +56,7 @@ impl Coverage {
     }
 
     /// Replaces its file in `folder`, and returns that.
-    pub(super) fn write(&self, names: &Names, folder: &Path) -> Result<PathBuf, Failure> {
+    pub(super) fn write(&self, names: &Names, folder: &Path) -> Result<PathBuf, SearchError> {
         let path = folder.join("crash-points.json");
         let fresh = path.with_extension("new");
         let text = serde_json::to_string_pretty(&self.all(names))?;

@@ -7,7 +7,7 @@ use trellis_scenario::FaultKind;
 use trellis_steps::Within;
 
 use super::names::Names;
-use crate::command::explore::scenario::{Faults, Template};
+use crate::scenario::{Faults, Template};
 
 /// What the kinds of the random step allow.
 #[derive(Debug, Clone, Copy)]

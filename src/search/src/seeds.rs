@@ -8,26 +8,23 @@ use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_scenario::Schedule;
 
-use super::{
+use crate::SearchError;
+use crate::{
     Arguments, TROUBLED_MAX, is_troubled,
     scenario::Faults,
     shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
     trial::{Ended, Trials},
     verdict::Verdict,
 };
-use crate::command::{
-    console::{print_progress, print_result},
-    exit::{Failure, INTERRUPTED},
-};
 
 /// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
 const PARTS_WITHOUT_FAULTS: u32 = 10;
 
 /// Returns the last lines of the command if it finds a failure.
-pub(super) async fn explore(
+pub(crate) async fn explore(
     trials: &Trials,
     arguments: &Arguments,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<String>, SearchError> {
     let Some(found) = search(trials, arguments).await? else {
         return Ok(None);
     };
@@ -40,14 +37,14 @@ pub(super) async fn explore(
 }
 
 /// The first run that fails during or after its random faults.
-async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>, Failure> {
+async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>, SearchError> {
     let (began, stop) = (Instant::now(), trials.interrupt.child_token());
     let first = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
     let mut seeds = (0..).map(|index| first.wrapping_add(index));
     let mut start = || trials.run_seed(seeds.next().expect("there is no last one"), &stop);
     let mut running: FuturesUnordered<_> = (0..trials.jobs).map(|_| start()).collect();
     let searched = humantime::format_duration(arguments.search_for);
-    print_progress(format_args!(
+    trials.say(format_args!(
         "trying seeds from {first} on for {searched}, {} at a time",
         trials.jobs
     ));
@@ -62,7 +59,7 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
             Ok(trial) if trial.record.verdict == Verdict::Passed => {
                 (passed, faults) = (passed + 1, faults + trial.record.injected);
                 troubled = 0;
-                print_progress(format_args!(
+                trials.say(format_args!(
                     "{seconds:>5} s  seed {}: passed with {}",
                     trial.seed,
                     counted(trial.record.injected, "fault")
@@ -77,7 +74,7 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
                     && began.elapsed() < arguments.search_for =>
             {
                 troubled += 1;
-                print_progress(format_args!(
+                trials.say(format_args!(
                     "{seconds:>5} s  seed {}: no result, since {}",
                     trial.seed,
                     VerdictKind::Environment.meaning()
@@ -85,42 +82,42 @@ async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>,
                 running.push(start());
             }
             other => {
-                result = Some(other.and_then(|trial| found(trial, seconds)));
+                result = Some(other.and_then(|trial| found(trials, trial, seconds)));
                 // The others are awaited, so that they release their nodes.
                 stop.cancel();
             }
         }
     }
     if result.is_none() && passed > 0 {
-        print_result(format_args!(
+        trials.say(format_args!(
             "no failure in {} with {}",
             counted(passed, "run"),
             counted(faults, "fault")
-        ))?;
+        ));
     }
     result.transpose()
 }
 
-fn found(mut trial: Ended, seconds: u64) -> Result<Ended, Failure> {
+fn found(trials: &Trials, mut trial: Ended, seconds: u64) -> Result<Ended, SearchError> {
     let (Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }) =
         trial.record.verdict.clone()
     else {
-        return Err(Failure::new(INTERRUPTED, "a run was interrupted"));
+        return Err(SearchError::new("a run was interrupted"));
     };
     trial.keep();
     if trial.record.injected == 0 {
-        return Err(Failure::usage(format!(
+        return Err(SearchError::new(format!(
             "the scenario fails before its first random fault:\n{report}"
         )));
     }
     if let Verdict::Invalid { kind, .. } = trial.record.verdict {
-        return Err(Failure::usage(format!(
+        return Err(SearchError::new(format!(
             "cannot go on after seed {}, since {}:\n{report}",
             trial.seed,
             kind.meaning()
         )));
     }
-    print_progress(format_args!(
+    trials.say(format_args!(
         "{seconds:>5} s  seed {}: failed with {}\n\n{}\n",
         trial.seed,
         counted(trial.record.injected, "fault"),
@@ -146,7 +143,11 @@ impl Faults for Schedule {
 
 impl Shrinker<'_, Schedule> {
     /// Begins with the faults around the violation. Then it takes the first simpler schedule that still fails, until there is none.
-    async fn reduce(&mut self, budget: Duration, stop: &CancellationToken) -> Result<(), Failure> {
+    async fn reduce(
+        &mut self,
+        budget: Duration,
+        stop: &CancellationToken,
+    ) -> Result<(), SearchError> {
         self.take_first(self.found.record.suspects.clone(), REMOVAL, stop)
             .await?;
         while self
@@ -173,7 +174,7 @@ impl Shrinker<'_, Schedule> {
         &mut self,
         within: Duration,
         stop: &CancellationToken,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), SearchError> {
         let shortest = self
             .found
             .took

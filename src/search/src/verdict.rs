@@ -9,14 +9,14 @@ use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::LIKELY_LOSS;
 use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT};
 
-use super::scenario::Template;
-use crate::command::exit::Failure;
+use crate::SearchError;
+use crate::scenario::Template;
 
 const ENDS: &str = "a node ends by itself";
 const ALARM: &str = "a node logs an alarm";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     Passed,
     Failed {
         /// The same for runs that fail in the same way, whatever their nodes, times and numbers are.
@@ -34,22 +34,22 @@ pub(super) enum Verdict {
 }
 
 #[derive(Default)]
-pub(super) struct Record {
-    pub(super) verdict: Verdict,
+pub(crate) struct Record {
+    pub(crate) verdict: Verdict,
     /// The number of random faults that it has injected.
-    pub(super) injected: usize,
+    pub(crate) injected: usize,
     /// Those of them that began before its failure.
-    pub(super) schedule: Schedule,
+    pub(crate) schedule: Schedule,
     /// The parts of these that were nearest to its cause.
-    pub(super) suspects: Vec<Schedule>,
+    pub(crate) suspects: Vec<Schedule>,
     /// The lists of file calls, each with its node.
-    pub(super) calls: Vec<(String, FileCalls)>,
+    pub(crate) calls: Vec<(String, FileCalls)>,
     /// Whether one of the faults in place of the random ones could not be injected.
-    pub(super) has_failed_fault: bool,
+    pub(crate) has_failed_fault: bool,
     /// Whether writes have looked lost before the time of their claim was over.
-    pub(super) has_likely_loss: bool,
+    pub(crate) has_likely_loss: bool,
     /// Its failure report, for a feature that cannot be run again.
-    pub(super) report_without_command: String,
+    pub(crate) report_without_command: String,
 }
 
 /// The first failure of a run. Its times are those of the run.
@@ -81,7 +81,7 @@ impl Verdict {
     }
 
     /// Whether it is a failure of this kind. Of a node that logs an alarm and ends, either can be seen first.
-    pub(super) fn fails_as(&self, wanted: &str) -> bool {
+    pub(crate) fn fails_as(&self, wanted: &str) -> bool {
         let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
         matches!(self, Self::Failed { kind, .. } if kind == wanted || is_race(kind, wanted) || is_race(wanted, kind))
     }
@@ -116,7 +116,7 @@ impl Failed {
 
 impl Record {
     /// The record of the run in `folder`; `None` unless exactly one scenario has passed or failed in it.
-    pub(super) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, Failure> {
+    pub(crate) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, SearchError> {
         let mut events = EventReader::open(folder)?;
         let (mut rounds, mut ends) = (Vec::new(), Vec::new());
         let (mut anomaly, mut failure) = (None, None);

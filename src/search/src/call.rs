@@ -7,9 +7,8 @@ use std::{
 };
 
 use readable::NodeUrl;
-use trellis_settings::RunSettings;
 
-use crate::command::{StateArguments, exit::Failure};
+use crate::{SearchError, Surroundings};
 
 /// Options of `trellis test` that would have no effect on a trial, each with the reason.
 const REFUSED: [(&str, &str); 3] = [
@@ -19,28 +18,31 @@ const REFUSED: [(&str, &str); 3] = [
 ];
 
 /// The options that all trials have, including those that variables stand for.
-pub(super) struct Options(Vec<OsString>);
+pub(crate) struct Options(Vec<OsString>);
 
 /// One attempt of one scenario.
-pub(super) struct Call<'a> {
-    pub(super) options: &'a Options,
+pub(crate) struct Call<'a> {
+    pub(crate) options: &'a Options,
     /// A file with one scenario, or `FILE:LINE`.
-    pub(super) feature: &'a Path,
-    pub(super) seed: u64,
+    pub(crate) feature: &'a Path,
+    pub(crate) seed: u64,
 }
 
 impl Options {
-    pub(super) fn resolve(state: &StateArguments, given: &[OsString]) -> Result<Self, Failure> {
+    pub(crate) fn resolve(
+        surroundings: &Surroundings,
+        given: &[OsString],
+    ) -> Result<Self, SearchError> {
         for word in given.iter().map(|it| it.to_string_lossy()) {
             if let Some((_, why)) = REFUSED.iter().find(|(it, _)| word.starts_with(it)) {
                 let text = format!("{word} has no effect on the runs of `trellis explore`: {why}");
-                return Err(Failure::usage(text));
+                return Err(SearchError::new(text));
             }
         }
-        let variables = RunSettings::from_environment()?;
+        let variables = surroundings.variables.clone();
         let mut words = Vec::new();
         for (option, value) in [
-            ("--config", state.config.clone().map(OsString::from)),
+            ("--config", surroundings.config.clone().map(OsString::from)),
             ("--app", variables.app.map(OsString::from)),
             ("--on", variables.on.map(OsString::from)),
         ] {
@@ -52,7 +54,7 @@ impl Options {
         Ok(Self(words))
     }
 
-    pub(super) fn keep_all_runs(&self) -> bool {
+    pub(crate) fn keep_all_runs(&self) -> bool {
         self.0
             .iter()
             .any(|it| it == "--keep" || it == "--keep=true")
@@ -61,7 +63,7 @@ impl Options {
 
 impl Call<'_> {
     /// The arguments of the command.
-    pub(super) fn arguments(&self) -> Vec<OsString> {
+    pub(crate) fn arguments(&self) -> Vec<OsString> {
         let mut words = vec!["test".into()];
         words.extend_from_slice(&self.options.0);
         // Unlike `--retry 0`, this also overrides the tag `@retry(2)`.
