@@ -1,69 +1,37 @@
 //! The searches of `trellis explore`. Only that command uses this crate, which can change in any release.
+//!
+//! A strategy, of `seeds` or of crash `points`, chooses trials. The loop in `search` runs each as a call of `trellis test`, and enters its outcome into the `table`.
+//! In the end, the first failure of each symptom is shrunk.
 
+mod arguments;
 mod call;
 mod error;
+mod findings;
 mod points;
 mod scenario;
+mod search;
 mod seeds;
 mod shrink;
+mod subject;
+mod table;
 mod trial;
 mod verdict;
 
-use std::{ffi::OsString, num::NonZeroUsize, path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
-use clap::Args;
+use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::VerdictKind;
 use trellis_sessions::__private::TRIAL;
 use trellis_settings::RunSettings;
 
-pub use self::error::SearchError;
+pub use self::{arguments::Arguments, error::SearchError};
 use self::{
-    call::Options,
-    scenario::Template,
-    trial::{Ended, Trials},
-    verdict::Verdict,
+    points::{Actions, Points},
+    search::{Search, Strategy, without_result},
+    seeds::Seeds,
+    table::{Outcome, Subject, Table, Trial},
+    trial::Trials,
 };
-
-/// The number of runs in a row that the environment must fail to end a search.
-const TROUBLED_MAX: usize = 3;
-
-/// Searches for a failure with random faults, and shrinks it to a short feature.
-///
-/// The scenario needs a step `I inject random ..`, and runs with one seed after the other.
-/// At the first failure, it tries the faults that were active then, and removes and shortens more for as long as the same failure remains.
-/// With --crash-points, it instead crashes each node at each of its file calls, and in its recovery.
-/// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
-///
-/// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.
-#[derive(Debug, Args)]
-#[command(verbatim_doc_comment)]
-pub struct Arguments {
-    /// Feature file; with the line of a scenario or an example (`a.feature:12`) if several have random faults
-    #[arg(value_name = "FEATURE[:LINE]")]
-    feature: String,
-    /// Try each file call of the nodes in place of the random step, with its kills, power losses or failing disks
-    #[arg(long)]
-    crash_points: bool,
-    /// How long new runs are begun
-    #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = humantime::parse_duration)]
-    search_for: Duration,
-    /// How long a failure is shrunk
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = humantime::parse_duration)]
-    shrink_for: Duration,
-    /// Runs of the shrunk feature that measure its hit rate
-    #[arg(long, value_name = "N", default_value = "10")]
-    confirm: NonZeroUsize,
-    /// Runs at the same time [default: one for each core, at most 8]
-    #[arg(short, long, value_name = "N")]
-    jobs: Option<NonZeroUsize>,
-    /// The first seed; the next ones count up from it [default: random]
-    #[arg(long, value_name = "N")]
-    seed: Option<u64>,
-    /// Options of `trellis test` for each run, such as `-- --on docker`
-    #[arg(last = true, value_name = "OPTIONS")]
-    options: Vec<OsString>,
-}
 
 /// What a search gets from its command.
 #[derive(Debug)]
@@ -87,36 +55,106 @@ pub struct Surroundings {
 pub enum Ending {
     /// No trial has failed.
     Clean(String),
-    /// At least one has.
+    /// At least one has, perhaps in an earlier search with the same table.
     Found(String),
 }
 
 /// Runs a search to its end.
 ///
 /// # Errors
-/// A scenario that cannot be explored.
+/// A scenario that cannot be explored, or a search that has reached too little.
 pub async fn explore(
     arguments: &Arguments,
     surroundings: Surroundings,
 ) -> Result<Ending, SearchError> {
-    let template = Template::load(&arguments.feature)?;
-    let options = Options::resolve(&surroundings, &arguments.options)?;
-    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let jobs = arguments.jobs.map_or(cores.min(8), NonZeroUsize::get);
-    let trials = Trials::new(template, surroundings, options, jobs)?;
-    let search = async || {
-        if arguments.crash_points {
-            Box::pin(points::explore(&trials, arguments)).await
-        } else {
-            Box::pin(seeds::explore(&trials, arguments)).await
+    let trials = Trials::new(arguments, surroundings)?;
+    let actions = arguments
+        .crash_points
+        .then(|| Actions::of(&trials.template));
+    let actions = actions.transpose()?;
+    let subject = Subject::of(
+        &trials.template,
+        &trials.check().await?,
+        arguments.crash_points,
+    )?;
+    let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
+    let others = arguments.resume.get(1..).unwrap_or_default();
+    let mut table = Table::open(&trials.folder, others, &subject, seed)?;
+    let seed = arguments.seed.unwrap_or(table.first_seed);
+    trials.say(format_args!(
+        "the table of this search is in {}, and has {} so far",
+        trials.folder.display(),
+        counted(table.rows().len(), "trial")
+    ));
+    loop {
+        let mut strategy: Box<dyn Strategy> = match actions {
+            Some(actions) => Box::new(Points::new(
+                &trials,
+                arguments,
+                actions,
+                seed,
+                table.rows(),
+            )?),
+            None => Box::new(Seeds::new(&trials, arguments, seed, table.rows())),
+        };
+        let mut search = Search::new(&trials, arguments, &mut table, &mut *strategy);
+        let mut searched = search.run().await;
+        let mut has_withdrawn = false;
+        for found in search.found {
+            match findings::shrink(&trials, arguments, &mut table, found).await {
+                Ok(stands) => has_withdrawn |= !stands,
+                Err(error) => searched = searched.and(Err(error)),
+            }
         }
-    };
-    let mut found = search().await?;
-    if found.is_none() && trials.has_late_writes.get() && !trials.interrupt.is_cancelled() {
+        if !has_withdrawn || searched.is_err() || trials.interrupt.is_cancelled() {
+            return end(&trials, &table, &*strategy, searched);
+        }
         trials.say("these writes were late, not lost; searching again with the full waits");
-        found = search().await?;
     }
-    Ok(found.map_or(Ending::Clean(String::new()), Ending::Found))
+}
+
+/// Lists the failures, and ends with what the table covers. Failures count even if the search could not go on.
+fn end(
+    trials: &Trials,
+    table: &Table,
+    strategy: &dyn Strategy,
+    searched: Result<(), SearchError>,
+) -> Result<Ending, SearchError> {
+    let failures = findings::list(trials, table);
+    let obstacle = match searched {
+        Ok(()) => String::new(),
+        Err(error) if failures.is_empty() => return Err(error),
+        Err(error) => format!("{error}\n\n"),
+    };
+    let rows = table.rows();
+    let conclusion = strategy.conclude(rows)?;
+    if let Some((count, reason)) = without_result(rows) {
+        trials.say(format_args!(
+            "{count} without a result, most often because {reason}"
+        ));
+    }
+    let covered = conclusion.covered;
+    if !failures.is_empty() {
+        let symptoms = counted(table.failures().len(), "finding");
+        return Ok(Ending::Found(format!(
+            "{obstacle}{failures}{symptoms} in {covered}"
+        )));
+    }
+    if trials.interrupt.is_cancelled() {
+        return Ok(Ending::Clean(format!("interrupted after {covered}")));
+    }
+    let has_pass = rows
+        .iter()
+        .any(|row| row.outcome == Outcome::Passed && !matches!(row.trial, Trial::Profile(_)));
+    match conclusion
+        .futility
+        .or((!has_pass).then(|| "no trial has had a result".to_owned()))
+    {
+        Some(futility) => Err(SearchError::new(format!(
+            "{futility}\nno verdict after {covered}"
+        ))),
+        None => Ok(Ending::Clean(format!("no failure in {covered}"))),
+    }
 }
 
 /// Makes the process of a trial release its nodes and end if its search is killed.
@@ -124,8 +162,4 @@ pub fn end_with_search() {
     if std::env::var_os(TRIAL).is_some() {
         trellis_os::own_process::end_with_parent();
     }
-}
-
-fn is_troubled(trial: &Ended) -> bool {
-    matches!(trial.record.verdict, Verdict::Invalid { kind, .. } if kind == VerdictKind::Environment)
 }

@@ -1,274 +1,239 @@
 //! The search with crash points: it profiles the file calls of a scenario, and tries each on a new cluster.
 
+mod choice;
 mod coverage;
 mod names;
+mod paths;
 mod plan;
 mod queue;
+mod share;
 
-use std::time::{Duration, Instant};
+use std::{collections::HashSet, time::Duration};
 
-use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::VerdictKind;
 use trellis_runtime::Listing;
-use trellis_sessions::__private::SEARCHING;
 
-use self::{
-    coverage::{Coverage, Outcome},
-    names::{Names, Phase},
-    plan::{Actions, Plan},
-    queue::{Queue, Trial},
+pub(crate) use self::{
+    choice::Choice,
+    plan::{Actions, Crashes, Plan},
 };
-use crate::SearchError;
+use self::{coverage::Coverage, queue::Queue};
 use crate::{
-    Arguments, TROUBLED_MAX,
+    Arguments, SearchError,
     scenario::Faults as _,
+    search::{Conclusion, Strategy},
     shrink::{SHORTENING, Shrinker},
+    subject::stable_hash,
+    table::{Calls, Outcome, Phase, Row, Trial},
     trial::{Ended, Trials},
-    verdict::Verdict,
+    verdict::Record,
 };
 
-/// Two profiles show which parts of a name are random.
+/// Two profiles show which parts of a path are random.
 const PROFILES: usize = 2;
 
-struct Search<'a> {
+pub(crate) struct Points<'a> {
     trials: &'a Trials,
-    /// The time of the random step.
-    window: Duration,
-    names: Names,
-    queue: Queue,
-    coverage: Coverage,
-    began: Instant,
-    /// The number of runs in a row that the environment has failed.
-    troubled: usize,
-    ended: usize,
+    arguments: &'a Arguments,
+    actions: Actions,
+    seed: u64,
+    /// The numbers of the profiles that have not begun.
+    profiles: Vec<usize>,
+    /// Once all profiles have ended.
+    queue: Option<Queue<'a>>,
+    running: HashSet<Crashes>,
 }
 
-/// Returns the last lines of the command if it finds a failure.
-pub(crate) async fn explore(
+impl<'a> Points<'a> {
+    pub(crate) fn new(
+        trials: &'a Trials,
+        arguments: &'a Arguments,
+        actions: Actions,
+        seed: u64,
+        rows: &[Row],
+    ) -> Result<Self, SearchError> {
+        let mut profiles: Vec<usize> = (1..=PROFILES).rev().collect();
+        profiles.retain(|number| rows.iter().all(|row| row.trial != Trial::Profile(*number)));
+        if !profiles.is_empty() {
+            trials.say(format_args!(
+                "listing the file calls of {}, with the seed {seed}",
+                humantime::format_duration(actions.window)
+            ));
+        }
+        let mut points = Self {
+            trials,
+            arguments,
+            actions,
+            seed,
+            profiles,
+            queue: None,
+            running: HashSet::new(),
+        };
+        points.begin(rows)?;
+        Ok(points)
+    }
+
+    /// Makes the queue, if all profiles have ended.
+    fn begin(&mut self, rows: &[Row]) -> Result<(), SearchError> {
+        let profiles: Vec<&Row> = rows
+            .iter()
+            .filter(|row| matches!(row.trial, Trial::Profile(_)))
+            .collect();
+        if profiles.len() < PROFILES || !self.profiles.is_empty() {
+            return Ok(());
+        }
+        let queue = self
+            .queue
+            .insert(Queue::of(rows, self.actions, self.arguments));
+        if queue.names.is_empty() {
+            return Err(SearchError::new(
+                "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
+            ));
+        }
+        let points = Coverage::of(queue, rows).count();
+        if points == 0 {
+            return Err(SearchError::new(format!(
+                "--only and --skip leave none of the crash points, whose calls are: {}",
+                queue.names
+            )));
+        }
+        let count = queue.first_round();
+        // A trial adds a stall and a start.
+        let each = Duration::from_millis(profiles[0].took_ms).saturating_sub(self.actions.window)
+            + Duration::from_secs(2);
+        let seconds = each.as_secs() * count.div_ceil(self.trials.jobs) as u64;
+        self.trials.say(format_args!(
+            "{} so far; the first round has {}, {} at a time, and takes about {}",
+            counted(points, "point"),
+            counted(count, "trial"),
+            self.trials.jobs,
+            humantime::format_duration(Duration::from_secs(seconds))
+        ));
+        Ok(())
+    }
+}
+
+impl Strategy for Points<'_> {
+    fn next(&mut self) -> Option<(Trial, u64)> {
+        if let Some(number) = self.profiles.pop() {
+            return Some((Trial::Profile(number), self.seed));
+        }
+        let crashes = self.queue.as_ref()?.next(&self.running)?.clone();
+        self.running.insert(crashes.clone());
+        // Seeds of 32 bits are easier to read.
+        let seed = stable_hash(&format!("{} {crashes} {}", self.seed, crashes.is_again)) >> 32;
+        Some((Trial::Crashes(crashes), seed))
+    }
+
+    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
+        let row = rows.last().expect("a trial has ended");
+        let (Trial::Crashes(crashes), Some(queue)) = (&row.trial, &mut self.queue) else {
+            return self.begin(rows);
+        };
+        self.running.remove(crashes);
+        queue.learn(rows);
+        Coverage::of(queue, rows).write(&self.trials.folder)?;
+        let ended = ended(rows);
+        self.trials.say(format_args!(
+            "{time}  {ended} of {}: {}: {}",
+            ended + queue.left(),
+            readable::line(&crashes.to_string()),
+            match &row.outcome {
+                Outcome::Passed => "passed",
+                Outcome::Failed { .. } => "failed",
+                Outcome::NotReached => "not reached",
+                Outcome::NoResult { .. } => "no result",
+            }
+        ));
+        Ok(())
+    }
+
+    fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError> {
+        let trials = counted(ended(rows), "trial");
+        let Some(queue) = &self.queue else {
+            return Ok(Conclusion {
+                covered: trials,
+                futility: None,
+            });
+        };
+        let coverage = Coverage::of(queue, rows);
+        let file = coverage.write(&self.trials.folder)?;
+        let table = coverage.to_string();
+        self.trials.say(format_args!(
+            "\n{}all points: {}\n",
+            readable::text(&table),
+            file.display()
+        ));
+        let rest = match queue.left() {
+            0 => String::new(),
+            left => format!(", with {} to go", counted(left, "trial")),
+        };
+        Ok(Conclusion {
+            covered: format!("{trials}; {}{rest}", coverage.share()),
+            futility: coverage.is_mostly_missed().then(|| {
+                "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer".to_owned()
+            }),
+        })
+    }
+}
+
+fn ended(rows: &[Row]) -> usize {
+    rows.iter()
+        .filter(|row| matches!(row.trial, Trial::Crashes(_)))
+        .count()
+}
+
+/// The file calls that the run of `trial` has shown.
+pub(crate) fn calls_of(trial: &Trial, record: &Record) -> Vec<Calls> {
+    let lists = record.calls.iter().enumerate();
+    let calls = lists.filter_map(|(index, (node, listed))| {
+        let phase = match trial {
+            // The first list of each node has what came before the random step.
+            Trial::Profile(_) if index >= record.calls.len() / 2 => Phase::Workload,
+            Trial::Crashes(_) if index == 0 => Phase::Workload,
+            // A third crash is not tried.
+            Trial::Crashes(crashes)
+                if crashes.second.is_none() || listed.cause != Listing::Requested =>
+            {
+                Phase::Recovery
+            }
+            _ => return None,
+        };
+        Some(Calls {
+            node: node.clone(),
+            phase,
+            counts: listed.calls.clone(),
+        })
+    });
+    calls.collect()
+}
+
+/// Returns the text of the finding, or `None` if it came only from a shortened wait.
+pub(crate) async fn shrink(
     trials: &Trials,
     arguments: &Arguments,
+    rows: &[Row],
+    mut crashes: Crashes,
+    found: Ended,
 ) -> Result<Option<String>, SearchError> {
-    let (actions, window) = Actions::of(&trials.template).map_err(SearchError::new)?;
-    let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
-    let mut search = Search {
-        trials,
-        window,
-        names: Names::default(),
-        queue: Queue::new(actions, seed),
-        coverage: Coverage::default(),
-        began: Instant::now(),
-        troubled: 0,
-        ended: 0,
-    };
-    if !search.profile(seed).await? {
-        return Ok(None);
-    }
-    let found = search.run(arguments.search_for).await;
-    search.report(matches!(found, Ok(None)))?;
-    let Some((plan, found)) = found? else {
-        return Ok(None);
-    };
+    // Only a crash that has happened is blamed.
+    crashes.second.take_if(|_| found.record.injected < 2);
+    let actions = Actions::of(&trials.template)?;
+    let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
-    let shrinker = Shrinker::new(trials, found, plan.without_lists(), progress)?;
+    let shrinker = Shrinker::new(
+        trials,
+        found,
+        Plan::to_read(crashes, actions.window),
+        progress,
+    )?;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
         while it
-            .take_first(it.best.simpler(&search.names), SHORTENING, stop)
+            .take_first(it.best.simpler(&names), SHORTENING, stop)
             .await?
         {}
         Ok(())
     };
     shrinker.run(arguments, reduce).await
-}
-
-impl Search<'_> {
-    /// Returns false if it was interrupted.
-    async fn profile(&mut self, seed: u64) -> Result<bool, SearchError> {
-        let (trials, plan) = (self.trials, Plan::Profile(self.window));
-        self.trials.say(format_args!(
-            "listing the file calls of {}, with the seed {seed}",
-            humantime::format_duration(self.window)
-        ));
-        let runs = (0..PROFILES.min(trials.jobs))
-            .map(|_| trials.run_faults(&plan, seed, SEARCHING, &trials.interrupt));
-        let mut overhead = Duration::ZERO;
-        for run in join_all(runs).await {
-            let mut run = run?;
-            match run.record.verdict.clone() {
-                Verdict::Passed => overhead = run.took.saturating_sub(self.window),
-                Verdict::Interrupted => return Ok(false),
-                Verdict::Failed { report, .. } | Verdict::Invalid { report, .. } => {
-                    run.keep();
-                    let text = format!("the scenario fails without any fault:\n{report}");
-                    return Err(SearchError::new(text));
-                }
-            }
-            // The first list of each node has what came before the random step.
-            for (node, listed) in &run.record.calls[run.record.calls.len() / 2..] {
-                self.learn(node, Phase::Workload, &listed.calls, None);
-            }
-        }
-        if self.names.is_empty() {
-            return Err(SearchError::new(
-                "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
-            ));
-        }
-        let count = self.queue.first_round(&self.names);
-        // A trial adds a stall and a start.
-        let each = overhead + Duration::from_secs(2);
-        let seconds = each.as_secs() * count.div_ceil(trials.jobs) as u64;
-        self.trials.say(format_args!(
-            "{} in the workload; the first round has {}, {} at a time, and takes about {}",
-            counted(2 * self.names.len(), "point"),
-            counted(count, "trial"),
-            trials.jobs,
-            humantime::format_duration(Duration::from_secs(seconds))
-        ));
-        Ok(true)
-    }
-
-    /// Runs trials until one fails, none is left, or the time is over.
-    async fn run(&mut self, limit: Duration) -> Result<Option<(Plan, Ended)>, SearchError> {
-        let (trials, stop) = (self.trials, &self.trials.interrupt.child_token());
-        let (mut running, mut result) = (FuturesUnordered::new(), Ok(None));
-        loop {
-            // Even the shortest search begins its first trials.
-            let has_time = self.began.elapsed() < limit || self.ended == 0;
-            while has_time
-                && !stop.is_cancelled()
-                && running.len() < trials.jobs
-                && let Some(trial) = self.queue.next(&self.names)
-            {
-                let plan = trial.plan(&self.names, 2 * self.window);
-                running.push(async move {
-                    let ended = trials.run_faults(&plan, trial.seed, SEARCHING, stop).await;
-                    (trial, plan, ended)
-                });
-            }
-            // After a result, the others are awaited, so that they release their nodes.
-            let Some((trial, plan, ended)) = running.next().await else {
-                return result;
-            };
-            if !stop.is_cancelled() {
-                result = ended.and_then(|it| self.judge(trial, plan, it));
-                if !matches!(result, Ok(None)) {
-                    stop.cancel();
-                }
-            }
-        }
-    }
-
-    fn judge(
-        &mut self,
-        trial: Trial,
-        plan: Plan,
-        mut ended: Ended,
-    ) -> Result<Option<(Plan, Ended)>, SearchError> {
-        self.ended += 1;
-        let is_missed = ended.record.has_failed_fault;
-        let (outcome, words) = match &ended.record.verdict {
-            Verdict::Passed => (Outcome::Passed, "passed"),
-            Verdict::Interrupted => return Ok(None),
-            Verdict::Invalid { kind, report } => {
-                self.troubled += 1;
-                if *kind != VerdictKind::Environment || self.troubled >= TROUBLED_MAX {
-                    let text = format!("cannot go on, since {}:\n{report}", kind.meaning());
-                    ended.keep();
-                    return Err(SearchError::new(text));
-                }
-                (Outcome::NotTried, "no result")
-            }
-            Verdict::Failed {
-                is_inconclusive: true,
-                ..
-            } if is_missed => (Outcome::NotReached, "not reached"),
-            Verdict::Failed {
-                is_inconclusive: true,
-                ..
-            } if !trial.is_repeat => (Outcome::NotTried, "too little evidence"),
-            Verdict::Failed { .. } => (Outcome::Failed, "failed"),
-        };
-        if !matches!(ended.record.verdict, Verdict::Invalid { .. }) {
-            self.troubled = 0;
-        }
-        self.learn_from(&trial, &ended);
-        self.coverage.add(trial.last(), outcome);
-        self.coverage.write(&self.names, &self.trials.folder)?;
-        if matches!(outcome, Outcome::NotReached | Outcome::NotTried) {
-            self.queue.repeat(trial);
-        }
-        self.trials.say(format_args!(
-            "{:>5} s  {} of {}: {}: {words}",
-            self.began.elapsed().as_secs(),
-            self.ended,
-            self.queue.total().max(self.ended),
-            readable::line(&plan.summary())
-        ));
-        if matches!(outcome, Outcome::Failed) {
-            // The feature of a trial is gone by now.
-            let report = readable::text(&ended.record.report_without_command);
-            self.trials.say(format_args!("\n{report}\n"));
-            ended.keep();
-            return Ok(Some((plan, ended)));
-        }
-        Ok(None)
-    }
-
-    fn learn_from(&mut self, trial: &Trial, ended: &Ended) {
-        for (index, (node, listed)) in ended.record.calls.iter().enumerate() {
-            match listed.cause {
-                _ if index == 0 => self.learn(node, Phase::Workload, &listed.calls, None),
-                // A third crash is not tried.
-                Listing::Requested if trial.second.is_some() => {}
-                _ => self.learn(node, Phase::Recovery, &listed.calls, Some(trial)),
-            }
-        }
-    }
-
-    fn learn(
-        &mut self,
-        node: &str,
-        phase: Phase,
-        calls: &[trellis_bootstrap::CallCount],
-        after: Option<&Trial>,
-    ) {
-        for (name, is_new) in self.names.learn(node, phase, calls) {
-            match after {
-                Some(trial) => self.queue.add_recovery(name, trial.first, &self.names),
-                None if is_new => self.queue.add_workload(name, &self.names),
-                None => {}
-            }
-        }
-    }
-
-    /// Prints the coverage. If the search `is_clean`, it adds the last line.
-    fn report(&self, is_clean: bool) -> Result<(), SearchError> {
-        let file = self.coverage.write(&self.names, &self.trials.folder)?;
-        let table = self.coverage.table(&self.names);
-        let table = format!("\n{}all points: {}", readable::text(&table), file.display());
-        if !is_clean {
-            self.trials.say(format_args!("{table}\n"));
-            return Ok(());
-        }
-        self.trials.say(table);
-        let (passed, left) = (self.coverage.passed_trials, self.queue.left(&self.names));
-        if self.trials.interrupt.is_cancelled() {
-            return Ok(());
-        }
-        if passed == 0 {
-            return Err(SearchError::new(
-                "no trial reached its point and passed; allow a longer --for, or a longer random step",
-            ));
-        }
-        let rest = match left {
-            0 => String::new(),
-            left => format!("; the time ran out with {left} more to go"),
-        };
-        self.trials.say(format_args!(
-            "no failure in {}{rest}",
-            counted(passed, "trial")
-        ));
-        Ok(())
-    }
 }

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use readable::__private::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
 
 use crate::SearchError;
@@ -30,10 +31,9 @@ pub(crate) trait Faults: Clone + Eq + Hash {
 /// One scenario with the steps of its backgrounds and the values of its example.
 pub(crate) struct Template {
     pub(crate) path: PathBuf,
-    /// The line by which `trellis test` selects it.
-    pub(crate) line: usize,
+    line: usize,
     feature: String,
-    name: String,
+    pub(crate) name: String,
     /// Without `@retry`, which would hide the failure.
     tags: Vec<String>,
     steps: Vec<Step>,
@@ -95,6 +95,27 @@ impl Template {
         self.steps
             .iter()
             .filter_map(|it| it.text.strip_prefix(RANDOM))
+    }
+
+    /// `FILE:LINE`, by which `trellis test` selects it.
+    pub(crate) fn selected(&self) -> PathBuf {
+        let mut selected = self.path.clone().into_os_string();
+        selected.push(format!(":{}", self.line));
+        selected.into()
+    }
+
+    /// The first line of a finding.
+    pub(crate) fn headline(&self, seed: u64, symptom: &str) -> String {
+        let place = self.selected();
+        format!(
+            "Found in {} with the seed {seed}: {symptom}.",
+            place.display()
+        )
+    }
+
+    /// All steps, without what surrounds them in the file.
+    pub(crate) fn steps(&self) -> String {
+        joined(self.steps.iter().map(|step| &step.written), "\n")
     }
 
     /// A feature with this scenario alone. `comment` is its first lines.

@@ -1,129 +1,105 @@
 //! The search with random faults: one seed after the other, and then simpler schedules.
 
-use std::time::{Duration, Instant};
+use std::{collections::HashSet, time::Duration};
 
-use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::VerdictKind;
 use trellis_scenario::Schedule;
 
-use crate::SearchError;
 use crate::{
-    Arguments, TROUBLED_MAX, is_troubled,
+    Arguments, SearchError,
+    arguments::Shard,
     scenario::Faults,
+    search::{Conclusion, Strategy},
     shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
+    table::{Outcome, Row, Trial},
     trial::{Ended, Trials},
-    verdict::Verdict,
 };
 
 /// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
 const PARTS_WITHOUT_FAULTS: u32 = 10;
 
-/// Returns the last lines of the command if it finds a failure.
-pub(crate) async fn explore(
+pub(crate) struct Seeds<'a> {
+    trials: &'a Trials,
+    shard: Shard,
+    next: u64,
+    /// The seeds of earlier searches.
+    tried: HashSet<u64>,
+}
+
+impl<'a> Seeds<'a> {
+    pub(crate) fn new(trials: &'a Trials, arguments: &Arguments, first: u64, rows: &[Row]) -> Self {
+        trials.say(format_args!(
+            "trying seeds from {first} on for {}, {} at a time",
+            humantime::format_duration(arguments.search_for),
+            trials.jobs
+        ));
+        Self {
+            trials,
+            shard: arguments.shard,
+            next: first,
+            tried: rows.iter().map(|row| row.seed).collect(),
+        }
+    }
+}
+
+impl Strategy for Seeds<'_> {
+    fn next(&mut self) -> Option<(Trial, u64)> {
+        loop {
+            let seed = self.next;
+            self.next = seed.wrapping_add(1);
+            if self.shard.has(seed) && !self.tried.contains(&seed) {
+                return Some((Trial::Seed(seed), seed));
+            }
+        }
+    }
+
+    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
+        let row = rows.last().expect("a trial has ended");
+        let faults = counted(row.faults, "fault");
+        let outcome = match &row.outcome {
+            Outcome::Passed => format!("passed with {faults}"),
+            Outcome::Failed { .. } => format!("failed with {faults}"),
+            Outcome::NoResult { reason } => format!("no result, since {}", readable::line(reason)),
+            Outcome::NotReached => "no result".to_owned(),
+        };
+        self.trials
+            .say(format_args!("{time}  seed {}: {outcome}", row.seed));
+        Ok(())
+    }
+
+    fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError> {
+        let has_result =
+            |row: &&Row| matches!(row.outcome, Outcome::Passed | Outcome::Failed { .. });
+        let runs = rows.iter().filter(has_result).count();
+        let faults = rows.iter().filter(has_result).map(|row| row.faults).sum();
+        let rest = match rows.len() - runs {
+            0 => String::new(),
+            others => format!("; {others} more had no result"),
+        };
+        Ok(Conclusion {
+            covered: format!(
+                "{} with {}{rest}",
+                counted(runs, "run"),
+                counted(faults, "fault")
+            ),
+            futility: (2 * runs < rows.len()).then(|| "most runs have had no result".to_owned()),
+        })
+    }
+}
+
+/// Returns the text of the finding, or `None` if it came only from a shortened wait.
+pub(crate) async fn shrink(
     trials: &Trials,
     arguments: &Arguments,
+    found: Ended,
 ) -> Result<Option<String>, SearchError> {
-    let Some(found) = search(trials, arguments).await? else {
-        return Ok(None);
-    };
     let schedule = found.record.schedule.clone();
     let shrinker = Shrinker::new(trials, found, schedule, Shrinker::progress)?;
     let reduce = async |it: &mut Shrinker<'_, Schedule>, stop: &CancellationToken| {
         it.reduce(arguments.shrink_for, stop).await
     };
     shrinker.run(arguments, reduce).await
-}
-
-/// The first run that fails during or after its random faults.
-async fn search(trials: &Trials, arguments: &Arguments) -> Result<Option<Ended>, SearchError> {
-    let (began, stop) = (Instant::now(), trials.interrupt.child_token());
-    let first = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
-    let mut seeds = (0..).map(|index| first.wrapping_add(index));
-    let mut start = || trials.run_seed(seeds.next().expect("there is no last one"), &stop);
-    let mut running: FuturesUnordered<_> = (0..trials.jobs).map(|_| start()).collect();
-    let searched = humantime::format_duration(arguments.search_for);
-    trials.say(format_args!(
-        "trying seeds from {first} on for {searched}, {} at a time",
-        trials.jobs
-    ));
-    let (mut passed, mut faults, mut result) = (0, 0, None);
-    let mut troubled = 0;
-    while let Some(trial) = running.next().await {
-        if stop.is_cancelled() {
-            continue;
-        }
-        let seconds = began.elapsed().as_secs();
-        match trial {
-            Ok(trial) if trial.record.verdict == Verdict::Passed => {
-                (passed, faults) = (passed + 1, faults + trial.record.injected);
-                troubled = 0;
-                trials.say(format_args!(
-                    "{seconds:>5} s  seed {}: passed with {}",
-                    trial.seed,
-                    counted(trial.record.injected, "fault")
-                ));
-                if began.elapsed() < arguments.search_for {
-                    running.push(start());
-                }
-            }
-            Ok(trial)
-                if is_troubled(&trial)
-                    && troubled + 1 < TROUBLED_MAX
-                    && began.elapsed() < arguments.search_for =>
-            {
-                troubled += 1;
-                trials.say(format_args!(
-                    "{seconds:>5} s  seed {}: no result, since {}",
-                    trial.seed,
-                    VerdictKind::Environment.meaning()
-                ));
-                running.push(start());
-            }
-            other => {
-                result = Some(other.and_then(|trial| found(trials, trial, seconds)));
-                // The others are awaited, so that they release their nodes.
-                stop.cancel();
-            }
-        }
-    }
-    if result.is_none() && passed > 0 {
-        trials.say(format_args!(
-            "no failure in {} with {}",
-            counted(passed, "run"),
-            counted(faults, "fault")
-        ));
-    }
-    result.transpose()
-}
-
-fn found(trials: &Trials, mut trial: Ended, seconds: u64) -> Result<Ended, SearchError> {
-    let (Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }) =
-        trial.record.verdict.clone()
-    else {
-        return Err(SearchError::new("a run was interrupted"));
-    };
-    trial.keep();
-    if trial.record.injected == 0 {
-        return Err(SearchError::new(format!(
-            "the scenario fails before its first random fault:\n{report}"
-        )));
-    }
-    if let Verdict::Invalid { kind, .. } = trial.record.verdict {
-        return Err(SearchError::new(format!(
-            "cannot go on after seed {}, since {}:\n{report}",
-            trial.seed,
-            kind.meaning()
-        )));
-    }
-    trials.say(format_args!(
-        "{seconds:>5} s  seed {}: failed with {}\n\n{}\n",
-        trial.seed,
-        counted(trial.record.injected, "fault"),
-        readable::text(&report)
-    ));
-    Ok(trial)
 }
 
 impl Faults for Schedule {

@@ -38,7 +38,7 @@ pub(crate) struct Test {
 pub(crate) struct Shrinker<'a, F> {
     pub(crate) trials: &'a Trials,
     pub(crate) found: Ended,
-    kind: String,
+    symptom: String,
     pub(crate) best: F,
     /// The last run of `best` that failed.
     pub(crate) example: Option<Ended>,
@@ -60,7 +60,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         faults: F,
         progress: fn(&Self) -> String,
     ) -> Result<Self, SearchError> {
-        let Verdict::Failed { kind, .. } = found.record.verdict.clone() else {
+        let Verdict::Failed { symptom, .. } = found.record.verdict.clone() else {
             unreachable!("the search returns failures");
         };
         Ok(Self {
@@ -72,12 +72,12 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             is_confirmed: Cell::new(false),
             trials,
             found,
-            kind,
+            symptom,
             progress,
         })
     }
 
-    /// Lets `reduce` work until its token is cancelled. Returns the last lines of the command, or `None` if the failure came only from a shortened wait.
+    /// Lets `reduce` work until its token is cancelled. Returns the text of the finding, or `None` if the failure came only from a shortened wait.
     pub(crate) async fn run(
         mut self,
         arguments: &Arguments,
@@ -88,7 +88,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         self.trials.say(format_args!(
             "shrinking for up to {}: {}; it came after {}",
             humantime::format_duration(arguments.shrink_for),
-            self.kind,
+            self.symptom,
             counted(self.best.count(), "fault")
         ));
         let stop = self.trials.interrupt.child_token();
@@ -189,7 +189,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                 Ok(trial) if trial.record.verdict == Verdict::Interrupted => {}
                 Ok(trial) => {
                     ended += 1;
-                    if trial.record.verdict.fails_as(&self.kind) {
+                    if trial.record.verdict.fails_as(&self.symptom) {
                         hits.push(trial);
                         self.is_confirmed.set(candidate.is_none());
                     }
@@ -212,13 +212,10 @@ impl<'a, F: Faults> Shrinker<'a, F> {
 
     /// Replaces the feature with the best so far, and returns its comment.
     fn save(&self, rate: &str) -> Result<String, SearchError> {
-        let (template, found) = (&self.trials.template, &self.found);
+        let template = &self.trials.template;
         let comment = format!(
-            "Found in {}:{} with the seed {}: {}.\n{}. Hit rate: {rate}.\nRun it with: {}",
-            template.path.display(),
-            template.line,
-            found.seed,
-            self.kind,
+            "{}\n{}. Hit rate: {rate}.\nRun it with: {}",
+            template.headline(self.found.seed, &self.symptom),
             (self.progress)(self),
             self.replay(),
         );

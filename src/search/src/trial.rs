@@ -4,9 +4,11 @@ use std::{
     cell::Cell,
     env, fmt,
     fs::{self, File},
+    num::NonZeroUsize,
     path::{Path, PathBuf},
     process::Stdio,
-    time::{Duration, Instant},
+    thread,
+    time::{Duration, Instant, SystemTime},
 };
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -15,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
 use trellis_sessions::__private::{SEARCHING, TRIAL};
 
-use crate::{SearchError, Surroundings, error::cannot_write};
+use crate::{Arguments, SearchError, Surroundings, error::cannot_write};
 use crate::{
     call::{Call, Options},
     scenario::{Faults, Template},
@@ -29,7 +31,10 @@ pub(crate) struct Trials {
     pub(crate) interrupt: CancellationToken,
     progress: fn(&str),
     options: Options,
+    /// Has the table, and a folder for each run.
     pub(crate) folder: PathBuf,
+    /// Keeps the names of those apart from the ones of earlier calls.
+    prefix: String,
     /// The folder with the run ledgers, if the command line names it.
     state: Option<PathBuf>,
     count: Cell<usize>,
@@ -51,24 +56,26 @@ struct Temporary(Option<PathBuf>);
 
 impl Trials {
     pub(crate) fn new(
-        template: Template,
+        arguments: &Arguments,
         surroundings: Surroundings,
-        options: Options,
-        jobs: usize,
     ) -> Result<Self, SearchError> {
-        let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
+        let now = humantime::format_rfc3339_seconds(SystemTime::now());
         let now = now.to_string().replace([':', '-'], "");
-        let folder = surroundings
-            .out
-            .join(format!("explore-{now}-{}", std::process::id()));
-        fs::create_dir_all(&folder).map_err(cannot_write(&folder))?;
+        let name = format!("{now}-{}", std::process::id());
+        let fresh = || surroundings.out.join(format!("explore-{name}"));
+        let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let trials = Self {
-            template,
-            jobs,
+            template: Template::load(&arguments.feature)?,
+            options: Options::resolve(&surroundings, &arguments.options)?,
+            jobs: arguments.jobs.map_or(cores.min(8), NonZeroUsize::get),
+            folder: arguments.resume.first().cloned().unwrap_or_else(fresh),
+            prefix: if arguments.resume.is_empty() {
+                String::new()
+            } else {
+                format!("{name}-")
+            },
             interrupt: surroundings.interrupt,
             progress: surroundings.progress,
-            options,
-            folder,
             state: surroundings.state,
             count: Cell::new(0),
             has_late_writes: Cell::new(false),
@@ -83,16 +90,22 @@ impl Trials {
         (self.progress)(&text.to_string());
     }
 
+    /// The output of a dry run of the scenario.
+    pub(crate) async fn check(&self) -> Result<String, SearchError> {
+        let selected = self.template.selected();
+        let mut command = self.command(&self.call(&selected, 0), SEARCHING)?;
+        let output = command.arg("--dry-run").output().await?;
+        Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    }
+
     /// Runs the scenario as it is, with `seed`.
     pub(crate) async fn run_seed(
         &self,
         seed: u64,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
-        let mut selected = self.template.path.clone().into_os_string();
-        selected.push(format!(":{}", self.template.line));
-        self.run(&self.call(selected.as_ref(), seed), SEARCHING, stop)
-            .await
+        let selected = self.template.selected();
+        self.run(&self.call(&selected, seed), SEARCHING, stop).await
     }
 
     /// Runs it with `faults` in place of its random steps.
@@ -137,33 +150,21 @@ impl Trials {
         phase: &str,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
-        let path = self.folder.join(self.next_number().to_string());
+        let path = self
+            .folder
+            .join(format!("{}{}", self.prefix, self.next_number()));
         let is_kept = self.options.keep_all_runs();
         let removal = Temporary(Some(path.clone()).filter(|_| !is_kept));
         let log = path.join("output.txt");
         let output = fs::create_dir(&path).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
         let began = Instant::now();
-        let mut child = Command::new(env::current_exe()?)
-            .args(call.arguments())
+        let mut child = self
+            .command(call, phase)?
             .args(["--missing", "fail", "--out"])
             .arg(&path)
-            .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
-            .env(
-                TRIAL,
-                if self.has_late_writes.get() {
-                    ""
-                } else {
-                    phase
-                },
-            )
-            // The failure of a trial is no annotation.
-            .env_remove("GITHUB_ACTIONS")
-            .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output)
-            // Ctrl-C would reach it twice, and the second signal skips its cleanup.
-            .process_group(0)
             .spawn()?;
         let status = if let Some(status) = stop.run_until_cancelled(child.wait()).await {
             status?
@@ -199,15 +200,29 @@ impl Trials {
         })
     }
 
+    fn command(&self, call: &Call<'_>, phase: &str) -> Result<Command, SearchError> {
+        let mut command = Command::new(env::current_exe()?);
+        command
+            .args(call.arguments())
+            .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
+            .env(
+                TRIAL,
+                if self.has_late_writes.get() {
+                    ""
+                } else {
+                    phase
+                },
+            )
+            // The failure of a trial is no annotation.
+            .env_remove("GITHUB_ACTIONS")
+            .stdin(Stdio::null())
+            // Ctrl-C would reach it twice, and the second signal skips its cleanup.
+            .process_group(0);
+        Ok(command)
+    }
+
     fn next_number(&self) -> usize {
         self.count.replace(self.count.get() + 1)
-    }
-}
-
-impl Drop for Trials {
-    fn drop(&mut self) {
-        // It stays if a run in it is kept.
-        let _ = fs::remove_dir(&self.folder);
     }
 }
 

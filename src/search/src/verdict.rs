@@ -1,10 +1,12 @@
-//! Reads the events of a trial: its verdict, the kind of its failure, and the random faults before that.
+//! Reads the events of a trial: its verdict, the symptom of its failure, and the random faults before that.
 
 use std::path::Path;
 
+use serde::Deserialize as _;
+use serde_json::Value;
 use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
-use trellis_runtime::FileCalls;
+use trellis_runtime::{FileCalls, Listing};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::LIKELY_LOSS;
 use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT};
@@ -20,7 +22,7 @@ pub(crate) enum Verdict {
     Passed,
     Failed {
         /// The same for runs that fail in the same way, whatever their nodes, times and numbers are.
-        kind: String,
+        symptom: String,
         is_inconclusive: bool,
         report: String,
     },
@@ -36,9 +38,9 @@ pub(crate) enum Verdict {
 #[derive(Default)]
 pub(crate) struct Record {
     pub(crate) verdict: Verdict,
-    /// The number of random faults that it has injected.
+    /// The number of random faults that it has injected, or of crash points that it has reached.
     pub(crate) injected: usize,
-    /// Those of them that began before its failure.
+    /// The random faults that began before its failure.
     pub(crate) schedule: Schedule,
     /// The parts of these that were nearest to its cause.
     pub(crate) suspects: Vec<Schedule>,
@@ -54,7 +56,7 @@ pub(crate) struct Record {
 
 /// The first failure of a run. Its times are those of the run.
 struct Failed {
-    kind: String,
+    symptom: String,
     /// When it showed.
     at_us: u64,
     /// When it was most likely caused.
@@ -62,52 +64,74 @@ struct Failed {
 }
 
 impl Verdict {
-    fn of_failure(failed_as: Option<VerdictKind>, kind: String, report: String) -> Self {
+    fn of_failure(failed_as: Option<VerdictKind>, symptom: String, report: String) -> Self {
         match failed_as {
             Some(kind @ (VerdictKind::Environment | VerdictKind::Mistake)) => {
                 Self::Invalid { kind, report }
             }
             Some(VerdictKind::Inconclusive) => Self::Failed {
-                kind: format!("{kind} (inconclusive)"),
+                symptom: format!("{symptom} (inconclusive)"),
                 is_inconclusive: true,
                 report,
             },
             _ => Self::Failed {
-                kind,
+                symptom,
                 is_inconclusive: false,
                 report,
             },
         }
     }
 
-    /// Whether it is a failure of this kind. Of a node that logs an alarm and ends, either can be seen first.
     pub(crate) fn fails_as(&self, wanted: &str) -> bool {
-        let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
-        matches!(self, Self::Failed { kind, .. } if kind == wanted || is_race(kind, wanted) || is_race(wanted, kind))
+        matches!(self, Self::Failed { symptom, .. } if is_same_symptom(symptom, wanted))
+    }
+
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        matches!(
+            self,
+            Self::Failed {
+                is_inconclusive: true,
+                ..
+            }
+        )
+    }
+
+    /// Empty unless it is a failure.
+    pub(crate) fn report(&self) -> &str {
+        match self {
+            Self::Failed { report, .. } | Self::Invalid { report, .. } => report,
+            Self::Passed | Self::Interrupted => "",
+        }
     }
 }
 
+/// Of a node that logs an alarm and ends, either can be seen first.
+pub(crate) fn is_same_symptom(one: &str, other: &str) -> bool {
+    let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
+    one == other || is_race(one, other) || is_race(other, one)
+}
+
 impl Failed {
-    fn at(kind: String, at_us: u64) -> Self {
+    fn at(symptom: String, at_us: u64) -> Self {
         Self {
-            kind,
+            symptom,
             at_us,
             cause_us: at_us,
         }
     }
 
     /// An anomaly of a history. `origin_us` is the time from which those of its operations count.
-    fn anomaly(kind: String, operations: &[OperationRecord], origin_us: u64) -> Self {
+    fn anomaly(symptom: String, operations: &[OperationRecord], origin_us: u64) -> Self {
         // A slow operation shows only with its answer.
         let ends = || operations.iter().map(|it| it.end_us.unwrap_or(it.begin_us));
         // A loss shows only in the final read, long after its write.
         let is_loss = matches!(
-            kind.parse(),
+            symptom.parse(),
             Ok(Anomaly::LostWrite | Anomaly::VanishedMessage)
         );
         let cause_us = if is_loss { ends().min() } else { ends().max() };
         Self {
-            kind,
+            symptom,
             at_us: origin_us + ends().max().unwrap_or_default(),
             cause_us: origin_us + cause_us.unwrap_or_default(),
         }
@@ -115,19 +139,26 @@ impl Failed {
 }
 
 impl Record {
+    /// Whether a node has not got to its crash point.
+    pub(crate) fn has_missed_point(&self) -> bool {
+        self.calls
+            .iter()
+            .any(|(_, listed)| listed.cause == Listing::Missed)
+    }
+
     /// The record of the run in `folder`; `None` unless exactly one scenario has passed or failed in it.
     pub(crate) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, SearchError> {
         let mut events = EventReader::open(folder)?;
         let (mut rounds, mut ends) = (Vec::new(), Vec::new());
         let (mut anomaly, mut failure) = (None, None);
         let (mut failed_as, mut has_failed_fault) = (None, false);
-        // Those before a step has failed, and the kinds of those that no fault or step allows.
+        // Those before a step has failed, and the symptoms of those that no fault or step allows.
         let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
         let mut has_likely_loss = false;
         let mut has_failed_start = false;
         let mut inner_step = None;
         let mut report_without_command = String::new();
-        let mut calls = Vec::new();
+        let mut calls: Vec<(String, FileCalls)> = Vec::new();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
             match recorded.event {
@@ -164,7 +195,7 @@ impl Record {
                     incidents.extend(incident(&event).map(|it| Failed::at(it, at_us)));
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
-                    let kind = if template.has_step(&step.text) {
+                    let symptom = if template.has_step(&step.text) {
                         // An own phrase begins all of its errors with its words, so its failed step tells them apart.
                         let reason = inner_step.take().or(step.error).unwrap_or_default();
                         format!("`{}` fails: {}", step.text, beginning(&reason))
@@ -174,7 +205,9 @@ impl Record {
                         has_failed_fault = true;
                         "a fault cannot be injected or healed".to_owned()
                     };
-                    failure = failure.or(anomaly.take()).or(Some(Failed::at(kind, at_us)));
+                    failure = failure
+                        .or(anomaly.take())
+                        .or(Some(Failed::at(symptom, at_us)));
                 }
                 Event::AttemptFailed { kind, .. } => failed_as = Some(kind),
                 Event::AttemptFinished { status, reason, .. } => ends.push((status, reason)),
@@ -183,33 +216,31 @@ impl Record {
         }
         let first = incidents
             .into_iter()
-            .find(|it| unexpected.contains(&it.kind));
+            .find(|it| unexpected.contains(&it.symptom));
         let failure = first.or(failure);
         let (verdict, failed_us, cause_us) = match &ends[..] {
             [(Status::Passed, _)] => (Verdict::Passed, u64::MAX, u64::MAX),
             [(Status::Failed, Some(reason))] => {
                 let at_the_end = || Failed::at(beginning(&reason.message), u64::MAX);
                 let Failed {
-                    kind,
+                    symptom,
                     at_us,
                     cause_us,
                 } = failure.unwrap_or_else(at_the_end);
-                let verdict = Verdict::of_failure(failed_as, kind, reason.details.clone());
+                let verdict = Verdict::of_failure(failed_as, symptom, reason.details.clone());
                 (verdict, at_us, cause_us)
             }
             _ => return Ok(None),
         };
-        let until = |until_us| {
-            let begun = rounds.iter().filter(|(at_us, _)| *at_us <= until_us);
-            let begun =
-                begun.map(|(_, round)| serde_json::from_value::<RecordedRound>(round.clone()));
-            begun.collect::<Result<Schedule, _>>()
-        };
+        let until = |until_us| schedule_until(&rounds, until_us);
         let schedule = until(failed_us)?;
         let begun_us: Vec<u64> = rounds.iter().map(|(at_us, _)| *at_us).collect();
+        let reached = calls
+            .iter()
+            .filter(|(_, listed)| listed.cause == Listing::Reached);
         Ok(Some(Self {
             verdict,
-            injected: until(u64::MAX)?.faults(),
+            injected: until(u64::MAX)?.faults() + reached.count(),
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
             calls,
@@ -220,7 +251,15 @@ impl Record {
     }
 }
 
-/// The kind of an event that fails a scenario by itself.
+/// The `rounds` of random faults, each with its time, that began by `until_us`.
+fn schedule_until(rounds: &[(u64, Value)], until_us: u64) -> serde_json::Result<Schedule> {
+    let begun = rounds.iter().filter(|(at_us, _)| *at_us <= until_us);
+    begun
+        .map(|(_, round)| RecordedRound::deserialize(round))
+        .collect()
+}
+
+/// The symptom of an event that fails a scenario by itself.
 fn incident(event: &ClusterEvent) -> Option<String> {
     Some(match event {
         ClusterEvent::NodeEnded { status, .. } => format!("{ENDS}: {status}"),

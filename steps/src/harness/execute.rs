@@ -1,15 +1,17 @@
 //! The phases of a run after its options are known: check, run and exit code.
 
 use std::{
-    path,
+    env, path,
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use readable::__private::counted;
+use serde_json::json;
+use trellis_domain::AppName;
 use trellis_scenario::Publishing;
-use trellis_sessions::StepError;
+use trellis_sessions::{__private::TRIAL, StepError};
 use trellis_settings::Settings;
 
 use super::{
@@ -118,12 +120,26 @@ impl Harness {
                 begun.elapsed().as_millis()
             ));
             summary::missing(&checked.plans, screen);
+            if env::var_os(TRIAL).is_some() {
+                self.name_applications(&checked, screen);
+            }
             return Ok(ExitCode::SUCCESS);
         }
         if options.inside {
             return self.launch(options, &settings, checked, &backend);
         }
         self.run(runtime, options, settings, screen, checked, backend)
+    }
+
+    /// Tells a search, in a line of JSON, which application its scenario has.
+    fn name_applications(&self, checked: &SuiteCheck, screen: &Screen) {
+        for plan in checked.plans.values() {
+            let app = self.apps.get(plan.app.as_ref().map(AppName::as_str)).ok();
+            screen.line(json!({
+                "application": app.map_or("", |app| app.name().as_str()),
+                "files": app.map_or(&[][..], SuiteApp::sources),
+            }));
+        }
     }
 
     /// Lists the phrases for `--app`, or for the applications that the project has or names. Without any, it lists all.

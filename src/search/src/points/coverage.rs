@@ -2,127 +2,154 @@
 
 use std::{
     collections::BTreeMap,
-    fmt::Write as _,
-    fs,
+    fmt, fs,
     path::{Path, PathBuf},
 };
 
+use readable::__private::counted;
 use serde::Serialize;
 use trellis_bootstrap::FileCall;
 
-use super::{
-    names::{Names, Phase},
-    queue::Shot,
+use super::{names::Name, queue::Queue};
+use crate::{
+    SearchError,
+    error::cannot_write,
+    table::{Outcome, Phase, Row, Trial},
 };
-use crate::{SearchError, error::cannot_write};
 
 /// The number of points that are listed as not reached.
 const LISTED_MAX: usize = 10;
+/// A search that has missed more than this many points for each passed one says nothing.
+const MISSED_PER_PASSED_MAX: usize = 3;
 
-/// By the index of a name, and whether the point is after its call.
-#[derive(Debug, Default)]
-pub(super) struct Coverage {
-    points: BTreeMap<(usize, bool), (Outcome, usize)>,
-    pub(super) passed_trials: usize,
+/// Sorted by node and phase.
+pub(super) struct Coverage(Vec<Point>);
+
+#[derive(Serialize)]
+struct Point {
+    node: String,
+    phase: Phase,
+    side: &'static str,
+    call: FileCall,
+    path: String,
+    outcome: State,
+    trials: usize,
 }
 
 /// Of the trials of one point, the highest counts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Outcome {
-    #[default]
+enum State {
     NotTried,
     NotReached,
     Passed,
     Failed,
 }
 
-#[derive(Serialize)]
-struct Point<'a> {
-    node: &'a str,
-    phase: Phase,
-    side: &'static str,
-    call: FileCall,
-    path: &'a str,
-    outcome: Outcome,
-    trials: usize,
-}
-
 impl Coverage {
-    pub(super) fn add(&mut self, shot: Shot, outcome: Outcome) {
-        let (best, trials) = self.points.entry((shot.name, shot.is_after)).or_default();
-        (*best, *trials) = (outcome.max(*best), *trials + 1);
-        self.passed_trials += usize::from(outcome == Outcome::Passed);
+    pub(super) fn of(queue: &Queue<'_>, rows: &[Row]) -> Self {
+        let mut tried = BTreeMap::<(Name, bool), Vec<State>>::new();
+        for row in rows {
+            let Trial::Crashes(crashes) = &row.trial else {
+                continue;
+            };
+            let state = match row.outcome {
+                Outcome::Passed => State::Passed,
+                Outcome::Failed { .. } => State::Failed,
+                Outcome::NotReached => State::NotReached,
+                Outcome::NoResult { .. } => State::NotTried,
+            };
+            let (crash, phase) = match crashes.last() {
+                // Only a crash that has happened is blamed.
+                _ if state == State::Failed && row.faults < 2 => (&crashes.first, Phase::Workload),
+                last => last,
+            };
+            let point = (Name::of(&crashes.node, phase, crash), crash.is_after);
+            tried.entry(point).or_default().push(state);
+        }
+        let points = queue.points().map(|point| {
+            let states = tried.remove(point).unwrap_or_default();
+            let (name, is_after) = point.clone();
+            Point {
+                node: name.node,
+                phase: name.phase,
+                side: if is_after { "after" } else { "before" },
+                call: name.call,
+                path: name.path,
+                outcome: states.iter().copied().max().unwrap_or(State::NotTried),
+                trials: states.len(),
+            }
+        });
+        Self(points.collect())
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Such as `they cover 5 of 20 points (25 %)`.
+    pub(super) fn share(&self) -> String {
+        let covered = with_state(&self.0, State::Passed) + with_state(&self.0, State::Failed);
+        let percent = 100 * covered / self.count().max(1);
+        format!(
+            "they cover {covered} of {} ({percent} %)",
+            counted(self.count(), "point")
+        )
+    }
+
+    pub(super) fn is_mostly_missed(&self) -> bool {
+        with_state(&self.0, State::NotReached)
+            > MISSED_PER_PASSED_MAX * with_state(&self.0, State::Passed)
     }
 
     /// Replaces its file in `folder`, and returns that.
-    pub(super) fn write(&self, names: &Names, folder: &Path) -> Result<PathBuf, SearchError> {
+    pub(super) fn write(&self, folder: &Path) -> Result<PathBuf, SearchError> {
         let path = folder.join("crash-points.json");
         let fresh = path.with_extension("new");
-        let text = serde_json::to_string_pretty(&self.all(names))?;
+        let text = serde_json::to_string_pretty(&self.0)?;
         let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &path));
         written.map_err(cannot_write(&path))?;
         Ok(path)
     }
+}
 
-    pub(super) fn table(&self, names: &Names) -> String {
-        let (all, mut text) = (self.all(names), String::new());
-        // Writing to a string cannot fail.
-        for of_node in all.chunk_by(|one, other| one.node == other.node) {
-            let node = of_node[0].node;
+/// A table for each node.
+impl fmt::Display for Coverage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for of_node in self.0.chunk_by(|one, other| one.node == other.node) {
+            let node = &of_node[0].node;
             let width = node.len().max("workload".len());
-            let _ = writeln!(
-                text,
+            writeln!(
+                f,
                 "{node:width$}  points  passed  failed  not reached  not tried"
-            );
+            )?;
             for points in of_node.chunk_by(|one, other| one.phase == other.phase) {
-                let count = |outcome| points.iter().filter(|it| it.outcome == outcome).count();
-                let _ = writeln!(
-                    text,
+                writeln!(
+                    f,
                     "{:width$}  {:6}  {:6}  {:6}  {:11}  {:9}",
                     format!("{:?}", points[0].phase).to_lowercase(),
                     points.len(),
-                    count(Outcome::Passed),
-                    count(Outcome::Failed),
-                    count(Outcome::NotReached),
-                    count(Outcome::NotTried)
-                );
+                    with_state(points, State::Passed),
+                    with_state(points, State::Failed),
+                    with_state(points, State::NotReached),
+                    with_state(points, State::NotTried)
+                )?;
             }
             let missed = of_node
                 .iter()
-                .filter(|it| it.outcome == Outcome::NotReached);
-            for it in missed.take(LISTED_MAX) {
-                let _ = writeln!(
-                    text,
+                .filter(|point| point.outcome == State::NotReached);
+            for point in missed.take(LISTED_MAX) {
+                writeln!(
+                    f,
                     "not reached: {} it {} {:?}",
-                    it.side, it.call, it.path
-                );
+                    point.side, point.call, point.path
+                )?;
             }
         }
-        text
+        Ok(())
     }
+}
 
-    fn all<'a>(&self, names: &'a Names) -> Vec<Point<'a>> {
-        let mut all = Vec::new();
-        for (index, name) in names.iter() {
-            for (is_after, side) in [(false, "before"), (true, "after")] {
-                let (outcome, trials) = self
-                    .points
-                    .get(&(index, is_after))
-                    .copied()
-                    .unwrap_or_default();
-                all.push(Point {
-                    node: &name.node,
-                    phase: name.phase,
-                    side,
-                    call: name.call,
-                    path: &name.pattern,
-                    outcome,
-                    trials,
-                });
-            }
-        }
-        all.sort_by_key(|it| (it.node, it.phase));
-        all
-    }
+fn with_state(points: &[Point], state: State) -> usize {
+    points.iter().filter(|point| point.outcome == state).count()
 }

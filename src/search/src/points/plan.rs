@@ -1,24 +1,32 @@
 //! The steps that a trial has in place of the random one.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
-use trellis_bootstrap::CrashPoint;
+use serde::{Deserialize, Serialize};
+use trellis_bootstrap::{CrashPoint, FileCall};
 use trellis_scenario::FaultKind;
 use trellis_steps::Within;
 
 use super::names::Names;
-use crate::scenario::{Faults, Template};
+use crate::{
+    SearchError,
+    scenario::{Faults, Template},
+    table::{Phase, Trial},
+};
 
 /// What the kinds of the random step allow.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Actions {
+pub(crate) struct Actions {
     pub(super) kills: bool,
     pub(super) power_losses: bool,
     pub(super) failing_disks: bool,
+    /// The time of that step.
+    pub(super) window: Duration,
 }
 
 /// What happens at a point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     Kill,
     PowerLoss,
@@ -30,31 +38,44 @@ pub(super) enum Action {
     DiskError(u16),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Crash {
-    pub(super) point: CrashPoint,
+    pub(super) call: FileCall,
+    /// A glob.
+    pub(super) path: String,
+    pub(super) is_after: bool,
+    /// The number of the call among those that match, from 1.
+    pub(super) nth: u32,
     pub(super) action: Action,
     pub(super) stalls: bool,
 }
 
+/// The faults of one trial.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Crashes {
+    pub(super) node: String,
+    pub(super) first: Crash,
+    /// In the start after that.
+    pub(super) second: Option<Crash>,
+    /// Whether another trial may have the same faults, with another seed.
+    pub(super) is_again: bool,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) enum Plan {
-    /// No fault, for this time.
-    Profile(Duration),
-    Crashes {
-        node: String,
-        first: Crash,
-        /// In the start after that.
-        second: Option<Crash>,
-        /// The time for reaching each point.
-        within: Duration,
-        lists_recovery: bool,
-    },
+pub(crate) struct Plan {
+    /// Without any, it lists the calls for the time of `window`.
+    crashes: Option<Crashes>,
+    window: Duration,
+    lists_recovery: bool,
 }
 
 impl Actions {
-    /// Those of the random step of `template`, and its time.
-    pub(super) fn of(template: &Template) -> Result<(Self, Duration), String> {
+    /// Those of the random step of `template`.
+    pub(crate) fn of(template: &Template) -> Result<Self, SearchError> {
+        Self::parse(template).map_err(SearchError::new)
+    }
+
+    fn parse(template: &Template) -> Result<Self, String> {
         let [step] = template.random_steps().collect::<Vec<_>>()[..] else {
             return Err("--crash-points needs a scenario with exactly one random step".to_owned());
         };
@@ -74,6 +95,7 @@ impl Actions {
                 FaultKind::ReorderedWrites,
             ]),
             failing_disks: has_any(&[FaultKind::FailingDisks, FaultKind::SyncErrors]),
+            window: *time.parse::<Within>()?,
         };
         if !(actions.kills || actions.power_losses || actions.failing_disks) {
             return Err(
@@ -81,7 +103,7 @@ impl Actions {
                     .to_owned(),
             );
         }
-        Ok((actions, *time.parse::<Within>()?))
+        Ok(actions)
     }
 
     /// The crashes that need no unsynced write to differ from each other.
@@ -96,9 +118,12 @@ impl Actions {
 
 impl Crash {
     fn words(&self, node: &str, starts: bool) -> String {
+        let mut point = CrashPoint::new(self.call, self.path.clone());
+        point.is_after = self.is_after;
+        point.nth = self.nth;
         let ending = match self.action {
             Action::DiskFailure | Action::DiskError(_) => {
-                return format!("the disk of {node} fails {}", self.point);
+                return format!("the disk of {node} fails {point}");
             }
             Action::Kill if starts => "killed",
             Action::Kill => "is killed",
@@ -111,7 +136,7 @@ impl Crash {
             (false, true) => "stalls for 1 second and ",
             (false, false) => "",
         };
-        format!("{node} {before}{ending} {}", self.point)
+        format!("{node} {before}{ending} {point}")
     }
 
     /// Each differs in one respect.
@@ -121,115 +146,139 @@ impl Crash {
             change(&mut crash);
             Some(crash).filter(|it| it != self)
         };
-        let shorter = names.shortened(self.point.call, &self.point.pattern);
+        let shorter = names.shortened(self.call, &self.path);
         let all = [
-            changed(&|it| it.point.nth = 1),
+            changed(&|it| it.nth = 1),
             changed(&|it| it.action = Action::Kill),
             changed(&|it| it.action = it.action.min(Action::PowerLoss)),
             changed(&|it| it.stalls = false),
-            shorter.and_then(|text| changed(&|it| it.point.pattern.clone_from(&text))),
+            shorter.and_then(|text| changed(&|it| it.path.clone_from(&text))),
         ];
         all.into_iter().flatten().collect()
     }
 }
 
-impl Plan {
-    /// For a feature that people read.
-    pub(super) fn without_lists(mut self) -> Self {
-        if let Self::Crashes { lists_recovery, .. } = &mut self {
-            *lists_recovery = false;
+impl Crashes {
+    /// The crash that the trial is for, and its phase.
+    pub(super) fn last(&self) -> (&Crash, Phase) {
+        match &self.second {
+            Some(second) => (second, Phase::Recovery),
+            None => (&self.first, Phase::Workload),
         }
-        self
+    }
+
+    /// Each differs in one respect.
+    fn simpler(&self, names: &Names) -> Vec<Self> {
+        let with_second = |second| Self {
+            second,
+            ..self.clone()
+        };
+        let with_first = |first| Self {
+            first,
+            ..self.clone()
+        };
+        let seconds = self.second.iter().flat_map(|crash| crash.simpler(names));
+        let mut all = Vec::from_iter(self.second.as_ref().map(|_| with_second(None)));
+        all.extend(self.first.simpler(names).into_iter().map(with_first));
+        all.extend(seconds.map(Some).map(with_second));
+        all
+    }
+}
+
+impl fmt::Display for Crashes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.first.words(&self.node, false))?;
+        match (self.first.action, &self.second) {
+            (Action::DiskError(ms), _) => {
+                write!(f, ", and is repaired {ms} ms before a power loss")
+            }
+            (_, Some(second)) => write!(f, "; {}", second.words("it", true)),
+            (_, None) => Ok(()),
+        }
+    }
+}
+
+impl Plan {
+    /// `None` for a trial that keeps the random step.
+    pub(crate) fn of(trial: &Trial, template: &Template) -> Result<Option<Self>, SearchError> {
+        let crashes = match trial {
+            Trial::Seed(_) => return Ok(None),
+            Trial::Profile(_) => None,
+            Trial::Crashes(crashes) => Some(crashes.clone()),
+        };
+        Ok(Some(Self {
+            lists_recovery: crashes.as_ref().is_some_and(|it| it.second.is_none()),
+            window: Actions::of(template)?.window,
+            crashes,
+        }))
+    }
+
+    /// For a feature that people read.
+    pub(super) fn to_read(crashes: Crashes, window: Duration) -> Self {
+        Self {
+            crashes: Some(crashes),
+            window,
+            lists_recovery: false,
+        }
     }
 
     pub(super) fn simpler(&self, names: &Names) -> Vec<Self> {
-        let Self::Crashes { first, second, .. } = self else {
-            return Vec::new();
-        };
-        let mut pairs = Vec::from_iter(second.as_ref().map(|_| (first.clone(), None)));
-        pairs.extend(
-            first
-                .simpler(names)
-                .into_iter()
-                .map(|it| (it, second.clone())),
-        );
-        let seconds = second.iter().flat_map(|it| it.simpler(names));
-        pairs.extend(seconds.map(|it| (first.clone(), Some(it))));
-        let with = |pair| {
-            let mut plan = self.clone();
-            if let Self::Crashes { first, second, .. } = &mut plan {
-                (*first, *second) = pair;
-            }
-            plan
-        };
-        pairs.into_iter().map(with).collect()
+        let simpler = self
+            .crashes
+            .iter()
+            .flat_map(|crashes| crashes.simpler(names));
+        simpler
+            .map(|crashes| Self::to_read(crashes, self.window))
+            .collect()
     }
 }
 
 impl Faults for Plan {
     fn steps(&self, _: usize) -> String {
         const LIST: &str = "I list the file calls of";
-        let steps = match self {
-            Self::Profile(window) => vec![
-                format!("{LIST} all nodes"),
-                format!("the cluster runs for {} s", window.as_secs_f64()),
-                format!("{LIST} all nodes"),
-            ],
-            Self::Crashes {
-                node,
-                first,
-                second,
-                within,
-                lists_recovery,
-            } => {
-                let node = format!("node \"{node}\"");
-                let within = format!("within {} s", within.as_secs_f64());
-                let mut steps = vec![format!("{} {within}", first.words(&node, false))];
-                let repair = format!("I repair the disk of {node}");
-                let wait = |ms| format!("the cluster runs for {ms} ms");
-                let cut = format!("I cut the power of {node}");
-                match first.action {
-                    Action::DiskFailure => steps.extend([wait(1000), cut, repair]),
-                    Action::DiskError(ms) => steps.extend([repair, wait(ms), cut]),
-                    _ => {}
-                }
-                steps.extend(
-                    second
-                        .iter()
-                        .map(|it| format!("{} {within}", it.words(&node, true))),
-                );
-                steps.push(format!("I start {node}"));
-                steps.extend(lists_recovery.then(|| format!("{LIST} {node}")));
-                steps
-            }
-        };
-        format!("When {}", steps.join("\nAnd "))
-    }
-
-    fn count(&self) -> usize {
-        match self {
-            Self::Profile(_) => 0,
-            Self::Crashes { second, .. } => 1 + usize::from(second.is_some()),
-        }
-    }
-
-    fn summary(&self) -> String {
-        let Self::Crashes {
+        let seconds = self.window.as_secs_f64();
+        let Some(Crashes {
             node,
             first,
             second,
             ..
-        } = self
+        }) = &self.crashes
         else {
-            return "no fault".to_owned();
+            return format!(
+                "When {LIST} all nodes\nAnd the cluster runs for {seconds} s\nAnd {LIST} all nodes"
+            );
         };
-        let second = second
-            .iter()
-            .map(|it| format!("; {}", it.words("it", true)));
-        let rest = match first.action {
-            Action::DiskError(ms) => format!(", and is repaired {ms} ms before a power loss"),
-            _ => second.collect(),
-        };
-        first.words(node, false) + &rest
+        let node = format!("node \"{node}\"");
+        // A call that came once in the window may come later in the next run.
+        let within = format!("within {} s", 2.0 * seconds);
+        let mut steps = vec![format!("{} {within}", first.words(&node, false))];
+        let repair = format!("I repair the disk of {node}");
+        let wait = |ms| format!("the cluster runs for {ms} ms");
+        let cut = format!("I cut the power of {node}");
+        match first.action {
+            Action::DiskFailure => steps.extend([wait(1000), cut, repair]),
+            Action::DiskError(ms) => steps.extend([repair, wait(ms), cut]),
+            _ => {}
+        }
+        steps.extend(
+            second
+                .iter()
+                .map(|it| format!("{} {within}", it.words(&node, true))),
+        );
+        steps.push(format!("I start {node}"));
+        steps.extend(self.lists_recovery.then(|| format!("{LIST} {node}")));
+        format!("When {}", steps.join("\nAnd "))
+    }
+
+    fn count(&self) -> usize {
+        self.crashes
+            .as_ref()
+            .map_or(0, |it| 1 + usize::from(it.second.is_some()))
+    }
+
+    fn summary(&self) -> String {
+        self.crashes
+            .as_ref()
+            .map_or("no fault".to_owned(), Crashes::to_string)
     }
 }

@@ -1,18 +1,27 @@
-//! The order of the trials: what finds most comes first.
+//! The trials that are left, in the order in which they find most. It follows from the rows of the table alone.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
-use trellis_bootstrap::{CrashPoint, FileCall};
+use trellis_bootstrap::{CallCount, FileCall};
 
 use super::{
-    names::Names,
-    plan::{Action, Actions, Crash, Plan},
+    names::{Name, Names},
+    paths::Folder,
+    plan::{Action, Actions, Crash, Crashes},
+    share::Share,
+};
+use crate::{
+    Arguments,
+    subject::stable_hash,
+    table::{Outcome, Phase, Row, Trial},
 };
 
 /// A late call of a name is one of the first so many.
 const NTH_MAX: u64 = 30;
 /// A name with so many calls in one run has two in any run.
 const REPEATED_MIN: u64 = 4;
+/// A trial without a result gets one more run.
+const RUNS_MAX: usize = 2;
 
 /// Within each, rare calls come before frequent ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,247 +38,359 @@ enum Round {
     Before,
     /// The second and the third call of a name.
     Later,
-    /// Stalls and torn writes once more, at seeded calls, since one can miss.
-    Seeded,
+    /// Stalls and torn writes once more, at other calls, since one can miss.
+    Again,
 }
 
-/// A crash at the name with an index in [`Names`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Shot {
-    pub(super) name: usize,
-    pub(super) is_after: bool,
-    action: Action,
-    stalls: bool,
-    nth: u32,
+struct Waiting {
+    round: Round,
+    /// That of its last crash.
+    name: Name,
+    crashes: Crashes,
 }
 
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Trial {
-    pub(super) first: Shot,
-    pub(super) second: Option<Shot>,
-    pub(super) seed: u64,
-    pub(super) is_repeat: bool,
-}
-
-pub(super) struct Queue {
+pub(super) struct Queue<'a> {
     actions: Actions,
-    waiting: Vec<(Round, Trial)>,
-    /// The names of starts that have trials.
-    recoveries: BTreeSet<usize>,
+    arguments: &'a Arguments,
+    /// The calls of the runs that have shown something new about paths, and what follows from them.
+    runs: Vec<Vec<CallCount>>,
+    data: Folder,
+    pub(super) names: Names,
+    waiting: Vec<Waiting>,
+    /// How often each trial has run; [`RUNS_MAX`] once it has a result.
+    ended: HashMap<Crashes, usize>,
+    /// The points that have trials: each a name, and whether it is after the call.
+    points: BTreeSet<(Name, bool)>,
+    /// The names that have got their trials.
+    planned: HashSet<Name>,
     /// Those with a power loss after a kill, each with the name of that kill if it leaves unsynced writes.
-    mixed: BTreeSet<(usize, Option<usize>)>,
-    begun: usize,
-    random: fastrand::Rng,
-    last_seed: u64,
+    mixed: HashSet<(Name, Option<Name>)>,
+    share: Share,
 }
 
-impl Queue {
-    pub(super) fn new(actions: Actions, seed: u64) -> Self {
-        Self {
-            actions,
-            waiting: Vec::new(),
-            recoveries: BTreeSet::new(),
-            mixed: BTreeSet::new(),
-            begun: 0,
-            random: fastrand::Rng::with_seed(seed),
-            last_seed: seed,
+impl<'a> Queue<'a> {
+    pub(super) fn of(rows: &[Row], actions: Actions, arguments: &'a Arguments) -> Self {
+        let mut queue = Self::empty(actions, arguments);
+        for row in rows {
+            queue.measure(row);
+        }
+        queue.replay(rows)
+    }
+
+    /// Takes note of the last of the `rows`.
+    pub(super) fn learn(&mut self, rows: &[Row]) {
+        let row = rows.last().expect("a trial has ended");
+        if self.measure(row) {
+            // Any name may have changed.
+            let empty = Self::empty(self.actions, self.arguments);
+            *self = std::mem::replace(self, empty).replay(rows);
+        } else {
+            self.add_row(row);
         }
     }
 
-    pub(super) fn add_workload(&mut self, name: usize, names: &Names) {
-        let own = &names[name];
-        let at = |is_after, action| Shot::new(name, is_after, action);
+    /// The best trial that is not `running`.
+    pub(super) fn next(&self, running: &HashSet<Crashes>) -> Option<&Crashes> {
+        let rank = |waiting: &&Waiting| {
+            let facts = self.names.get(&waiting.name).expect("its name was learnt");
+            let round = if self.ended.contains_key(&waiting.crashes) {
+                Round::Repeats
+            } else {
+                waiting.round
+            };
+            // The path of a single run may never come again.
+            (!facts.is_confirmed, round, waiting.name.call, facts.count)
+        };
+        let free = self
+            .due()
+            .filter(|waiting| !running.contains(&waiting.crashes));
+        free.min_by_key(rank).map(|waiting| &waiting.crashes)
+    }
+
+    pub(super) fn first_round(&self) -> usize {
+        self.due()
+            .filter(|waiting| waiting.round == Round::First)
+            .count()
+    }
+
+    /// It grows with each new name.
+    pub(super) fn left(&self) -> usize {
+        self.due().count()
+    }
+
+    /// The points that this search is to try.
+    pub(super) fn points(&self) -> impl Iterator<Item = &(Name, bool)> {
+        self.points
+            .iter()
+            .filter(|(name, is_after)| self.share.has(name, *is_after))
+    }
+
+    fn empty(actions: Actions, arguments: &'a Arguments) -> Self {
+        Self {
+            actions,
+            arguments,
+            runs: Vec::new(),
+            data: Folder::default(),
+            names: Names::default(),
+            waiting: Vec::new(),
+            ended: HashMap::new(),
+            points: BTreeSet::new(),
+            planned: HashSet::new(),
+            mixed: HashSet::new(),
+            share: Share::new(arguments.shard),
+        }
+    }
+
+    fn due(&self) -> impl Iterator<Item = &Waiting> {
+        self.waiting.iter().filter(|waiting| {
+            let runs = self.ended.get(&waiting.crashes);
+            runs.is_none_or(|runs| *runs < RUNS_MAX)
+                && self
+                    .share
+                    .has(&waiting.name, waiting.crashes.last().0.is_after)
+        })
+    }
+
+    /// Compares the paths of `row` with those of earlier runs. Returns whether it has shown something new.
+    fn measure(&mut self, row: &Row) -> bool {
+        let calls = || row.calls.iter().flat_map(|list| &list.counts);
+        let is_known = |call| {
+            self.data
+                .glob_of(call)
+                .is_some_and(|glob| glob.is_confirmed)
+        };
+        if calls().all(is_known) {
+            return false;
+        }
+        self.runs.push(calls().cloned().collect());
+        self.data = Folder::of(&self.runs);
+        true
+    }
+
+    /// A queue with what this one has measured, and with the trials that follow from the `rows`.
+    fn replay(self, rows: &[Row]) -> Self {
+        let mut queue = Self {
+            runs: self.runs,
+            data: self.data,
+            ..Self::empty(self.actions, self.arguments)
+        };
+        // The trials of a name depend on its count, and on the other calls on its file.
+        let profiles = rows
+            .iter()
+            .filter(|row| matches!(row.trial, Trial::Profile(_)));
+        for list in profiles.flat_map(|row| &row.calls) {
+            queue.names.learn(&queue.data, list);
+        }
+        for row in rows {
+            queue.add_row(row);
+        }
+        queue.share.ensure_work(&queue.points);
+        queue
+    }
+
+    fn add_row(&mut self, row: &Row) {
+        let crashes = match &row.trial {
+            Trial::Crashes(crashes) => Some(crashes),
+            _ => None,
+        };
+        if let Some(crashes) = crashes {
+            let has_result = matches!(row.outcome, Outcome::Passed | Outcome::Failed { .. });
+            *self.ended.entry(crashes.clone()).or_default() +=
+                if has_result { RUNS_MAX } else { 1 };
+        }
+        for list in &row.calls {
+            let names = self.names.learn(&self.data, list);
+            match crashes.filter(|_| list.phase == Phase::Recovery) {
+                Some(crashes) => {
+                    if crashes.second.is_none() {
+                        self.share.add_recovery(&list.node, &names);
+                    }
+                    for name in names {
+                        self.add_recovery(&name, &crashes.first);
+                    }
+                }
+                None => names.iter().for_each(|name| self.add_workload(name)),
+            }
+        }
+    }
+
+    fn add_workload(&mut self, name: &Name) {
+        if !self.planned.insert(name.clone()) {
+            return;
+        }
+        let count = self.names.count(name);
+        let at = |is_after, action| crash_at(name, is_after, action);
         let mut repeated = Vec::new();
         for action in self.actions.crashes() {
             // The second call finds the state that the first has left, such as that after a compaction.
-            let stall = Shot {
+            let stall = Crash {
                 stalls: true,
-                nth: if own.count >= REPEATED_MIN { 2 } else { 1 },
+                nth: if count >= REPEATED_MIN { 2 } else { 1 },
                 ..at(false, action)
             };
-            self.add(Round::First, at(true, action), None);
-            self.add(Round::First, stall, None);
-            self.add(Round::Before, at(false, action), None);
-            for nth in (2..=3).filter(|it| u64::from(*it) <= own.count) {
-                let later = Shot {
-                    nth,
-                    ..at(true, action)
-                };
-                self.add(Round::Later, later, None);
+            self.add(Round::First, name, at(true, action), None);
+            self.add(Round::First, name, stall.clone(), None);
+            self.add(Round::Before, name, at(false, action), None);
+            for nth in (2..=3).filter(|nth| u64::from(*nth) <= count) {
+                self.add(
+                    Round::Later,
+                    name,
+                    Crash {
+                        nth,
+                        ..at(true, action)
+                    },
+                    None,
+                );
             }
             repeated.push(stall);
         }
-        let has = |call| {
-            names.iter().any(|(_, it)| {
-                (&it.node, it.phase, it.call) == (&own.node, own.phase, call)
-                    && it.pattern == own.pattern
-            })
-        };
-        // A file has the most unsynced writes before its sync. One without a sync may have synchronous writes.
-        if own.call == FileCall::Syncs || own.call == FileCall::Writes && !has(FileCall::Syncs) {
-            if self.actions.power_losses {
-                let is_after = own.call == FileCall::Writes;
-                // A folder has no writes of its own to tear.
-                let round = if has(FileCall::Writes) {
-                    Round::First
-                } else {
-                    Round::Before
-                };
-                for shot in [Action::Torn, Action::Reordered].map(|it| at(is_after, it)) {
-                    self.add(round, shot, None);
-                    repeated.push(shot);
-                }
-            }
-            if self.actions.failing_disks {
-                self.add(Round::First, at(false, Action::DiskFailure), None);
-                // A node needs time to repeat its sync, but its next checkpoint mends the loss.
-                for shot in [100, 1000].map(|ms| at(false, Action::DiskError(ms))) {
-                    self.add(Round::First, shot, None);
-                    repeated.push(shot);
-                }
-            }
+        for (round, crash) in self.disk_faults(name) {
+            repeated.extend(Some(crash.clone()).filter(|it| it.action != Action::DiskFailure));
+            self.add(round, name, crash, None);
         }
-        for shot in repeated {
-            // Half of the calls of one run are reached in any run.
-            let nth = self.random.u64(1..=(own.count / 2).clamp(1, NTH_MAX));
+        // Half of the calls of one run are reached in any run.
+        let mut random = fastrand::Rng::with_seed(stable_hash(&name.path));
+        for crash in repeated {
+            let nth = random.u64(1..=(count / 2).clamp(1, NTH_MAX));
             let nth = u32::try_from(nth).unwrap_or(1);
-            self.add(Round::Seeded, Shot { nth, ..shot }, None);
+            self.add(Round::Again, name, Crash { nth, ..crash }, None);
         }
     }
 
+    /// The faults at `name` that need unsynced writes.
+    fn disk_faults(&self, name: &Name) -> Vec<(Round, Crash)> {
+        let has = |call| {
+            self.names
+                .get(&Name {
+                    call,
+                    ..name.clone()
+                })
+                .is_some()
+        };
+        let mut faults = Vec::new();
+        // A file has the most unsynced writes before its sync. One without a sync may have synchronous writes.
+        let is_last_chance =
+            name.call == FileCall::Syncs || name.call == FileCall::Writes && !has(FileCall::Syncs);
+        if is_last_chance && self.actions.power_losses {
+            // A folder has no writes of its own to tear.
+            let round = if has(FileCall::Writes) {
+                Round::First
+            } else {
+                Round::Before
+            };
+            let is_after = name.call == FileCall::Writes;
+            faults.extend(
+                [Action::Torn, Action::Reordered]
+                    .map(|action| (round, crash_at(name, is_after, action))),
+            );
+        }
+        if is_last_chance && self.actions.failing_disks {
+            // A node needs time to repeat its sync, but its next checkpoint mends the loss.
+            let actions = [
+                Action::DiskFailure,
+                Action::DiskError(100),
+                Action::DiskError(1000),
+            ];
+            faults.extend(actions.map(|action| (Round::First, crash_at(name, false, action))));
+        }
+        faults
+    }
+
     /// The start after the crash `first` has shown `name`.
-    pub(super) fn add_recovery(&mut self, name: usize, first: Shot, names: &Names) {
+    fn add_recovery(&mut self, name: &Name, first: &Crash) {
         if matches!(first.action, Action::DiskFailure | Action::DiskError(_)) {
             return;
         }
         if first.action == Action::Kill && self.actions.power_losses {
-            self.add_mixed(name, first, names);
+            self.add_mixed(name, first);
         }
         let action = first.action.min(Action::PowerLoss);
-        let [before, after] = [false, true].map(|it| Shot::new(name, it, action));
-        if self.recoveries.insert(name) {
-            self.add(Round::Recovery, first, Some(after));
-            self.add(Round::Before, first, Some(before));
+        let [before, after] = [false, true].map(|is_after| crash_at(name, is_after, action));
+        if !self.planned.contains(name) {
+            // A first crash that the options leave out does not use up the name.
+            if self.add(Round::Recovery, name, first.clone(), Some(after)) {
+                self.add(Round::Before, name, first.clone(), Some(before));
+                self.planned.insert(name.clone());
+            }
             return;
         }
         // A crash in steady work leaves the most to recover.
-        let is_steadier = |other: Shot| names[first.name].count > names[other.name].count;
-        let found = self.waiting.iter_mut().find(|(round, it)| {
-            *round == Round::Recovery && it.second.is_some_and(|it| it.name == name)
-        });
-        if let Some((_, trial)) = found.filter(|(_, it)| is_steadier(it.first)) {
-            let rare = std::mem::replace(&mut trial.first, first);
-            trial.second = Some(after);
-            self.add(Round::Before, rare, Some(after));
+        let count = |crash: &Crash| {
+            self.names
+                .count(&Name::of(&name.node, Phase::Workload, crash))
+        };
+        let is_replaced = |waiting: &Waiting| {
+            waiting.round == Round::Recovery
+                && waiting.name == *name
+                && !self.ended.contains_key(&waiting.crashes)
+                && count(first) > count(&waiting.crashes.first)
+        };
+        if let Some(index) = self.waiting.iter().position(is_replaced)
+            && self.add(Round::Recovery, name, first.clone(), Some(after))
+        {
+            self.waiting[index].round = Round::Before;
         }
     }
 
     /// A recovery may trust what a kill has left unsynced, and discard the older copy.
-    fn add_mixed(&mut self, name: usize, kill: Shot, names: &Names) {
+    fn add_mixed(&mut self, name: &Name, kill: &Crash) {
         use FileCall::{Deletes, Renames, Resizes, Writes};
-        let is_risky = (names[kill.name].call, kill.is_after) == (Writes, true)
-            && matches!(names[name].call, Renames | Deletes | Resizes);
-        if self.mixed.insert((name, is_risky.then_some(kill.name))) {
+        let is_risky = (kill.call, kill.is_after) == (Writes, true)
+            && matches!(name.call, Renames | Deletes | Resizes);
+        let unsynced = is_risky.then(|| Name::of(&name.node, Phase::Workload, kill));
+        if self.mixed.insert((name.clone(), unsynced)) {
             let round = if is_risky {
                 Round::Mixed
             } else {
                 Round::Before
             };
-            self.add(round, kill, Some(Shot::new(name, true, Action::PowerLoss)));
+            self.add(
+                round,
+                name,
+                kill.clone(),
+                Some(crash_at(name, true, Action::PowerLoss)),
+            );
         }
     }
 
-    /// Tries it once more, unless it is such a try.
-    pub(super) fn repeat(&mut self, trial: Trial) {
-        if !trial.is_repeat {
-            let is_repeat = true;
-            self.waiting
-                .push((Round::Repeats, Trial { is_repeat, ..trial }));
+    /// Adds a trial whose last crash is at `name`, and returns whether `--only` and `--skip` allow it.
+    fn add(&mut self, round: Round, name: &Name, first: Crash, second: Option<Crash>) -> bool {
+        let names = [&Name::of(&name.node, Phase::Workload, &first), name];
+        let is_named = |choice: &super::Choice| {
+            let mut known = names
+                .iter()
+                .filter_map(|name| Some((name, self.names.get(name)?)));
+            known.any(|(name, facts)| choice.matches(name, facts))
+        };
+        let Arguments { only, skip, .. } = self.arguments;
+        let is_chosen =
+            (only.is_empty() || only.iter().any(is_named)) && !skip.iter().any(is_named);
+        if is_chosen {
+            let crashes = Crashes {
+                node: name.node.clone(),
+                first,
+                second,
+                is_again: round == Round::Again,
+            };
+            self.points
+                .insert((name.clone(), crashes.last().0.is_after));
+            self.waiting.push(Waiting {
+                round,
+                name: name.clone(),
+                crashes,
+            });
         }
-    }
-
-    pub(super) fn next(&mut self, names: &Names) -> Option<Trial> {
-        self.waiting.retain(|(_, it)| it.is_current(names));
-        let rank = |(_, (round, trial)): &(usize, &(Round, Trial))| {
-            let name = &names[trial.last().name];
-            (*round, name.call, name.count)
-        };
-        let (index, _) = self.waiting.iter().enumerate().min_by_key(rank)?;
-        self.begun += 1;
-        Some(self.waiting.remove(index).1)
-    }
-
-    pub(super) fn first_round(&self, names: &Names) -> usize {
-        self.waiting
-            .iter()
-            .filter(|it| it.0 == Round::First && it.1.is_current(names))
-            .count()
-    }
-
-    pub(super) fn left(&self, names: &Names) -> usize {
-        self.waiting
-            .iter()
-            .filter(|it| it.1.is_current(names))
-            .count()
-    }
-
-    /// It grows with each new name.
-    pub(super) fn total(&self) -> usize {
-        self.begun + self.waiting.len()
-    }
-
-    fn add(&mut self, round: Round, first: Shot, second: Option<Shot>) {
-        self.last_seed = self.last_seed.wrapping_add(1);
-        let trial = Trial {
-            first,
-            second,
-            seed: self.last_seed,
-            is_repeat: false,
-        };
-        self.waiting.push((round, trial));
+        is_chosen
     }
 }
 
-impl Trial {
-    /// The crash that it is for.
-    pub(super) fn last(&self) -> Shot {
-        self.second.unwrap_or(self.first)
-    }
-
-    pub(super) fn plan(&self, names: &Names, within: Duration) -> Plan {
-        Plan::Crashes {
-            node: names[self.first.name].node.clone(),
-            first: self.first.crash(names),
-            second: self.second.map(|it| it.crash(names)),
-            within,
-            lists_recovery: self.second.is_none(),
-        }
-    }
-
-    fn is_current(&self, names: &Names) -> bool {
-        !names[self.last().name].is_replaced()
-    }
-}
-
-impl Shot {
-    fn new(name: usize, is_after: bool, action: Action) -> Self {
-        Self {
-            name,
-            is_after,
-            action,
-            stalls: false,
-            nth: 1,
-        }
-    }
-
-    fn crash(self, names: &Names) -> Crash {
-        let name = &names[self.name];
-        let mut point = CrashPoint::new(name.call, name.pattern.clone());
-        (point.is_after, point.nth) = (self.is_after, self.nth);
-        Crash {
-            point,
-            action: self.action,
-            stalls: self.stalls,
-        }
+fn crash_at(name: &Name, is_after: bool, action: Action) -> Crash {
+    Crash {
+        call: name.call,
+        path: name.path.clone(),
+        is_after,
+        nth: 1,
+        action,
+        stalls: false,
     }
 }

@@ -64,13 +64,7 @@ fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
     let explore = ["explore", "features/a.feature", "--seed", "1"];
     let limits = ["--for", "3m", "--shrink-for", "10s", "--confirm", "2"];
     let printed = trellis.call(&[&explore[..], &limits].concat());
-    printed.assert(
-        1,
-        &[
-            "the history shows a stale read",
-            "these operations: isolation",
-        ],
-    );
+    printed.assert(1, &["the history shows a stale read", "isolation of NODE_"]);
     let feature = shrunk(&trellis, "a");
     assert!(
         feature.contains("I isolate the leader") && !feature.contains("inject"),
@@ -110,7 +104,9 @@ fn the_result_names_the_command_with_which_its_hit_rate_was_measured() {
     let printed: Printed = explore.env("TRELLIS_APP", "mine").output().unwrap().into();
     printed.assert(1, &["Hit rate: 1 of 1 runs"]);
     let (_, measured) = printed.err.rsplit_once("a failed run of it: ").unwrap();
-    let events = trellis.path(measured.trim()).join("events.ndjson");
+    let events = trellis
+        .path(measured.lines().next().unwrap())
+        .join("events.ndjson");
     assert!(texts_below(&events).contains("features/a-shrunk.feature"));
     let feature = shrunk(&trellis, "a");
     let mut lines = feature.lines();

@@ -48,6 +48,7 @@ mod requests;
 mod rough_store;
 mod schemas;
 mod search;
+mod search_tables;
 mod selection;
 mod snapshots;
 mod stalls;

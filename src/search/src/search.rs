@@ -1,0 +1,268 @@
+//! The loop of both searches: it runs trials, decides their outcomes, and enters them into the table.
+
+use std::{collections::BTreeMap, time::Instant};
+
+use futures::{StreamExt as _, stream::FuturesUnordered};
+use readable::__private::counted;
+use tokio_util::sync::CancellationToken;
+use trellis_domain::VerdictKind;
+use trellis_sessions::__private::SEARCHING;
+
+use crate::{
+    Arguments, SearchError,
+    points::{Plan, calls_of},
+    table::{Entry, Outcome, Row, Table, Trial},
+    trial::{Ended, Trials},
+    verdict::{Verdict, is_same_symptom},
+};
+
+/// A search gives up if most of its trials have had no result, and at least so many.
+const WITHOUT_RESULT_MIN: usize = 3;
+
+/// Chooses the trials. All that it knows comes from the rows of the table, so it can begin anywhere.
+pub(crate) trait Strategy {
+    /// The next trial with its seed. The result of a running one may bring more.
+    fn next(&mut self) -> Option<(Trial, u64)>;
+
+    /// Takes note of the last of the `rows`, and reports it with the prefix `time`.
+    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError>;
+
+    /// Prints the details of what the `rows` have covered, and returns that in a few words.
+    fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError>;
+}
+
+pub(crate) struct Conclusion {
+    pub(crate) covered: String,
+    /// Why the search says nothing about the system, if it has found no failure.
+    pub(crate) futility: Option<String>,
+}
+
+/// The first trial with its symptom.
+pub(crate) struct Found {
+    pub(crate) trial: Trial,
+    pub(crate) symptom: String,
+    pub(crate) ended: Ended,
+}
+
+pub(crate) struct Search<'a> {
+    trials: &'a Trials,
+    arguments: &'a Arguments,
+    table: &'a mut Table,
+    strategy: &'a mut dyn Strategy,
+    began: Instant,
+    /// The number of rows from before.
+    earlier: usize,
+    pub(crate) found: Vec<Found>,
+}
+
+impl<'a> Search<'a> {
+    pub(crate) fn new(
+        trials: &'a Trials,
+        arguments: &'a Arguments,
+        table: &'a mut Table,
+        strategy: &'a mut dyn Strategy,
+    ) -> Self {
+        Self {
+            earlier: table.rows().len(),
+            trials,
+            arguments,
+            table,
+            strategy,
+            began: Instant::now(),
+            found: Vec::new(),
+        }
+    }
+
+    /// Runs trials until one shows a new symptom, none is left, or the time is over.
+    pub(crate) async fn run(&mut self) -> Result<(), SearchError> {
+        let trials = self.trials;
+        let stop = &trials.interrupt.child_token();
+        let mut running = FuturesUnordered::new();
+        let mut result = Ok(());
+        loop {
+            while running.len() < trials.jobs
+                && !stop.is_cancelled()
+                && self.has_time()
+                && let Some((trial, seed)) = self.strategy.next()
+            {
+                running.push(async move { (attempt(trials, &trial, seed, stop).await, trial) });
+            }
+            // After the stop, the others are awaited, so that they release their nodes.
+            let Some((ended, trial)) = running.next().await else {
+                return result;
+            };
+            if !stop.is_cancelled() {
+                result = ended.and_then(|(outcome, ended)| self.enter(trial, outcome, ended));
+                if result.is_err() || !self.found.is_empty() && !self.arguments.keep_going {
+                    stop.cancel();
+                }
+            }
+        }
+    }
+
+    /// Even the shortest search begins its first trials.
+    fn has_time(&self) -> bool {
+        let is_profile = |row: &Row| matches!(row.trial, Trial::Profile(_));
+        self.began.elapsed() < self.arguments.search_for || self.table.rows().iter().all(is_profile)
+    }
+
+    fn enter(
+        &mut self,
+        trial: Trial,
+        outcome: Outcome,
+        mut ended: Ended,
+    ) -> Result<(), SearchError> {
+        // One run of each kind is enough to look at, and a night of them could fill the disk.
+        let is_first = match &outcome {
+            Outcome::Passed | Outcome::NotReached => false,
+            Outcome::Failed { symptom } => {
+                let failures = self.table.failures();
+                let is_known = failures
+                    .iter()
+                    .any(|(known, _)| is_same_symptom(known, symptom));
+                !is_known
+            }
+            Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
+        };
+        self.table.add(Entry::Trial(Row {
+            calls: calls_of(&trial, &ended.record),
+            faults: ended.record.injected,
+            took_ms: u64::try_from(ended.took.as_millis()).unwrap_or(u64::MAX),
+            folder: is_first.then(|| ended.keep()),
+            seed: ended.seed,
+            trial: trial.clone(),
+            outcome: outcome.clone(),
+        }))?;
+        let time = format!("{:>5} s", self.began.elapsed().as_secs());
+        self.strategy.learn(self.table.rows(), &time)?;
+        match outcome {
+            Outcome::Failed { symptom } if is_first => {
+                let report = match trial {
+                    Trial::Seed(_) => ended.record.verdict.report(),
+                    // The feature of the trial is gone by now.
+                    _ => &ended.record.report_without_command,
+                };
+                self.trials
+                    .say(format_args!("\n{}\n", readable::text(report)));
+                self.found.push(Found {
+                    trial,
+                    symptom,
+                    ended,
+                });
+            }
+            Outcome::NoResult { .. } => self.require_results(&ended)?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Fails if most trials have no result, with the report of the `last` of them.
+    fn require_results(&self, last: &Ended) -> Result<(), SearchError> {
+        let rows = &self.table.rows()[self.earlier..];
+        match without_result(rows) {
+            Some((count, reason)) if count >= WITHOUT_RESULT_MIN && 2 * count > rows.len() => {
+                Err(SearchError::new(format!(
+                    "cannot go on, since {count} of {} had no result, most often because {reason}; the last one:\n{}",
+                    counted(rows.len(), "trial"),
+                    last.record.verdict.report()
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The number of `rows` without a result, and their most frequent reason with the folder of such a run.
+pub(crate) fn without_result(rows: &[Row]) -> Option<(usize, String)> {
+    let mut by_reason = BTreeMap::<&str, Vec<&Row>>::new();
+    for row in rows {
+        if let Outcome::NoResult { reason } = &row.outcome {
+            by_reason.entry(reason).or_default().push(row);
+        }
+    }
+    let (reason, examples) = by_reason.iter().max_by_key(|(_, rows)| rows.len())?;
+    let folder = examples.iter().find_map(|row| row.folder.as_ref());
+    let place = folder.map(|folder| format!(" (see {})", folder.display()));
+    let count = by_reason.values().map(Vec::len).sum();
+    Some((count, format!("{reason}{}", place.unwrap_or_default())))
+}
+
+/// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
+async fn attempt(
+    trials: &Trials,
+    trial: &Trial,
+    seed: u64,
+    stop: &CancellationToken,
+) -> Result<(Outcome, Ended), SearchError> {
+    let mut doubted = None;
+    loop {
+        let mut ended = match Plan::of(trial, &trials.template)? {
+            Some(plan) => trials.run_faults(&plan, seed, SEARCHING, stop).await?,
+            None => trials.run_seed(seed, stop).await?,
+        };
+        let outcome = outcome_of(trial, &ended).inspect_err(|_| drop(ended.keep()))?;
+        let outcome = match outcome {
+            Outcome::Failed { symptom } if ended.record.verdict.is_inconclusive() => match &doubted
+            {
+                None => {
+                    doubted = Some(symptom);
+                    continue;
+                }
+                Some(first) if *first == symptom => Outcome::Failed { symptom },
+                Some(_) => Outcome::NoResult { reason: symptom },
+            },
+            outcome => outcome,
+        };
+        return Ok((outcome, ended));
+    }
+}
+
+/// Decides first whether the faults have happened, and only then what the verdict means.
+fn outcome_of(trial: &Trial, ended: &Ended) -> Result<Outcome, SearchError> {
+    let record = &ended.record;
+    let no_result = |reason: &str| {
+        let reason = reason.to_owned();
+        Ok(Outcome::NoResult { reason })
+    };
+    let without_fault = |report: &str| {
+        Err(SearchError::new(match trial {
+            Trial::Seed(_) => {
+                format!("the scenario fails before its first random fault:\n{report}")
+            }
+            Trial::Profile(_) => format!("the scenario fails without any fault:\n{report}"),
+            Trial::Crashes(_) => format!(
+                "the scenario fails without any fault, in a run in which no node has crashed:\n{report}"
+            ),
+        }))
+    };
+    match &record.verdict {
+        Verdict::Passed => Ok(Outcome::Passed),
+        Verdict::Interrupted => no_result("it was interrupted"),
+        Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }
+            if matches!(trial, Trial::Profile(_)) =>
+        {
+            without_fault(report)
+        }
+        Verdict::Invalid {
+            kind: kind @ VerdictKind::Environment,
+            ..
+        } => no_result(kind.meaning()),
+        Verdict::Invalid { kind, report } => Err(SearchError::new(format!(
+            "cannot go on after seed {}, since {}:\n{report}",
+            ended.seed,
+            kind.meaning()
+        ))),
+        Verdict::Failed {
+            symptom,
+            is_inconclusive: true,
+            ..
+        } if record.has_failed_fault || record.injected == 0 => match trial {
+            Trial::Crashes(_) if record.has_missed_point() => Ok(Outcome::NotReached),
+            _ => no_result(symptom),
+        },
+        Verdict::Failed { report, .. } if record.injected == 0 => without_fault(report),
+        Verdict::Failed { symptom, .. } => Ok(Outcome::Failed {
+            symptom: symptom.clone(),
+        }),
+    }
+}

@@ -1,0 +1,337 @@
+//! The table of trials, which is the whole state of a search.
+//!
+//! Its file has a header, and then one line of JSON for each entry. Lines are only appended, so a killed search loses no result.
+
+use std::{
+    collections::HashSet,
+    fs::{self, File, OpenOptions, TryLockError},
+    io::{Read as _, Write as _},
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use trellis_bootstrap::CallCount;
+
+use crate::{SearchError, error::cannot_write, points::Crashes, verdict::is_same_symptom};
+
+const FILE: &str = "trials.ndjson";
+/// The format that this release writes, and the newest that it reads.
+const VERSION: u32 = 1;
+
+/// What a search is about. Only the results of equal subjects can share a table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subject {
+    pub(crate) has_crash_points: bool,
+    pub(crate) scenario: Fingerprint,
+    pub(crate) application: Fingerprint,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fingerprint {
+    pub(crate) name: String,
+    /// Of the steps or the files.
+    pub(crate) sha256: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    version: u32,
+    first_seed: u64,
+    #[serde(flatten)]
+    subject: Subject,
+}
+
+/// What takes the place of the random step in one run.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Trial {
+    /// The faults that this seed stands for.
+    Seed(u64),
+    /// No fault; the run lists the file calls. The number tells such runs apart.
+    Profile(usize),
+    Crashes(Crashes),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "outcome", rename_all = "snake_case")]
+pub(crate) enum Outcome {
+    Passed,
+    Failed {
+        /// The same for trials that fail in the same way.
+        symptom: String,
+    },
+    /// The node did not get to its crash point.
+    NotReached,
+    NoResult {
+        reason: String,
+    },
+}
+
+/// A trial that has ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub(crate) trial: Trial,
+    pub(crate) seed: u64,
+    #[serde(flatten)]
+    pub(crate) outcome: Outcome,
+    /// The number of faults that have happened.
+    pub(crate) faults: usize,
+    pub(crate) took_ms: u64,
+    /// Its run, if that is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) folder: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) calls: Vec<Calls>,
+}
+
+/// The file calls of one node in one phase of a trial.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Calls {
+    pub(crate) node: String,
+    pub(crate) phase: Phase,
+    pub(crate) counts: Vec<CallCount>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Phase {
+    Workload,
+    /// From a crash until the node is ready again.
+    Recovery,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub(crate) enum Entry {
+    Trial(Row),
+    /// A failure was shrunk, with this result.
+    Finding {
+        symptom: String,
+        text: String,
+    },
+    /// The failures so far with this symptom came from a shortened wait. Their trials count as not run.
+    Withdrawal {
+        symptom: String,
+    },
+}
+
+pub(crate) struct Table {
+    path: PathBuf,
+    /// Locked, so that two searches cannot share it.
+    file: File,
+    pub(crate) first_seed: u64,
+    entries: Entries,
+}
+
+#[derive(Default)]
+struct Entries {
+    rows: Vec<Row>,
+    /// The symptom and the text of each finding.
+    findings: Vec<(String, String)>,
+}
+
+impl Table {
+    /// Continues the table in `folder`, or begins one with `first_seed`. Adds the results of the tables in `others`.
+    pub(crate) fn open(
+        folder: &Path,
+        others: &[PathBuf],
+        subject: &Subject,
+        first_seed: u64,
+    ) -> Result<Self, SearchError> {
+        let merged = others.iter().map(|other| {
+            let path = other.join(FILE);
+            let text = fs::read(&path).map_err(|error| cannot_read(&path, &error))?;
+            Ok(parse(&path, whole_lines(&text), subject)?.1)
+        });
+        let merged: Vec<Entries> = merged.collect::<Result<_, SearchError>>()?;
+        let mut table = Self::lock(folder, first_seed)?;
+        table.load(subject)?;
+        for entries in merged {
+            table.merge(entries)?;
+        }
+        Ok(table)
+    }
+
+    pub(crate) fn rows(&self) -> &[Row] {
+        &self.entries.rows
+    }
+
+    /// The failed trials, grouped by their symptom, in the order in which those have appeared.
+    pub(crate) fn failures(&self) -> Vec<(&str, Vec<&Row>)> {
+        let mut groups: Vec<(&str, Vec<&Row>)> = Vec::new();
+        for row in self.rows() {
+            let Outcome::Failed { symptom } = &row.outcome else {
+                continue;
+            };
+            match groups
+                .iter_mut()
+                .find(|(known, _)| is_same_symptom(known, symptom))
+            {
+                Some((_, rows)) => rows.push(row),
+                None => groups.push((symptom, vec![row])),
+            }
+        }
+        groups
+    }
+
+    /// The result of shrinking a failure with this symptom.
+    pub(crate) fn finding(&self, symptom: &str) -> Option<&str> {
+        let mut findings = self.entries.findings.iter();
+        let (_, text) = findings.find(|(known, _)| is_same_symptom(known, symptom))?;
+        Some(text)
+    }
+
+    pub(crate) fn add(&mut self, entry: Entry) -> Result<(), SearchError> {
+        self.append(&entry)?;
+        self.entries.add(entry);
+        Ok(())
+    }
+
+    fn lock(folder: &Path, first_seed: u64) -> Result<Self, SearchError> {
+        let path = folder.join(FILE);
+        fs::create_dir_all(folder).map_err(cannot_write(folder))?;
+        let file = OpenOptions::new()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(&path);
+        let file = file.map_err(cannot_write(&path))?;
+        // Some network file systems have no locks, which is no reason to refuse them.
+        if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+            return Err(SearchError::new(format!(
+                "another search is using {}; give each shard a folder of its own",
+                path.display()
+            )));
+        }
+        Ok(Self {
+            path,
+            file,
+            first_seed,
+            entries: Entries::default(),
+        })
+    }
+
+    fn load(&mut self, subject: &Subject) -> Result<(), SearchError> {
+        let mut text = Vec::new();
+        let read = self.file.read_to_end(&mut text);
+        read.map_err(|error| cannot_read(&self.path, &error))?;
+        let whole = whole_lines(&text);
+        if !whole.is_empty() {
+            (self.first_seed, self.entries) = parse(&self.path, whole, subject)?;
+        }
+        let cut = self.file.set_len(whole.len() as u64);
+        cut.map_err(cannot_write(&self.path))?;
+        if whole.is_empty() {
+            self.append(&Header {
+                version: VERSION,
+                first_seed: self.first_seed,
+                subject: subject.clone(),
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Adds what it lacks, so that merging twice changes nothing.
+    fn merge(&mut self, other: Entries) -> Result<(), SearchError> {
+        let identity = |row: &Row| (row.trial.clone(), row.seed, row.took_ms);
+        let known: HashSet<_> = self.rows().iter().map(identity).collect();
+        for row in other.rows {
+            if !known.contains(&identity(&row)) {
+                self.add(Entry::Trial(row))?;
+            }
+        }
+        for (symptom, text) in other.findings {
+            if self.finding(&symptom).is_none() {
+                self.add(Entry::Finding { symptom, text })?;
+            }
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, value: &impl Serialize) -> Result<(), SearchError> {
+        let line = serde_json::to_string(value)? + "\n";
+        let written = self.file.write_all(line.as_bytes());
+        written.map_err(cannot_write(&self.path))
+    }
+}
+
+impl Entries {
+    fn add(&mut self, entry: Entry) {
+        match entry {
+            Entry::Trial(row) => self.rows.push(row),
+            Entry::Finding { symptom, text } => self.findings.push((symptom, text)),
+            Entry::Withdrawal { symptom } => {
+                let withdrawn = Outcome::Failed { symptom };
+                self.rows.retain(|row| row.outcome != withdrawn);
+            }
+        }
+    }
+}
+
+impl Subject {
+    /// How the subject of a table differs from this one.
+    fn difference(&self, stored: &Self) -> Option<String> {
+        let differs = |noun, own: &Fingerprint, stored: &Fingerprint| match stored {
+            _ if own == stored => None,
+            _ if own.name == stored.name => {
+                Some(format!("the {noun} {:?} has changed since", own.name))
+            }
+            _ => Some(format!(
+                "it is of the {noun} {:?}, not {:?}",
+                stored.name, own.name
+            )),
+        };
+        let search = match (stored.has_crash_points, self.has_crash_points) {
+            (true, false) => Some("it is of a search with --crash-points".to_owned()),
+            (false, true) => Some("it is of a search without --crash-points".to_owned()),
+            _ => None,
+        };
+        search
+            .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
+            .or_else(|| differs("application", &self.application, &stored.application))
+    }
+}
+
+/// Leaves out a last line that a kill or a full disk has cut short.
+fn whole_lines(text: &[u8]) -> &[u8] {
+    let last_break = text.iter().rposition(|byte| *byte == b'\n');
+    &text[..last_break.map_or(0, |at| at + 1)]
+}
+
+/// The first seed and the entries of a table about `subject`.
+fn parse(path: &Path, text: &[u8], subject: &Subject) -> Result<(u64, Entries), SearchError> {
+    #[derive(Deserialize)]
+    struct Versioned {
+        version: u32,
+    }
+
+    let refused =
+        |problem: String| SearchError::new(format!("cannot resume {}: {problem}", path.display()));
+    let damaged = |number: usize, error| refused(format!("line {number} is damaged: {error}"));
+    let mut lines = text.split_inclusive(|byte| *byte == b'\n');
+    let first = lines.next().unwrap_or_default();
+    let Versioned { version } = serde_json::from_slice(first).map_err(|error| damaged(1, error))?;
+    if version > VERSION {
+        return Err(refused(format!(
+            "it has format {version}, and this release reads up to {VERSION}; use a newer Trellis"
+        )));
+    }
+    let header: Header = serde_json::from_slice(first).map_err(|error| damaged(1, error))?;
+    if let Some(difference) = subject.difference(&header.subject) {
+        return Err(refused(format!(
+            "{difference}; begin a search in another folder"
+        )));
+    }
+    let mut entries = Entries::default();
+    for (number, line) in (2..).zip(lines) {
+        entries.add(serde_json::from_slice(line).map_err(|error| damaged(number, error))?);
+    }
+    Ok((header.first_seed, entries))
+}
+
+fn cannot_read(path: &Path, error: &std::io::Error) -> SearchError {
+    SearchError::new(format!("cannot read {}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests;
