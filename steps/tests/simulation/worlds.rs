@@ -166,7 +166,7 @@ fn each_world_gets_its_verdict() {
             println!("{}", played.outcome.events.join("\n"));
         }
         if count != WORLDS {
-            println!("world {seed}: {verdict:?}");
+            println!("world {seed}: {verdict:?} of {:?}", played.accepted);
         }
         if !played.accepted.contains(&verdict) {
             println!("TRELLIS_TEST_WORLD={seed}: {played}");
