@@ -122,6 +122,10 @@ impl Inclusions {
         self.blocks.contains_key(transaction)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.blocks.is_empty()
+    }
+
     /// Whether it has no room for more settled transactions.
     pub(crate) fn is_full(&self) -> bool {
         self.settled >= SETTLED_MAX

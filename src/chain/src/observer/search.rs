@@ -63,6 +63,11 @@ impl TransactionSearch {
         self.ids().found.contains(transaction)
     }
 
+    /// Whether any block in `view` has listed a transaction, which shows that their list can be read.
+    pub fn has_listed_any(view: &ChainView) -> bool {
+        !view.inclusions.is_empty()
+    }
+
     /// Why `transaction` may be on the chain of `node` even if `view` does not show it there.
     pub fn gap(&self, view: &ChainView, node: &NodeView, transaction: &TxId) -> Option<String> {
         if node.current_head().is_none() {

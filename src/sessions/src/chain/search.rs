@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
-use trellis_chain::{BlockId, ChainView, Inclusion, NodeView, TxId};
+use trellis_chain::{__private::TransactionSearch, BlockId, ChainView, Inclusion, NodeView, TxId};
 use trellis_clock::Instant;
 
 use super::{ChainSession, driver::confirm_signing};
@@ -85,7 +85,8 @@ impl<'a> Sought<'a> {
         if search.contains(&self.id) && !search.has_found(&self.id) {
             return Err(StepError::inconclusive(format!(
                 "no node has shown {} in a block or a mempool, so that id may be wrong; \
-                 check the recorded value, and that a [chain] table has the entry `mempool`",
+                 check the recorded value, and that a [chain] table has the entry `mempool`; \
+                 if the node drops the transaction, first wait until it is pending",
                 self.id
             )));
         }
@@ -145,7 +146,12 @@ impl<'a> Sought<'a> {
                 }
             }
         }
-        None
+        // A filter with a wrong key and a default gives empty lists, and the id may be in an older block.
+        let top = view.running().filter_map(NodeView::height).max();
+        let has_older = top.is_some_and(|top| top > recent.len() as u64);
+        (has_older && !TransactionSearch::has_listed_any(view)).then(|| {
+            "no block has listed any transaction, so the filter of `transactions` may be wrong; check its key, or get another transaction included".to_owned()
+        })
     }
 }
 

@@ -334,6 +334,18 @@ fn several_nodes_behind_one_address_are_not_a_fork() {
 }
 
 #[test]
+fn a_local_node_that_hangs_does_not_hide_the_interface_of_the_peers() {
+    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+    let local = format!("http://{}", frozen.local_addr().unwrap());
+    let peer = serve(|_, call| Chain::up_to(5).bitcoin(call));
+    let trellis = trellis();
+    let mut check = trellis.start(&arguments("--json --answer-within 3s", &local, &[peer]));
+    check.wait_for(r#""height":5"#);
+    check.signal("INT");
+    assert_eq!(check.wait().0, Some(130));
+}
+
+#[test]
 fn the_wrong_interface_ends_sync_check_with_the_right_one() {
     let bitcoin = || serve(|_, call| Chain::up_to(5).bitcoin(call));
     let substrate = || Chain::up_to(5).substrate();

@@ -156,3 +156,10 @@ fn a_table_that_does_not_show_transactions_gives_no_verdict() {
         assert_claim(file, 3, SHA256, claim, 1, &[expected, "kind: inconclusive"]);
     }
 }
+
+#[test]
+fn a_long_chain_whose_blocks_all_seem_empty_gives_no_verdict() {
+    let emptied = table(", transactions: (.hashez // [])");
+    let parts = ["no block has listed any transaction", "kind: inconclusive"];
+    assert_claim(&emptied, 300, SHA256, ABSENT, 1, &parts);
+}

@@ -203,6 +203,7 @@ async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -
     sought.await_search().await?;
     let is_known = |view: &ChainView| sought.is_search_complete(view);
     let checked = chain.confirm_never(&what, *within, is_known, breach);
+    note_earlier_finality(world, &alias, &id)?;
     verdict(world, &alias, id, Claim::Absent, checked.await).await
 }
 
@@ -230,7 +231,25 @@ async fn not_included_for(
     sought.await_search().await?;
     let is_known = |view: &ChainView| sought.is_search_complete(view);
     let checked = chain.confirm_never_for_blocks(&what, blocks, *within, is_known, breach);
+    note_earlier_finality(world, &alias, &id)?;
     verdict(world, &alias, id, Claim::Absent, checked.await).await
+}
+
+/// A claim of absence is about the running nodes, which is easy to overlook if another one has the transaction.
+fn note_earlier_finality(world: &TrellisWorld, alias: &str, id: &TxId) -> StepResult {
+    let chain = world.chain()?;
+    let is_hidden = |view: &ChainView| view.was_final(id) && !included_anywhere(view, id);
+    if chain
+        .chain()
+        .latest()
+        .is_some_and(|seen| is_hidden(&seen.snapshot))
+    {
+        let text = format!(
+            "note: {alias:?} has been final on a node; this step judges only the running nodes"
+        );
+        chain.cluster().progress().note(&text);
+    }
+    Ok(())
 }
 
 /// Waits until all nodes in the table have the transaction in their mempools at the same time.
