@@ -390,6 +390,11 @@ fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
         let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
         check(&app, &steps, verdict, text);
     }
+    let late = r#"requests.noted = 'GET /cart | .note == "{{ later }}"'"#;
+    let steps_and_late = format!("{steps}\nWhen I record / of the answer as \"later\"");
+    check(late, &steps_and_late, Mistake, "is recorded too late");
+    let bare = r#"requests.noted = 'GET /cart | .id != ("{{ id }}" | tonumber)'"#;
+    check(bare, &steps, Pass, "");
     let raw = r#"requests.noted = 'GET /cart | "{% raw %}{{ a }}{% endraw %}" | length != 7'"#;
     check(raw, &steps, Pass, "");
 }
@@ -404,6 +409,26 @@ fn other_braces_in_such_a_filter_are_text_with_a_note() {
         let outcome = play(steps, app, move |_| Response::ok(page));
         assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
         assert!(outcome.events.iter().any(|it| it.contains("is plain text")));
+    }
+}
+
+#[test]
+fn a_text_is_found_although_json_escapes_it_or_a_filter_selects_it() {
+    for (claim, verdict) in [
+        (r#"Then the answer contains "{{ note }}""#, Pass),
+        (
+            r#"Then the answer does not contain "{{ note }}""#,
+            Violation,
+        ),
+        (r#"Then the answer does not contain "{{ note }}!""#, Pass),
+        ("And I send sku to NODE_1\nThen the answer is \"tea\"", Pass),
+        (
+            "And I send sku to NODE_1\nThen the answer is \"jam\"",
+            Violation,
+        ),
+    ] {
+        let app = "requests.sku = 'GET /cart | .items[0].sku'";
+        check(app, &format!("{READ_CART}\n{claim}"), verdict, "");
     }
 }
 

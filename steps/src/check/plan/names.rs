@@ -14,6 +14,8 @@ use crate::{phrase::Recorded, world::names::known_names};
 pub(super) struct Names {
     wallets: WalletRegistry,
     recorded: BTreeMap<Recorded, BTreeSet<String>>,
+    /// The names in the filters of earlier requests that were not recorded then.
+    unfilled: BTreeSet<String>,
 }
 
 impl Planner<'_> {
@@ -56,12 +58,29 @@ impl Planner<'_> {
         }
     }
 
-    /// Whether `name` is at most one slip away from that of a recorded value.
-    pub(super) fn resembles_recorded(&self, name: &str) -> bool {
-        let known = self.names.recorded.get(&Recorded::Value).into_iter();
-        known
-            .flatten()
-            .any(|known| strsim::osa_distance(known, name) <= 1)
+    /// Notes a name in braces in a filter. Unless it is recorded it is text, so only one that is nearly so is refused.
+    pub(super) fn use_in_filter(&mut self, name: String, step: &Step) {
+        let mut known = self
+            .names
+            .recorded
+            .get(&Recorded::Value)
+            .into_iter()
+            .flatten();
+        if known.any(|known| strsim::osa_distance(known, &name) <= 1) {
+            self.recall(Recorded::Value, &name, step);
+        } else if !self.uncertain {
+            self.names.unfilled.insert(name);
+        }
+    }
+
+    /// Refuses a value that is recorded only after a filter has used it.
+    pub(super) fn record_in_time(&mut self, kind: Recorded, name: String, step: &Step) {
+        if kind == Recorded::Value && self.names.unfilled.remove(&name) {
+            let message =
+                format!("{name:?} is recorded too late: the filter of an earlier request uses it");
+            self.problem(step, message, None);
+        }
+        self.record(kind, name);
     }
 
     /// Refuses a name that no earlier step has recorded.

@@ -45,11 +45,11 @@ impl Planner<'_> {
         };
         self.check_app(lacking, step);
         let Some(request) = named else { return };
-        let mut recalled = recalled_by(&request);
-        let in_filter = named_in_filter(&request).into_iter();
-        recalled.extend(in_filter.filter(|name| self.resembles_recorded(name)));
-        for name in recalled {
+        for name in recalled_by(&request) {
             self.recall(Recorded::Value, &name, step);
+        }
+        for name in named_in_filter(&request) {
+            self.use_in_filter(name, step);
         }
     }
 

@@ -74,7 +74,7 @@ async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 }
 
 /// Asserts that the last response contains this text.
-/// Trellis searches the text of the body, without parsing or filtering it.
+/// Trellis searches the whole body, without the filter of a named request. In JSON, it also finds a text that is written with escapes.
 /// After a command, it searches both the output and the error output.
 ///
 /// ```gherkin
@@ -98,7 +98,7 @@ fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
 }
 
 /// Asserts that the last response, or the output of the last command, is exactly this text.
-/// Spaces and line breaks around the response are ignored.
+/// Spaces and line breaks around the response are ignored. The text may also be a JSON string, or the string that the filter of a named request gives.
 ///
 /// ```gherkin
 /// When I send GET /ping to NODE_1
@@ -246,13 +246,17 @@ fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> V
         Relation::Lacks => answer_for_absence(world)?,
     };
     let text = response.answer.text.trim();
+    // JSON may spell a string with escapes, such as `caf\u00e9`.
+    let is_decoded_part =
+        || serde_json::from_str(text).is_ok_and(|json| has_in_string(&json, &expected));
+    let contains = || text.contains(&expected) || is_decoded_part();
     let (goal, holds) = match relation {
-        Relation::Is => ("to be", text == expected),
-        Relation::Contains => (
-            "to contain",
-            !expected.is_empty() && text.contains(&expected),
+        Relation::Is => (
+            "to be",
+            text == expected || response.answer.value.as_str() == Some(&expected),
         ),
-        Relation::Lacks => ("not to contain", !text.contains(&expected)),
+        Relation::Contains => ("to contain", !expected.is_empty() && contains()),
+        Relation::Lacks => ("not to contain", !contains()),
     };
     if holds {
         let evidence = Evidence::of(response.client.node().name());
@@ -263,6 +267,18 @@ fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> V
     Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}; the answer was {text:?}"
     )))
+}
+
+/// Whether `part` is in any string or key of `json`.
+fn has_in_string(json: &Value, part: &str) -> bool {
+    match json {
+        Value::String(text) => text.contains(part),
+        Value::Array(items) => items.iter().any(|item| has_in_string(item, part)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(key, value)| key.contains(part) || has_in_string(value, part)),
+        _ => false,
+    }
 }
 
 /// The `written` text with its recorded values, and its form for messages, which show no recorded header.

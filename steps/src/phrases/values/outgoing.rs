@@ -25,7 +25,7 @@ pub(super) fn request_of(
     body: Option<&Step>,
 ) -> StepResult<Request> {
     let values = world.values()?;
-    let journal = world.journal().clone();
+    let cluster = world.cluster()?.clone();
     let state = world.extension_mut::<ValueState>();
     let text = state.template(&written.to_string())?;
     let mut request = values
@@ -35,9 +35,11 @@ pub(super) fn request_of(
     if !text.contains(' ') {
         let names = named_in_filter(&request).into_iter();
         for name in names.filter(|name| !state.recorded.contains_key(name)) {
-            journal.note(format!(
-                "no step has recorded {name:?}, so {{{{ {name} }}}} is plain text in the filter of {text}"
-            ));
+            let note = format!(
+                "note: no step has recorded {name:?}, so {{{{ {name} }}}} is plain text in the filter of {text}"
+            );
+            cluster.progress().note(&note);
+            cluster.journal().note(note);
         }
         request = with_recorded(request, &state.recorded).map_err(StepError::mistake)?;
     }

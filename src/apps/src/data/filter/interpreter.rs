@@ -97,6 +97,8 @@ impl Interpreter {
     }
 }
 
+const QUOTING_ADVICE: &str = r#"; in an application file, write a recorded text as "{{ name }}", and a number as ("{{ name }}" | tonumber)"#;
+
 /// Compiles `code` after the definitions in `more`.
 pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String> {
     let definitions = jaq_core::defs()
@@ -113,7 +115,14 @@ pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String
     let invalid = || format!("{code:?} is not a jq filter");
     let modules = Loader::new(definitions)
         .load(&arena, File { path: (), code })
-        .map_err(|_| invalid())?;
+        .map_err(|_| {
+            invalid()
+                + if code.contains("{{") {
+                    QUOTING_ADVICE
+                } else {
+                    ""
+                }
+        })?;
     let compiler = Compiler::default().with_funs(functions);
     compiler.compile(modules).map_err(|errors| {
         let names = errors.into_iter().flat_map(|(_, errors)| errors);
