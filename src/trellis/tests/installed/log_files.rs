@@ -49,6 +49,17 @@ fn other_lines_and_data_files_leave_an_absence_true() {
 }
 
 #[test]
+fn a_file_that_a_pattern_names_is_a_log_even_with_binary_data() {
+    let files = writes("echo good >a.log; (head -c 1 /dev/zero; echo bad) >b.log");
+    check(
+        &["logs = ['data/*.log']"],
+        &[&files, ABSENT],
+        1,
+        &["violation"],
+    );
+}
+
+#[test]
 fn a_window_leaves_out_the_earlier_lines_of_all_files() {
     let steps = [
         &writes("echo bad | tee a.log b.log"),
@@ -91,8 +102,16 @@ fn a_compressed_log_proves_nothing() {
 
 #[test]
 fn the_usual_names_of_logs_are_searched() {
-    for name in ["a.log.1", "error_log", "a.err", "catalina.out"] {
-        let bad = writes(&format!("echo bad >{name}"));
+    for name in [
+        "a.log.1",
+        "error_log",
+        "LOG",
+        "log.txt",
+        "logs/current",
+        "a.err",
+        "catalina.out",
+    ] {
+        let bad = writes(&format!("mkdir logs; echo bad >{name}"));
         check(&[], &[&bad, ABSENT], 1, &["inconclusive", name]);
     }
 }

@@ -55,14 +55,13 @@ impl Selection {
         self.ignored.iter().any(|it| it.matches(path))
     }
 
-    /// Whether `file` may be a log, by its name or by its first line. Blocks.
+    /// Whether `file` is named, or may be a log by its name or its first line. Blocks.
     ///
     /// The write-ahead logs of many stores have such names too, but are not text.
     pub fn accepts(&self, file: &FoundFile) -> bool {
         let path = &file.path;
-        let is_spelt_out = self.named.iter().any(|it| it.path == *path);
-        let may_be_log = || self.names(path) || has_name_of_log(path) || file.is_dated();
-        !self.ignores(path) && (is_spelt_out || may_be_log() && file.is_text())
+        let may_be_log = || (has_name_of_log(path) || file.is_dated()) && file.is_text();
+        !self.ignores(path) && (self.names(path) || may_be_log())
     }
 
     /// Whether a pattern such as `!data/**` ignores all files below `folder`.
@@ -162,9 +161,12 @@ impl Pattern {
 }
 
 fn has_name_of_log(path: &Path) -> bool {
-    let name = file_name(path);
-    let endings = [".log", "_log", ".err", ".out"];
-    endings.iter().any(|it| name.ends_with(it)) || name.contains(".log.")
+    let name = file_name(path).to_lowercase();
+    let folder = path.parent().map(file_name).unwrap_or_default();
+    name.split(|it: char| !it.is_ascii_alphabetic())
+        .any(|word| word == "log")
+        || [".err", ".out"].iter().any(|it| name.ends_with(it))
+        || ["log", "logs"].contains(&&*folder)
 }
 
 fn file_name(path: &Path) -> String {
