@@ -29,7 +29,7 @@ use self::{
     points::{Actions, Points},
     search::{Search, Strategy, without_result},
     seeds::Seeds,
-    table::{Outcome, Subject, Table, Trial},
+    table::{Outcome, Subject, Table},
     trial::Trials,
 };
 
@@ -84,7 +84,10 @@ pub async fn explore(
     trials.say(format_args!(
         "the table of this search is in {}, and has {} so far",
         trials.folder.display(),
-        counted(table.rows().len(), "trial")
+        counted(
+            table.rows().iter().filter(|row| !row.is_profile()).count(),
+            "trial"
+        )
     ));
     loop {
         let mut strategy: Box<dyn Strategy> = match actions {
@@ -145,7 +148,7 @@ fn end(
     }
     let has_pass = rows
         .iter()
-        .any(|row| row.outcome == Outcome::Passed && !matches!(row.trial, Trial::Profile(_)));
+        .any(|row| row.outcome == Outcome::Passed && !row.is_profile());
     match conclusion
         .futility
         .or((!has_pass).then(|| "no trial has had a result".to_owned()))

@@ -76,10 +76,7 @@ impl<'a> Points<'a> {
 
     /// Makes the queue, if all profiles have ended.
     fn begin(&mut self, rows: &[Row]) -> Result<(), SearchError> {
-        let profiles: Vec<&Row> = rows
-            .iter()
-            .filter(|row| matches!(row.trial, Trial::Profile(_)))
-            .collect();
+        let profiles: Vec<&Row> = rows.iter().filter(|row| row.is_profile()).collect();
         if profiles.len() < PROFILES || !self.profiles.is_empty() {
             return Ok(());
         }
@@ -97,6 +94,18 @@ impl<'a> Points<'a> {
                 "--only and --skip leave none of the crash points, whose calls are: {}",
                 queue.names
             )));
+        }
+        for choice in self.arguments.only.iter().chain(&self.arguments.skip) {
+            if !queue
+                .names
+                .iter()
+                .any(|(name, facts)| choice.matches(name, facts))
+            {
+                self.trials.say(format_args!(
+                    "warning: so far, no call matches {:?}",
+                    choice.text
+                ));
+            }
         }
         let count = queue.first_round();
         // A trial adds a stall and a start.
@@ -167,7 +176,7 @@ impl Strategy for Points<'_> {
         ));
         let rest = match queue.left() {
             0 => String::new(),
-            left => format!(", with {} to go", counted(left, "trial")),
+            left => format!(", and --resume can run {left} more"),
         };
         Ok(Conclusion {
             covered: format!("{trials}; {}{rest}", coverage.share()),

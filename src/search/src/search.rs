@@ -100,10 +100,10 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Even the shortest search begins its first trials.
+    /// Even the shortest new search begins its first trials.
     fn has_time(&self) -> bool {
-        let is_profile = |row: &Row| matches!(row.trial, Trial::Profile(_));
-        self.began.elapsed() < self.arguments.search_for || self.table.rows().iter().all(is_profile)
+        let is_new = self.earlier == 0 && self.table.rows().iter().all(Row::is_profile);
+        is_new || self.began.elapsed() < self.arguments.search_for
     }
 
     fn enter(

@@ -130,6 +130,12 @@ struct Entries {
     findings: Vec<(String, String)>,
 }
 
+impl Row {
+    pub(crate) fn is_profile(&self) -> bool {
+        matches!(self.trial, Trial::Profile(_))
+    }
+}
+
 impl Table {
     /// Continues the table in `folder`, or begins one with `first_seed`. Adds the results of the tables in `others`.
     pub(crate) fn open(
@@ -287,8 +293,8 @@ impl Subject {
             _ => None,
         };
         search
-            .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
             .or_else(|| differs("application", &self.application, &stored.application))
+            .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
     }
 }
 

@@ -9,6 +9,7 @@ use super::names::{Facts, Name};
 /// A call, a glob for its path, or both.
 #[derive(Debug, Clone)]
 pub(crate) struct Choice {
+    pub(super) text: String,
     call: Option<FileCall>,
     path: Option<FilePattern>,
 }
@@ -32,6 +33,10 @@ impl FromStr for Choice {
         let glob = if call.is_some() { rest.trim() } else { text };
         let glob = Some(glob.trim_matches('"')).filter(|glob| !glob.is_empty() || call.is_none());
         let path = glob.map(str::parse).transpose()?;
-        Ok(Self { call, path })
+        Ok(Self {
+            text: text.to_owned(),
+            call,
+            path,
+        })
     }
 }

@@ -1,6 +1,6 @@
 //! Measures which parts of paths are random, by comparing runs folder by folder.
 //!
-//! A name that two runs have is fixed. Names that only one run each has, and that are equally long, are one random name.
+//! A name that two runs have is fixed. Names that only one run each has, and that resemble each other, are one random name.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,6 +8,9 @@ use std::{
 };
 
 use trellis_bootstrap::{CallCount, FilePattern};
+
+/// A folder with more kinds of random names has names of any form.
+const CLUSTERS_MAX: usize = 6;
 
 /// The names in a folder, as all runs together have shown them.
 #[derive(Debug, Default)]
@@ -28,7 +31,6 @@ struct Named {
 struct Random {
     glob: String,
     matcher: FilePattern,
-    length: usize,
     content: Folder,
 }
 
@@ -79,7 +81,7 @@ impl Folder {
                 let random = folder
                     .random
                     .iter()
-                    .find(|random| random.matches(name.example))?;
+                    .find(|random| random.matcher.matches(Path::new(name.example)))?;
                 parts.push(&random.glob);
                 folder = &random.content;
             }
@@ -96,31 +98,21 @@ impl Folder {
         for seen in paths {
             by_name.entry(seen.first().pattern).or_default().push(seen);
         }
-        let (fixed, mut lone): (Vec<Group<'a>>, Vec<Group<'a>>) = by_name
+        let (mut fixed, mut lone): (Vec<Group<'a>>, Vec<Group<'a>>) = by_name
             .into_values()
             .partition(|group| has_several_runs(group));
-        let mut folder = Self::default();
-        // Names with the same first or last word are joined first, so that `*.tmp` stays apart from `*.sst`.
-        for (by_first, by_last) in [(true, true), (false, true), (true, false), (false, false)] {
-            let mut alike = BTreeMap::<_, Vec<Group<'a>>>::new();
-            for group in lone.drain(..) {
-                let name = group[0].first();
-                let first = words(name.pattern).next().filter(|_| by_first);
-                let last = words(name.pattern).last().filter(|_| by_last);
-                alike
-                    .entry((name.example.len(), first, last))
-                    .or_default()
-                    .push(group);
-            }
-            for groups in alike.into_values() {
-                let all = groups.concat();
-                if has_several_runs(&all) {
-                    folder.random.push(Random::of(&all));
-                } else {
-                    lone.extend(groups);
-                }
-            }
-        }
+        let mut clusters = take_clusters(&mut lone);
+        // Among many random names, some have the same letters around their numbers by chance.
+        fixed.retain(|group| {
+            let cluster = clusters
+                .iter_mut()
+                .find(|cluster| is_variant(group, cluster));
+            cluster.map(|cluster| cluster.extend(group)).is_none()
+        });
+        let mut folder = Self {
+            named: BTreeMap::new(),
+            random: clusters.iter().map(|cluster| Random::of(cluster)).collect(),
+        };
         for group in fixed.iter().chain(&lone) {
             let named = Named {
                 is_lone: !has_several_runs(group),
@@ -140,27 +132,13 @@ impl Folder {
 }
 
 impl Random {
-    fn of(group: &[Seen<'_>]) -> Self {
-        let names: BTreeSet<&str> = group.iter().map(|seen| seen.first().pattern).collect();
-        let length = group[0].first().example.len();
-        // A bare `*` would match every other file too.
-        let is_specific = |glob: &String| {
-            let literal = glob.replace('*', "");
-            literal.len() > 1
-        };
-        let glob = common_words(&names)
-            .filter(is_specific)
-            .unwrap_or_else(|| "?".repeat(length));
+    fn of(cluster: &[Seen<'_>]) -> Self {
+        let glob = glob_of(cluster);
         Self {
             matcher: glob.parse().expect("it consists of parts of globs"),
             glob,
-            length,
-            content: Folder::below(group),
+            content: Folder::below(cluster),
         }
-    }
-
-    fn matches(&self, name: &str) -> bool {
-        name.len() == self.length && self.matcher.matches(Path::new(name))
     }
 }
 
@@ -193,6 +171,83 @@ impl<'a> Seen<'a> {
     }
 }
 
+/// Takes the names out of `lone` that resemble those of another run, and joins them.
+fn take_clusters<'a>(lone: &mut Vec<Group<'a>>) -> Vec<Group<'a>> {
+    // The most specific likeness comes first, so that `*.tmp` stays apart from `*.sst`.
+    let likenesses: [fn(Seen<'_>) -> Option<String>; 4] = [
+        |seen| fixed_word(words(seen.first().pattern).skip(1).last()),
+        |seen| {
+            fixed_word(
+                seen.first()
+                    .pattern
+                    .split_once(is_separator)
+                    .map(|(first, _)| first),
+            )
+        },
+        |seen| Some(seen.below()?.pattern.to_owned()),
+        |seen| Some(seen.first().example.len().to_string()),
+    ];
+    let mut clusters = Vec::new();
+    for likeness in likenesses {
+        let mut alike = BTreeMap::<Option<String>, Vec<Group<'a>>>::new();
+        for group in lone.drain(..) {
+            let key = group.iter().filter_map(|seen| likeness(*seen)).min();
+            alike.entry(key).or_default().push(group);
+        }
+        for (key, groups) in alike {
+            let all = groups.concat();
+            if key.is_some() && has_several_runs(&all) {
+                clusters.push(all);
+            } else {
+                lone.extend(groups);
+            }
+        }
+    }
+    if clusters.len() > CLUSTERS_MAX {
+        clusters.append(lone);
+        return vec![clusters.concat()];
+    }
+    clusters
+}
+
+/// Whether the name of `group` differs in each run, and fits among those of `cluster`.
+fn is_variant(group: &[Seen<'_>], cluster: &[Seen<'_>]) -> bool {
+    let name = group[0].first().example;
+    let shape = |name: &str| (name.len(), separators(name));
+    group
+        .iter()
+        .all(|seen| seen.run == group[0].run || seen.first().example != name)
+        && shape(name) == shape(cluster[0].first().example)
+        && glob_of(cluster)
+            .parse::<FilePattern>()
+            .is_ok_and(|glob| glob.matches(Path::new(name)))
+}
+
+fn glob_of(cluster: &[Seen<'_>]) -> String {
+    let names: BTreeSet<&str> = cluster.iter().map(|seen| seen.first().pattern).collect();
+    let lengths: BTreeSet<usize> = cluster
+        .iter()
+        .map(|seen| seen.first().example.len())
+        .collect();
+    let is_folder = cluster.iter().any(|seen| seen.below().is_some());
+    let specific = common_words(&names).filter(|glob| glob.replace('*', "").len() > 1);
+    specific.unwrap_or_else(|| match lengths.first() {
+        // A bare `*` would match every other file too.
+        Some(length) if lengths.len() == 1 && !is_folder => "?".repeat(*length),
+        _ => "*".to_owned(),
+    })
+}
+
+/// A word with a number may be the same by chance.
+fn fixed_word(word: Option<&str>) -> Option<String> {
+    word.filter(|word| !word.is_empty() && !word.contains('*'))
+        .map(str::to_owned)
+}
+
+fn separators(name: &str) -> String {
+    name.matches(is_separator).collect()
+}
+
 fn has_several_runs(group: &[Seen<'_>]) -> bool {
     group.iter().any(|seen| seen.run != group[0].run)
 }
@@ -211,7 +266,6 @@ fn words(name: &str) -> impl Iterator<Item = &str> {
 /// Whole words are compared, since two random words often share their first or last letter.
 fn common_words(names: &BTreeSet<&str>) -> Option<String> {
     let first = names.first()?;
-    let separators = |name: &str| name.matches(is_separator).collect::<String>();
     if names
         .iter()
         .any(|name| separators(name) != separators(first))
@@ -221,7 +275,6 @@ fn common_words(names: &BTreeSet<&str>) -> Option<String> {
     let mut following = first.matches(is_separator);
     let mut glob = String::new();
     for (index, word) in words(first).enumerate() {
-        // A word with a number may be the same by chance.
         let is_fixed = !word.contains('*')
             && names
                 .iter()
@@ -285,6 +338,21 @@ mod tests {
         ] {
             let glob = folder.glob_of(&call(path)).unwrap();
             assert_eq!((&*glob.text, glob.is_confirmed), (expected, true));
+        }
+    }
+
+    #[test]
+    fn random_names_may_differ_in_length_or_agree_in_their_letters() {
+        let folder = folder(&[
+            &["wren/keys", "b/x.new", "c/1a2-b3", "c/c4d-5e"],
+            &["sparrow/keys", "b/longer.new", "c/7a8-b9", "c/ff6-6a"],
+        ]);
+        for (path, expected) in [
+            ("owl/keys", "*/keys"),
+            ("b/yz.new", "b/*.new"),
+            ("c/5a5-b5", "c/??????"),
+        ] {
+            assert_eq!(folder.glob_of(&call(path)).unwrap().text, expected);
         }
     }
 

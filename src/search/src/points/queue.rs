@@ -175,9 +175,7 @@ impl<'a> Queue<'a> {
             ..Self::empty(self.actions, self.arguments)
         };
         // The trials of a name depend on its count, and on the other calls on its file.
-        let profiles = rows
-            .iter()
-            .filter(|row| matches!(row.trial, Trial::Profile(_)));
+        let profiles = rows.iter().filter(|row| row.is_profile());
         for list in profiles.flat_map(|row| &row.calls) {
             queue.names.learn(&queue.data, list);
         }

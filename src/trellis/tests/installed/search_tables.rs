@@ -71,7 +71,7 @@ fn a_bug_in_a_folder_with_a_random_name_is_found_and_stays_in_the_table() {
     let options = format!("--crash-points -j1 --only deletes --resume table {BRIEFLY}");
     let found = [
         "Found in",
-        r#"after it next deletes "??????????/state""#,
+        r#"after it next deletes "*/state""#,
         "1 finding in",
     ];
     explore(&trellis, &options).assert(1, &found);
@@ -123,6 +123,7 @@ fn a_table_continues_with_the_next_seed_and_only_for_its_own_subject() {
         .assert(2, &[r#"the application "mine", not "other""#]);
     trellis.write("apps/mine.toml", &SLEEPER.replace("1000", "999"));
     explore(&trellis, &merge).assert(2, &[r#"the application "mine" has changed"#]);
+    trellis.write("apps/mine.toml", SLEEPER);
     trellis.write_scenario(&KILLS.replace("1 node", "2 nodes"));
     explore(&trellis, &merge).assert(2, &["the scenario", "has changed"]);
 }
