@@ -4,6 +4,7 @@
 
 use std::{
     collections::HashMap,
+    ops::Deref,
     sync::{Arc, LazyLock},
     time::{Duration, Instant, UNIX_EPOCH},
 };
@@ -23,6 +24,8 @@ use tokio::{net::TcpListener, runtime::Runtime};
 const GAP: u64 = 30;
 /// The number of ids that a Logos node lists in one response.
 const LISTED_MAX: usize = 512;
+/// Blocks this far below the tip are final, unless a test chooses another depth.
+const FINAL_DEPTH: u64 = 120;
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime starts"));
 
@@ -35,8 +38,6 @@ pub struct LongChain {
     pub fork: u64,
     /// The number of blocks that it has missed after the fork, which makes its slots later.
     pub missed: u64,
-    /// Blocks this far below the tip are final.
-    pub final_depth: u64,
     /// Its chain id.
     pub chain_id: u8,
     /// The time from one block to the next.
@@ -60,8 +61,27 @@ impl LongChainNode {
     }
 }
 
-type Chain = State<Arc<LongChain>>;
+struct Served {
+    chain: LongChain,
+    final_depth: u64,
+}
+
+type Chain = State<Arc<Served>>;
 type Parameters<T> = Query<HashMap<String, T>>;
+
+impl Served {
+    fn lib(&self) -> u64 {
+        self.tip().saturating_sub(self.final_depth)
+    }
+}
+
+impl Deref for Served {
+    type Target = LongChain;
+
+    fn deref(&self) -> &LongChain {
+        &self.chain
+    }
+}
 
 impl LongChain {
     /// A chain that does not grow during a test.
@@ -70,7 +90,6 @@ impl LongChain {
             height,
             fork: u64::MAX,
             missed: 0,
-            final_depth: 120,
             chain_id: 1,
             block_time: Duration::from_hours(1),
             began: Instant::now(),
@@ -79,6 +98,11 @@ impl LongChain {
 
     /// Serves it on the loopback until the process ends.
     pub fn serve(self, roughness: Roughness) -> LongChainNode {
+        self.serve_with_final_depth(FINAL_DEPTH, roughness)
+    }
+
+    /// The same, with blocks that are final this far below the tip.
+    pub fn serve_with_final_depth(self, final_depth: u64, roughness: Roughness) -> LongChainNode {
         RUNTIME.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
             let url = format!("http://{}", listener.local_addr().expect("it listens"));
@@ -93,7 +117,10 @@ impl LongChain {
                 .route("/cryptarchia/headers", get(headers))
                 .route("/cryptarchia/blocks", get(final_blocks))
                 .route("/cryptarchia/blocks/{id}", get(block))
-                .with_state(Arc::new(self));
+                .with_state(Arc::new(Served {
+                    chain: self,
+                    final_depth,
+                }));
             tokio::spawn(async { axum::serve(listener, router).await });
             let proxy = RoughProxy::start([url], roughness).await;
             LongChainNode(proxy.expect("the proxy starts"))
@@ -103,10 +130,6 @@ impl LongChain {
     fn tip(&self) -> u64 {
         let blocks = self.began.elapsed().as_millis() / self.block_time.as_millis();
         self.height + u64::try_from(blocks).expect("a test is short")
-    }
-
-    fn lib(&self) -> u64 {
-        self.tip().saturating_sub(self.final_depth)
     }
 
     fn id(&self, height: u64) -> String {

@@ -49,12 +49,11 @@ fn a_fork_is_found_at_any_depth_and_height() {
 
 #[test]
 fn the_beginning_of_a_logos_fork_is_found_beyond_one_list_of_ids() {
-    let chain = LongChain {
-        final_depth: 1_000,
-        ..LongChain::of_height(HEIGHT)
-    };
-    let peers = [near(chain)];
-    let local = near(LongChain {
+    let chain = LongChain::of_height(HEIGHT);
+    let slow_finality =
+        |chain: LongChain| chain.serve_with_final_depth(1_000, Roughness::default());
+    let peers = [slow_finality(chain)];
+    let local = slow_finality(LongChain {
         fork: HEIGHT - 800,
         ..chain
     });
