@@ -29,7 +29,7 @@ use self::{
     points::{Actions, Points},
     search::{Search, Strategy, without_result},
     seeds::Seeds,
-    table::{Outcome, Subject, Table},
+    table::{Outcome, Row, Subject, Table},
     trial::Trials,
 };
 
@@ -72,33 +72,13 @@ pub async fn explore(
         .crash_points
         .then(|| Actions::of(&trials.template));
     let actions = actions.transpose()?;
-    let subject = Subject::of(
-        &trials.template,
-        &trials.check().await?,
-        arguments.crash_points,
-    )?;
-    let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
-    let others = arguments.resume.get(1..).unwrap_or_default();
-    let mut table = Table::open(&trials.folder, others, &subject, seed)?;
+    let mut table = open_table(&trials, arguments).await?;
     let seed = arguments.seed.unwrap_or(table.first_seed);
-    trials.say(format_args!(
-        "the table of this search is in {}, and has {} so far",
-        trials.folder.display(),
-        counted(
-            table.rows().iter().filter(|row| !row.is_profile()).count(),
-            "trial"
-        )
-    ));
     loop {
+        let rows = table.rows();
         let mut strategy: Box<dyn Strategy> = match actions {
-            Some(actions) => Box::new(Points::new(
-                &trials,
-                arguments,
-                actions,
-                seed,
-                table.rows(),
-            )?),
-            None => Box::new(Seeds::new(&trials, arguments, seed, table.rows())),
+            Some(actions) => Box::new(Points::new(&trials, arguments, actions, seed, rows)?),
+            None => Box::new(Seeds::new(&trials, arguments, seed, rows)),
         };
         let mut search = Search::new(&trials, arguments, &mut table, &mut *strategy);
         let mut searched = search.run().await;
@@ -114,6 +94,21 @@ pub async fn explore(
         }
         trials.say("these writes were late, not lost; searching again with the full waits");
     }
+}
+
+async fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchError> {
+    let checked = trials.check().await?;
+    let subject = Subject::of(&trials.template, &checked, arguments.crash_points)?;
+    let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
+    let others = arguments.resume.get(1..).unwrap_or_default();
+    let table = Table::open(&trials.folder, others, &subject, seed)?;
+    let earlier = table.rows().iter().filter(|row| !row.is_profile());
+    trials.say(format_args!(
+        "the table of this search is in {}, and has {} so far",
+        trials.folder.display(),
+        counted(earlier.count(), "trial")
+    ));
+    Ok(table)
 }
 
 /// Lists the failures, and ends with what the table covers. Failures count even if the search could not go on.
@@ -146,13 +141,9 @@ fn end(
     if trials.interrupt.is_cancelled() {
         return Ok(Ending::Clean(format!("interrupted after {covered}")));
     }
-    let has_pass = rows
-        .iter()
-        .any(|row| row.outcome == Outcome::Passed && !row.is_profile());
-    match conclusion
-        .futility
-        .or((!has_pass).then(|| "no trial has had a result".to_owned()))
-    {
+    let is_pass = |row: &Row| row.outcome == Outcome::Passed && !row.is_profile();
+    let without_pass = (!rows.iter().any(is_pass)).then(|| "no trial has had a result".to_owned());
+    match conclusion.futility.or(without_pass) {
         Some(futility) => Err(SearchError::new(format!(
             "{futility}\nno verdict after {covered}"
         ))),

@@ -83,7 +83,6 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         arguments: &Arguments,
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), SearchError>,
     ) -> Result<Option<String>, SearchError> {
-        let was_hasty = self.found.record.has_likely_loss && !self.trials.has_late_writes.get();
         self.save("not measured")?;
         self.trials.say(format_args!(
             "shrinking for up to {}: {}; it came after {}",
@@ -100,7 +99,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             self.trials.say("the time for shrinking is over");
         }
         let rate = self.measure(arguments.confirm.get()).await?;
-        if was_hasty && self.trials.has_late_writes.get() && !self.is_confirmed.get() {
+        if self.found.was_hasty && self.trials.has_late_writes.get() && !self.is_confirmed.get() {
             fs::remove_file(&self.output).map_err(cannot_write(&self.output))?;
             return Ok(None);
         }

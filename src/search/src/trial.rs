@@ -47,6 +47,8 @@ pub(crate) struct Ended {
     pub(crate) seed: u64,
     pub(crate) record: Record,
     pub(crate) took: Duration,
+    /// Whether it has stopped waiting for writes that looked lost.
+    pub(crate) was_hasty: bool,
     folder: PathBuf,
     removal: Temporary,
 }
@@ -159,6 +161,7 @@ impl Trials {
         let output = fs::create_dir(&path).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
         let began = Instant::now();
+        let may_hurry = !phase.is_empty() && !self.has_late_writes.get();
         let mut child = self
             .command(call, phase)?
             .args(["--missing", "fail", "--out"])
@@ -193,6 +196,7 @@ impl Trials {
         }
         Ok(Ended {
             seed: call.seed,
+            was_hasty: may_hurry && record.has_likely_loss,
             record,
             took: began.elapsed(),
             folder: path,
