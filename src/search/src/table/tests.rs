@@ -1,3 +1,5 @@
+//! Tables that are cut short, merged, or of another subject.
+
 use super::*;
 
 fn subject(application: &str, sha256: &str) -> Subject {
