@@ -379,6 +379,11 @@ fn in_python_a_forgery_tests_a_node_only_if_its_driver_can_sign() {
 fn a_forgery_of_the_built_in_driver_tests_only_a_node_with_its_format() {
     let newer = forked("");
     let file = fs::read_to_string(newer.path("apps/mine.toml")).unwrap();
+    let keeps_genesis = "DEVCHAIN_FORK_KEEPS_GENESIS = '1', DEVCHAIN_FORK";
+    newer.write(
+        "apps/mine.toml",
+        &file.replace("DEVCHAIN_FORK", keeps_genesis),
+    );
     let fitting = forked("");
     fitting.write("apps/mine.toml", &file.replace("DEVCHAIN_FORK", "UNUSED"));
     let absent = FORGES.replace(
