@@ -101,6 +101,17 @@ fn a_compressed_log_proves_nothing() {
 }
 
 #[test]
+fn an_unnamed_log_that_is_compressed_or_in_utf_16_proves_no_absence() {
+    let packed = writes("echo bad | gzip >a.log.1.gz");
+    let parts = ["inconclusive", "data/a.log.1.gz is compressed"];
+    check(&[], &[&packed, ABSENT], 1, &parts);
+    check(&["logs = ['!data/*.gz']"], &[&packed, ABSENT], 0, &[]);
+    check(&[], &[&writes("echo bad | gzip >dump.gz"), ABSENT], 0, &[]);
+    let wide = writes("echo bad | iconv -t utf-16 >a.log");
+    check(&[], &[&wide, ABSENT], 1, &["inconclusive", "data/a.log"]);
+}
+
+#[test]
 fn the_usual_names_of_logs_are_searched() {
     for name in [
         "a.log.1",

@@ -234,7 +234,9 @@ impl Copier {
     fn copy(&self, cursor: &mut Cursor, file: &FoundFile, look: Look) -> io::Result<()> {
         if cursor.position == 0 && file.is_compressed() {
             let name = self.selection.relative(&file.path).display();
-            let problem = format!("{name} is compressed; let the node write it as plain text");
+            let problem = format!(
+                r#"{name} is compressed; let the node write it as plain text, or ignore it with logs = ["!{name}"]"#
+            );
             return Err(io::Error::other(problem));
         }
         while cursor.position < file.length {

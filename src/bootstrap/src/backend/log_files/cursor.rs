@@ -68,9 +68,9 @@ impl FoundFile {
     }
 
     pub(super) fn is_text(&self) -> bool {
-        !self
-            .read(0, SAMPLE_BYTES)
-            .is_ok_and(|head| head.contains(&0))
+        const UTF_16: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+        let head = self.read(0, SAMPLE_BYTES).unwrap_or_default();
+        !head.contains(&0) || UTF_16.iter().any(|mark| head.starts_with(mark))
     }
 
     /// Whether its first line has a time of day, as the lines of a log do.

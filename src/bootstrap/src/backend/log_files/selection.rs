@@ -60,7 +60,11 @@ impl Selection {
     /// The write-ahead logs of many stores have such names too, but are not text.
     pub fn accepts(&self, file: &FoundFile) -> bool {
         let path = &file.path;
-        let may_be_log = || (has_name_of_log(path) || file.is_dated()) && file.is_text();
+        let may_be_log = || {
+            let is_called_so = has_name_of_log(path);
+            is_called_so && file.is_compressed()
+                || (is_called_so || file.is_dated()) && file.is_text()
+        };
         !self.ignores(path) && (self.names(path) || may_be_log())
     }
 
