@@ -236,8 +236,9 @@ fn in_python_an_unknown_format_passes_the_wallet_features() {
             &text.replace("\"devchain\"", "\"mine\""),
         );
     }
+    // Signing in Python keeps a core busy for each scenario.
     trellis
-        .call(&["test", "--tags", "@wallets"])
+        .call(&["test", "--tags", "@wallets", "--concurrency", "2"])
         .assert(0, &["17 passed"]);
 }
 
@@ -456,6 +457,21 @@ fn in_python_a_mempool_that_cannot_be_read_refutes_nothing() {
         let steps = format!("{WALLETS}\n{PAYS}\nAnd transaction \"rent\" {claim}");
         assert_steps(&trellis, &steps, code, parts);
     }
+}
+
+#[test]
+fn in_python_a_block_that_comes_before_the_first_look_refutes_no_pending_transaction() {
+    if !has_python() {
+        return;
+    }
+    let trellis = with_file(&format!("{TINY}mempool = 'GET /head | [.id]'"));
+    trellis.write("apps/tiny.py", include_str!("chain_drivers/tiny.py"));
+    let submits = PAYS.lines().next().unwrap();
+    let steps = format!(
+        "{WALLETS}\n{submits}
+        Then transaction \"rent\" is pending in mempool of nodes in 5 seconds:\n| node_name |\n| NODE_1 |"
+    );
+    assert_steps(&trellis, &steps, 1, &["kind: inconclusive", "a block took"]);
 }
 
 #[test]

@@ -254,7 +254,7 @@ fn note_earlier_finality(world: &TrellisWorld, alias: &str, id: &TxId) -> StepRe
 
 /// Waits until all nodes in the table have the transaction in their mempools at the same time.
 /// A block can take it out quickly, so if the previous step submitted the transaction, the mempool that a node listed right after that counts too.
-/// The step fails as soon as the transaction is final.
+/// The step fails as soon as the transaction is final. It is inconclusive if a block may have taken the transaction between two looks.
 ///
 /// ```gherkin
 /// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
@@ -268,7 +268,8 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     let id = world.transaction_id(&alias)?;
     let goal = format!("{alias:?} to be in the mempools");
     let (submitted_in, mut listed) = recorded_transaction(world, &alias)?.listed;
-    listed.retain(|_| submitted_in + 1 == world.attempt.steps.begun);
+    let is_just_submitted = submitted_in + 1 == world.attempt.steps.begun;
+    listed.retain(|_| is_just_submitted);
     let is_pending = |view: &ChainView| {
         let has = |node: &NodeName| {
             listed.contains(node)
@@ -285,10 +286,27 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     };
     let each = Witnesses::Each(nodes.clone());
     let chain = world.chain()?;
+    let is_open = |node: &NodeName| nodes.contains(node) && !listed.contains(node);
+    let open_in_blocks = || {
+        let seen = chain.chain().latest();
+        let has_it = |node: &&NodeName| {
+            seen.as_ref()
+                .is_some_and(|it| is_included(&it.snapshot, &id, node.as_str()))
+        };
+        nodes.iter().filter(|it| is_open(it)).filter(has_it).count()
+    };
+    let was_over = !is_just_submitted && open_in_blocks() > 0;
     let waited = chain
         .confirm_unless(is_over, each, &goal, *within, is_pending)
         .await;
-    let is_open = |node: &NodeName| nodes.contains(node) && !listed.contains(node);
+    let waited = waited.map_err(|error| {
+        if was_over || open_in_blocks() == 0 || error.kind() != Some(VerdictKind::Violation) {
+            return error;
+        }
+        StepError::inconclusive(format!(
+            "a block took {alias:?} before Trellis saw it in each mempool; let the chain make blocks more slowly\n{error}"
+        ))
+    });
     let waited = require_mempools(world, waited, is_open, |node| !node.has_pending(&id)).await;
     verdict(world, &alias, id, Claim::Pending, waited).await
 }
