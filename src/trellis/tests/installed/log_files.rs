@@ -231,3 +231,20 @@ fn a_folder_is_refused_as_a_log_file() {
         &["expected the path of a file"],
     );
 }
+
+#[test]
+fn the_absence_of_a_variable_is_claimed_with_its_recorded_value() {
+    let leaks = writes("printenv PATH >a.log");
+    let literal = "Then no node has logged \"env(PATH)\"";
+    check(&[NAMED], &[&leaks, literal], 2, &["only in a table"]);
+    check(
+        &[NAMED],
+        &[&leaks, &literal.replace("PATH", "UNSET_4711")],
+        0,
+        &[],
+    );
+    let advice = "And I run \"printenv PATH\" on NODE_1
+        And I record / of the answer as secret \"value\"
+        Then no node has logged \"{{ value }}\"";
+    check(&[NAMED], &[&leaks, advice], 1, &["violation"]);
+}

@@ -34,6 +34,14 @@ pub(crate) fn visible(text: &str) -> Result<(), String> {
             "{{{{ {name} }}}} is filled in only in requests and commands, so the step would pass; record the value, or write it out"
         ));
     }
+    let variable = text
+        .strip_prefix("env(")
+        .and_then(|it| it.strip_suffix(')'));
+    if let Some(name) = variable.filter(|name| std::env::var_os(name).is_some()) {
+        return Err(format!(
+            "{text} reads the variable only in a table, so the step would pass; write `I run \"printenv {name}\" on NODE_1` and `I record / of the answer as secret \"value\"`, and use {{{{ value }}}} here"
+        ));
+    }
     invisible_in(text).map_or(Ok(()), |found| {
         Err(format!(
             "the text has the invisible character {found}, so it would hardly match, and the step would pass; type a plain space, or use a part of the text without it"
