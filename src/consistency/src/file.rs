@@ -57,6 +57,8 @@ struct TransactionLine {
     answered_by: Option<SmolStr>,
     ops: Vec<ListAction>,
     outcome: Outcome,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    error: Option<SmolStr>,
     begin_us: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     end_us: Option<u64>,
@@ -92,6 +94,7 @@ impl Line {
             answered_by: operation.answered_by,
             ops,
             outcome: operation.outcome,
+            error: operation.error,
             begin_us: operation.begin_us,
             end_us: operation.end_us,
         })
@@ -108,6 +111,7 @@ impl From<TransactionLine> for Operation {
             action: Action::Transaction { ops: line.ops },
             outcome: line.outcome,
             mismatch: false,
+            error: line.error,
             begin_us: line.begin_us,
             end_us: line.end_us,
         }
@@ -156,6 +160,7 @@ impl History {
         let operations = operations.chain(self.final_reads.iter().map(|it| (it.clone(), true)));
         let operations = operations.map(move |(mut operation, is_final)| {
             change_texts(&mut operation, &mut mask);
+            operation.error = operation.error.map(|error| masked(&error).into());
             Line::of(operation, is_final)
         });
         std::iter::once(header)

@@ -12,6 +12,8 @@ use crate::{
 
 /// The size limit of a history.
 pub const OPERATIONS_MAX: usize = 5_000_000;
+/// The most different errors that a history keeps. Each may have its key or an id.
+const ERRORS_MAX: usize = 100_000;
 /// The number of the value of a key that was never written.
 pub(crate) const ABSENT: usize = 0;
 /// The end of an operation whose client still waits.
@@ -25,6 +27,8 @@ pub struct History {
     /// The operations on all logs, or on all queues.
     pub(crate) of_logs: Vec<Operation>,
     pub(crate) nodes: IndexSet<SmolStr>,
+    /// The number of an error is its index plus one.
+    errors: IndexSet<SmolStr>,
     pub(crate) faults: Vec<FaultSpan>,
     /// The last reads of each key, list or log. They may be stale, so no order is required of them.
     pub(crate) final_reads: Vec<Operation>,
@@ -97,6 +101,8 @@ pub(crate) struct Call {
     pub(crate) node: u32,
     /// The same, unless it was redirected.
     pub(crate) answerer: u32,
+    /// 0 for none.
+    pub(crate) error: u32,
 }
 
 /// The operations on one key.
@@ -119,6 +125,7 @@ pub(crate) struct Entry {
     pub(crate) is_mismatch: bool,
     node: u32,
     answerer: u32,
+    error: u32,
     value: u32,
     old: u32,
 }
@@ -148,14 +155,15 @@ impl History {
             .clone()
             .map_or(node, |it| self.nodes.insert_full(it).0);
         self.len += 1;
+        let error = operation.error.as_ref();
+        let error = error.map_or(0, |text| self.number_of_error(text));
         let (kind, old) = match &operation.action {
             Action::Write { .. } | Action::Delete => (Kind::Write, None),
             Action::Read { .. } => (Kind::Read, None),
             Action::Cas { old, .. } => (Kind::Cas, Some(old.as_str())),
             Action::Transaction { ops } => {
-                let index = self
-                    .transactions
-                    .push(Call::of(operation, node, answerer), ops);
+                let call = Call::of(operation, node, answerer);
+                let index = self.transactions.push(Call { error, ..call }, ops);
                 return Ticket(Slot::Transaction(index));
             }
             Action::Send { .. }
@@ -178,6 +186,7 @@ impl History {
             is_mismatch: operation.mismatch,
             node: small(node),
             answerer: small(answerer),
+            error,
             old: register.number(old.filter(|it| Some(*it) != absence)),
             value: register.number(operation.action.value().filter(|it| Some(*it) != absence)),
         };
@@ -194,6 +203,17 @@ impl History {
             Slot::Register { key, entry } => self.keys[key].entries[entry].answerer = answerer,
             Slot::Transaction(index) => self.transactions.all[index].call.answerer = answerer,
             Slot::Log(index) => self.of_logs[index].answered_by = Some(node.into()),
+        }
+    }
+
+    /// Enters why an operation has not succeeded.
+    #[doc(hidden)]
+    pub fn set_error(&mut self, ticket: &Ticket, error: &str) {
+        let number = self.number_of_error(error);
+        match ticket.0 {
+            Slot::Register { key, entry } => self.keys[key].entries[entry].error = number,
+            Slot::Transaction(index) => self.transactions.all[index].call.error = number,
+            Slot::Log(index) => self.of_logs[index].error = self.text_of_error(number),
         }
     }
 
@@ -350,6 +370,23 @@ impl History {
         (call.answerer != call.node).then(|| self.nodes[call.answerer as usize].clone())
     }
 
+    pub(crate) fn error(&self, call: Call) -> Option<SmolStr> {
+        self.text_of_error(call.error)
+    }
+
+    fn text_of_error(&self, number: u32) -> Option<SmolStr> {
+        let index = number.checked_sub(1)?;
+        self.errors.get_index(index as usize).cloned()
+    }
+
+    fn number_of_error(&mut self, text: &str) -> u32 {
+        if self.errors.len() < ERRORS_MAX {
+            self.errors.insert(text.into());
+        }
+        let index = self.errors.get_index_of(text);
+        index.map_or(0, |index| small(index + 1))
+    }
+
     pub(crate) fn operation(&self, key: usize, entry: &Entry) -> Operation {
         let (key, register) = self.keys.get_index(key).expect("keys are never removed");
         let text = |number| {
@@ -378,6 +415,7 @@ impl History {
             action,
             outcome: entry.outcome,
             mismatch: entry.is_mismatch,
+            error: self.error(entry.call()),
             begin_us: entry.begin_us,
             end_us: Some(entry.end_us).filter(|end_us| *end_us != NEVER),
         }
@@ -394,6 +432,7 @@ impl Call {
             is_read: operation.action.is_read(),
             node: small(node),
             answerer: small(answerer),
+            error: 0,
         }
     }
 
@@ -422,6 +461,7 @@ impl Entry {
             is_read: self.is_read(),
             node: self.node,
             answerer: self.answerer,
+            error: self.error,
         }
     }
 

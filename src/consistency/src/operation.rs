@@ -32,6 +32,9 @@ pub struct Operation {
     /// Whether it is a swap that has failed because the key had another value. A refused one shows nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mismatch: bool,
+    /// The beginning of the response or the error, if it has not succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<SmolStr>,
     /// A time before it was sent.
     pub begin_us: u64,
     /// A time after its result arrived, or at which the client gave up; none while the client waits.
@@ -165,6 +168,7 @@ impl Operation {
             action,
             outcome: Outcome::Unknown,
             mismatch: false,
+            error: None,
             begin_us,
             end_us: None,
         }
@@ -331,7 +335,8 @@ fn last_of<T>(all: &[T], show: impl Fn(&T) -> String) -> String {
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let interval = interval(self.begin_us, self.end_us, 6);
-        write!(f, "{interval}  {}", self.summary())
+        write!(f, "{interval}  {}", self.summary())?;
+        self.error.iter().try_for_each(|it| write!(f, " ({it})"))
     }
 }
 

@@ -246,6 +246,7 @@ impl History {
             action: Action::Transaction { ops: ops.collect() },
             outcome: call.outcome,
             mismatch: false,
+            error: self.error(call),
             begin_us: call.begin_us,
             end_us: Some(call.end_us).filter(|end_us| *end_us != NEVER),
         }

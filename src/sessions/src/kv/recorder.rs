@@ -24,6 +24,9 @@ use trellis_runtime::{
 
 use super::{KvError, ReplicaObserver, locked};
 
+/// How much of an error the history keeps.
+const ERROR_BYTES_MAX: usize = 300;
+
 /// The history of one cluster, with the times of its journal. Cheap to clone; clones share it.
 #[derive(Clone)]
 pub(super) struct Recorder(Arc<Inner>);
@@ -215,6 +218,7 @@ impl Pending<'_> {
     ) -> Result<Option<String>, KvError> {
         let value = result.as_ref().ok().and_then(Option::as_deref);
         let value = value.map(Into::into);
+        self.explain(result.as_ref().err());
         self.end(outcome(&result), Some(&Action::Read { value }));
         result
     }
@@ -224,6 +228,7 @@ impl Pending<'_> {
         mut self,
         result: Result<Option<Action>, KvError>,
     ) -> Result<Option<Action>, KvError> {
+        self.explain(result.as_ref().err());
         match &result {
             Ok(Some(done)) => self.end(Outcome::Ok, Some(done)),
             Ok(None) => {
@@ -238,6 +243,15 @@ impl Pending<'_> {
     /// The operation was not sent after all.
     pub(super) fn not_sent(mut self) {
         self.end(Outcome::Failed, None);
+    }
+
+    fn explain(&self, error: Option<&KvError>) {
+        if let (Some(ticket), Some(error)) = (&self.ticket, error) {
+            // A part of a secret could not be masked later.
+            let text = readable::line(&readable::masked(&error.to_string()));
+            let shown = &text[..text.floor_char_boundary(ERROR_BYTES_MAX)];
+            self.recorder.history().set_error(ticket, shown);
+        }
     }
 
     fn end(&mut self, outcome: Outcome, done: Option<&Action>) {
