@@ -2,6 +2,7 @@
 
 mod generator;
 mod reads;
+mod unreadable;
 
 use std::collections::BTreeSet;
 

@@ -3,16 +3,18 @@
 //! After a restart, all replicas can lack the last entries for a moment, until a leader knows that these are committed. Equal replicas are therefore no proof.
 //! The leader is read first, linearizably, and only then are the others compared with it.
 
-use std::time::Duration;
+use std::{sync::Mutex, time::Duration};
 
 use futures::{StreamExt as _, stream};
 use trellis_clock::timeout;
 use trellis_consistency::{Action, Losses, Operation, Outcome};
-use trellis_domain::{Evidence, NodeHandle};
+use trellis_domain::{Evidence, NodeHandle, VerdictKind};
 
+use super::unreadable::Unread;
 use crate::kv::{
     KvError, KvFeature, Read, ReplicaView,
     final_reads::{FinalReads, Purpose, RETURNED_MAX, Round},
+    locked,
     retry::Retry,
     store::{Store, no_node},
     trial::LikelyLoss,
@@ -27,6 +29,8 @@ pub(in crate::kv) struct KeyReads<'a> {
     /// The keys with a write that was acknowledged by `due_us`. Later writes may not be everywhere yet.
     pub(in crate::kv) keys: Vec<String>,
     due_us: u64,
+    /// The last key whose reads were given up.
+    unread: Mutex<Option<Unread>>,
 }
 
 impl<'a> KeyReads<'a> {
@@ -42,11 +46,16 @@ impl<'a> KeyReads<'a> {
             reads,
             keys,
             due_us: reads.store.recorder.now_us(),
+            unread: Mutex::default(),
         })
     }
 
     /// Reads the leader, and then the copy of each node for as long as what it lacks may be merely late.
     pub(in crate::kv) async fn everywhere(&self) -> StepResult<Evidence> {
+        self.explained(self.read_everywhere().await).await
+    }
+
+    async fn read_everywhere(&self) -> StepResult<Evidence> {
         let store = self.reads.store;
         if store.has(KvFeature::Leader) {
             let round = self.read_leader().await?;
@@ -82,12 +91,28 @@ impl<'a> KeyReads<'a> {
 
     /// Reads the leader, or each node if the application has no leaders.
     pub(in crate::kv) async fn linearizably(&self) -> StepResult<Evidence> {
-        let round = if self.reads.store.has(KvFeature::Leader) {
-            self.read_leader().await?
-        } else {
-            self.read_nodes(Read::Linearizable).await?
+        let read = async {
+            let round = if self.reads.store.has(KvFeature::Leader) {
+                self.read_leader().await?
+            } else {
+                self.read_nodes(Read::Linearizable).await?
+            };
+            self.evidence(round, Read::Linearizable).await
         };
-        self.evidence(round, Read::Linearizable).await
+        self.explained(read.await).await
+    }
+
+    /// Replaces the error of reads that have failed by a violation, if a key is the cause.
+    async fn explained(&self, result: StepResult<Evidence>) -> StepResult<Evidence> {
+        let unread = locked(&self.unread).take();
+        match (result, unread) {
+            (Err(error), Some(unread)) if error.kind() == Some(VerdictKind::Inconclusive) => {
+                Err(Box::pin(unread.violation(self.reads))
+                    .await
+                    .unwrap_or(error))
+            }
+            (result, _) => result,
+        }
     }
 
     /// What one round of reads lacks, for the report of another violation. A search has no use for it.
@@ -183,7 +208,7 @@ impl<'a> KeyReads<'a> {
             now.is_ok_and(|now| now.state.is_running() && now.incarnation == node.incarnation)
         };
         let mut unread = self.keys.clone();
-        let mut done = Vec::new();
+        let mut done: Vec<Operation> = Vec::new();
         loop {
             let requests = stream::iter(std::mem::take(&mut unread)).map(|key| async move {
                 let value = store.port.get(node, &key, read).await;
@@ -201,7 +226,16 @@ impl<'a> KeyReads<'a> {
                     }
                     Err(error) if is_replaced() || !is_running() => return Err(error),
                     Err(error) => {
-                        retry.count_failure(error)?;
+                        if let Err(error) = retry.count_failure(error) {
+                            let readable = done.iter().find(|it| it.action.value().is_some());
+                            *locked(&self.unread) = Some(Unread {
+                                readable: readable.map(|it| it.key.to_string()),
+                                node: node.clone(),
+                                key,
+                                read,
+                            });
+                            return Err(error);
+                        }
                         unread.push(key);
                     }
                 }
