@@ -399,6 +399,12 @@ pub trait NodeControl: NodeOperations {
     /// A failed copy.
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError>;
 
+    /// The bytes that [`NodeControl::collect_data`] would copy. `None` if it cannot.
+    #[doc(hidden)]
+    async fn data_size(&self, _node: &OwnedNode) -> Option<u64> {
+        None
+    }
+
     /// Copies the data folder of a node that has ended to `target`.
     ///
     /// # Errors

@@ -109,6 +109,13 @@ pub trait Provisioning: Send + Sync + 'static {
         false
     }
 
+    /// Called when `node` is ready after a later start. Returns the name of a check that does not hold, and what was seen.
+    #[doc(hidden)]
+    async fn failed_check(&self, node: &NodeHandle) -> Option<(String, String)> {
+        let _ = node;
+        None
+    }
+
     /// Whether it has `request` for `node`.
     #[doc(hidden)]
     fn declares(&self, request: AdminRequest<'_>, node: &NodeName) -> bool {

@@ -65,6 +65,7 @@ pub(crate) struct Inner {
     /// Whether a step has counted earlier writes as written back.
     pub(crate) has_written_back: OnceLock<()>,
     pub(crate) incomplete_losses: Mutex<Vec<IncompleteLoss>>,
+    pub(crate) crash_records: Mutex<crate::crash_data::CrashRecords>,
     pub(crate) armed: Mutex<crate::faults::ArmedFaults>,
     pub(crate) damaged: Mutex<Damaged>,
     /// Held while an announced node starts, since its files must list exactly the members.
@@ -154,6 +155,7 @@ impl Cluster {
                 hooks: Mutex::default(),
                 has_written_back: OnceLock::new(),
                 incomplete_losses: Mutex::default(),
+                crash_records: Mutex::default(),
                 armed: Mutex::default(),
                 damaged: Mutex::default(),
                 announcing: tokio::sync::Mutex::default(),

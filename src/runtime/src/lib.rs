@@ -4,6 +4,7 @@
 //! Steps access the nodes of a scenario through [`Cluster`], which checks ownership, capability and state before each operation.
 
 mod cluster;
+mod crash_data;
 mod crashes;
 mod dependencies;
 mod error;
@@ -45,6 +46,7 @@ pub use trellis_bootstrap::SharedInventory;
 pub mod __private {
     pub use crate::inspection::{all_clusters, all_nodes, collect_data, is_disrupted, report_logs};
     pub use crate::{
+        crash_data::{CrashRecord, crash_records, keep_crash_data},
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},
         operations::require_all,

@@ -2,9 +2,12 @@
 
 use trellis_bootstrap::{BootstrapError, Instance};
 use trellis_clock::Instant;
-use trellis_domain::{NodeHandle, Permit};
+use trellis_domain::{NodeHandle, Permit, VerdictKind};
 
-use crate::{Cluster, FaultKind, OperationError};
+use crate::{
+    Cluster, FaultKind, OperationError,
+    excuses::{Excuses, Symptom},
+};
 
 impl Cluster {
     pub(crate) async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
@@ -37,7 +40,7 @@ impl Cluster {
     /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.
     pub(crate) async fn prepare_start(&self, permit: &Permit) -> Result<bool, OperationError> {
         let (name, node) = (permit.name(), permit.node());
-
+        Box::pin(self.copy_crash_data(name)).await;
         self.expect_crashes(node, self.may_crash(name) || self.may_refuse(name))
             .await;
         let Some(fleet) = self.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
@@ -62,6 +65,7 @@ impl Cluster {
         let how = match ready {
             Ok(node) => {
                 self.timeline().set(FaultKind::Removal, name, false);
+                Box::pin(self.confirm_checks(&node)).await;
                 return Ok(node);
             }
             Err(error) if !self.may_refuse(name) => {
@@ -84,5 +88,29 @@ impl Cluster {
             "{name} refused to start with its damaged data: {how}"
         ));
         Ok(self.node(name)?)
+    }
+
+    /// Fails the scenario if a check of the application does not hold for a `node` that has recovered, unless a fault excuses that.
+    async fn confirm_checks(&self, node: &NodeHandle) {
+        let provisioning = self.app().provisioning();
+        let Some(provisioning) = provisioning.filter(|_| node.is_managed()) else {
+            return;
+        };
+        let begun_us = self.timeline().now_us();
+        let Some((check, seen)) = provisioning.failed_check(node).await else {
+            return;
+        };
+        let (name, view) = (node.name(), self.timeline().view());
+        let mut faults = view.during(begun_us, self.timeline().now_us());
+        let is_disturbed = faults.any(|it| it.affects(name) && it.begin_us > begun_us)
+            || Excuses(&view).of(name, Symptom::Failure).is_some();
+        if is_disturbed || self.may_refuse(name) {
+            self.tell(format!(
+                "note: the check {check} fails on {name}, which a fault may explain: {seen}"
+            ));
+        } else {
+            let text = format!("the check {check} fails after a recovery: {name}: {seen}");
+            self.journal().failed(VerdictKind::Violation, text);
+        }
     }
 }

@@ -507,6 +507,13 @@ impl NodeControl for LocalControl {
             .map_err(|error| NodeAction::Collect.failed(name, error))
     }
 
+    async fn data_size(&self, node: &OwnedNode) -> Option<u64> {
+        let action = NodeAction::Operate(Operation::SaveData);
+        let node = self.nodes.find(action, node.name()).ok()?;
+        let size = node.blocking(|node| Ok(crate::files::data_size(&node.data())?));
+        size.await.ok()
+    }
+
     async fn collect_data(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
         let name = node.name();
         let target = target.to_owned();

@@ -1,12 +1,17 @@
 //! File operations whose errors contain the path, and atomic replacement of folders.
 
 use std::{
-    fs::{self, Metadata},
-    io,
+    fs::{self, File, Metadata},
+    io::{self, Read as _, Seek as _},
+    ops::Range,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
+use rustix::{
+    fs::{SeekFrom, seek},
+    io::Errno,
+};
 use thiserror::Error;
 
 use crate::programs;
@@ -71,11 +76,60 @@ fn copy_filtered(from: &Path, to: &Path, filter: fn(&Metadata) -> bool) -> Resul
     fs::set_permissions(to, permissions).at(to)
 }
 
+/// Keeps the holes of a file, since stores reserve space for their logs.
 fn copy_file(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
     if programs::is_executable(mode) {
-        programs::copy(from, to)
-    } else {
-        fs::copy(from, to).map(drop)
+        return programs::copy(from, to);
+    }
+    let mut source = File::open(from)?;
+    let metadata = source.metadata()?;
+    let mut target = File::create(to)?;
+    target.set_permissions(metadata.permissions())?;
+    for range in data_ranges(&source)? {
+        source.seek(io::SeekFrom::Start(range.start))?;
+        target.seek(io::SeekFrom::Start(range.start))?;
+        io::copy(&mut (&source).take(range.end - range.start), &mut target)?;
+    }
+    target.set_len(metadata.len())
+}
+
+/// The bytes of all files below `folder`, without their holes.
+pub(crate) fn data_size(folder: &Path) -> Result<u64, FileError> {
+    let mut size = 0;
+    for entry in fs::read_dir(folder).at(folder)? {
+        let entry = entry.at(folder)?;
+        let path = entry.path();
+        let kind = entry.file_type().at(&path)?;
+        if kind.is_dir() {
+            size += data_size(&path)?;
+        } else if kind.is_file() {
+            let ranges = File::open(&path).and_then(|file| data_ranges(&file));
+            size += ranges
+                .at(&path)?
+                .iter()
+                .map(|it| it.end - it.start)
+                .sum::<u64>();
+        }
+    }
+    Ok(size)
+}
+
+/// The parts of `file` between its holes.
+fn data_ranges(file: &File) -> io::Result<Vec<Range<u64>>> {
+    let mut ranges = Vec::new();
+    let mut end = 0;
+    loop {
+        let start = match seek(file, SeekFrom::Data(end)) {
+            Ok(start) => start,
+            Err(Errno::NXIO) => return Ok(ranges),
+            // The file system does not tell.
+            Err(_) => {
+                ranges.push(end..file.metadata()?.len());
+                return Ok(ranges);
+            }
+        };
+        end = seek(file, SeekFrom::Hole(start))?;
+        ranges.push(start..end);
     }
 }
 

@@ -372,10 +372,11 @@ impl Cluster {
         let failed = OperationError::provider(&permit);
         let Crash::PowerLoss(loss) = crash else {
             control.kill(&permit).await.map_err(failed)?;
+            self.record_crash(name, format!("kill of {name} {place}"));
             return self.record_state(&permit, Duration::ZERO, NodeState::Stopped, place);
         };
         control.freeze_writes(&permit).await.map_err(failed)?;
-        self.lose_power(&permit, loss).await.map(drop)
+        self.lose_power(&permit, loss, Some(place)).await.map(drop)
     }
 
     fn armed(&self) -> MutexGuard<'_, ArmedFaults> {

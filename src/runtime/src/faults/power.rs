@@ -91,7 +91,7 @@ impl Cluster {
             frozen.map_err(OperationError::provider(permit))
         };
         try_join_all(permits.iter().map(freeze)).await?;
-        let have_written = join_all(permits.iter().map(|it| self.lose_power(it, loss))).await;
+        let have_written = join_all(permits.iter().map(|it| self.lose_power(it, loss, None))).await;
         if have_written
             .into_iter()
             .collect::<Result<Vec<_>, _>>()?
@@ -149,11 +149,12 @@ impl Cluster {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends a frozen node. Returns whether it had written.
+    /// Ends a frozen node, which its supervisor may hold at a `place`. Returns whether it had written.
     pub(super) async fn lose_power(
         &self,
         permit: &Permit,
         loss: Loss,
+        place: Option<&str>,
     ) -> Result<bool, OperationError> {
         let (name, begun) = (permit.name(), Instant::now());
         let control = self.fleet(permit)?.control();
@@ -178,6 +179,8 @@ impl Cluster {
         };
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
         self.timeline().explain_downtime(name, CAUSE);
+        let place = place.map(|it| format!(" {it}")).unwrap_or_default();
+        self.record_crash(name, format!("{CAUSE} of {name}{place}\n{result}"));
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
             self.incomplete_losses().push(IncompleteLoss {

@@ -1,0 +1,106 @@
+//! What the report of a failure needs about each crash: its place, and the files that it left.
+//!
+//! The recovery changes those files, so they are copied just before the next start.
+
+use std::{
+    path::PathBuf,
+    sync::{MutexGuard, PoisonError},
+};
+
+use trellis_bootstrap::{in_one_line, log_file};
+use trellis_domain::{NodeName, OwnedNode};
+
+use crate::{Cluster, dependencies::Dependencies as _};
+
+const MIB: u64 = 1 << 20;
+/// The largest data folder that is copied, without the holes of its files.
+const BYTES_MAX: u64 = 64 * MIB;
+/// The copies of one node: those after its last crash, and after the one that it was recovering from.
+const COPIES_MAX: usize = 2;
+
+/// A crash at a crash point, or a power loss.
+#[derive(Debug, Clone)]
+pub struct CrashRecord {
+    /// The node.
+    pub node: NodeName,
+    /// Such as `kill of NODE_1 after it renames wal.tmp`. A second line says what a power loss has undone.
+    pub text: String,
+    /// The folder with the files that it left, or why there is none. `None` until the node is started.
+    pub data: Option<Result<PathBuf, String>>,
+}
+
+#[derive(Default)]
+pub(crate) struct CrashRecords {
+    all: Vec<CrashRecord>,
+    keeps_data: bool,
+}
+
+/// Makes `cluster` copy the data of a crashed node before its next start.
+pub fn keep_crash_data(cluster: &Cluster) {
+    cluster.crash_records().keeps_data = true;
+}
+
+/// The crashes in `cluster` so far, in their order.
+pub fn crash_records(cluster: &Cluster) -> Vec<CrashRecord> {
+    cluster.crash_records().all.clone()
+}
+
+impl Cluster {
+    pub(crate) fn record_crash(&self, node: &NodeName, text: String) {
+        self.crash_records().all.push(CrashRecord {
+            node: node.clone(),
+            text,
+            data: None,
+        });
+    }
+
+    /// Call before a start of `node`.
+    pub(crate) async fn copy_crash_data(&self, node: &NodeName) {
+        let (indices, is_due) = {
+            let records = self.crash_records();
+            let all = records.all.iter().enumerate();
+            let own = all.filter(|(_, it)| it.node == *node);
+            let indices: Vec<usize> = own.map(|(index, _)| index).collect();
+            let is_new = |index: &usize| records.all[*index].data.is_none();
+            let is_due = records.keeps_data && indices.last().is_some_and(is_new);
+            (indices, is_due)
+        };
+        if !is_due {
+            return;
+        }
+        let name = format!("crash-{}", indices.len());
+        let target = log_file(self.logs_folder(), node).with_file_name(name);
+        let copied = self.copy_data(node, target).await;
+        let mut stale = Vec::new();
+        {
+            let mut records = self.crash_records();
+            records.all[indices[indices.len() - 1]].data = Some(copied);
+            for index in indices.iter().rev().skip(COPIES_MAX) {
+                let reason = "it was replaced by that of a later crash".to_owned();
+                stale.extend(records.all[*index].data.replace(Err(reason)));
+            }
+        }
+        for folder in stale.into_iter().flatten() {
+            // A leftover only takes space.
+            let _ = tokio::fs::remove_dir_all(folder).await;
+        }
+    }
+
+    async fn copy_data(&self, name: &NodeName, target: PathBuf) -> Result<PathBuf, String> {
+        let not_local = || "Trellis copies it only for local nodes".to_owned();
+        let node = self.node(name).ok();
+        let node = node.and_then(|node| OwnedNode::try_from(&node).ok());
+        let (node, fleet) = node.zip(self.inner.fleet.as_ref()).ok_or_else(not_local)?;
+        let size = fleet.control().data_size(&node).await;
+        if size.ok_or_else(not_local)? > BYTES_MAX {
+            return Err(format!("it is larger than {} MiB", BYTES_MAX / MIB));
+        }
+        let copied = fleet.control().collect_data(&node, &target).await;
+        copied.map(|()| target).map_err(|error| in_one_line(&error))
+    }
+
+    fn crash_records(&self) -> MutexGuard<'_, CrashRecords> {
+        let records = self.inner.crash_records.lock();
+        records.unwrap_or_else(PoisonError::into_inner)
+    }
+}
