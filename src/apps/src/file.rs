@@ -10,6 +10,7 @@ pub(crate) mod kinds;
 pub(crate) mod lookup;
 pub(crate) mod phrases;
 pub(crate) mod placement;
+pub(crate) mod promises;
 mod raw;
 pub(crate) mod ready;
 pub(crate) mod replica;
@@ -61,6 +62,8 @@ use vocabulary::Vocabulary;
 
 const SECRET_OUTPUT_REFUSED: &str =
     "a secret output is not allowed in a command line, which every user of the machine can read";
+/// The variable with the results of `setup`.
+pub(crate) const SETUP: &str = "setup";
 /// The role of the steps about leaders.
 pub(crate) const LEADER: &str = "leader";
 
@@ -91,9 +94,13 @@ pub struct AppFile {
     pub(crate) migrate: Vec<InitCommand>,
     /// The names of the secret outputs of `init`, in all kinds.
     pub(crate) secret_outputs: Vec<String>,
-    pub(crate) setup: Vec<Request>,
+    pub(crate) setup: Vec<SetupRequest>,
     /// The position of `setup` in the file.
     pub(crate) setup_origin: Option<usize>,
+    pub(crate) after_start: Vec<Request>,
+    pub(crate) checks: Vec<(String, Ready)>,
+    pub(crate) release: Option<Request>,
+    promises: Option<promises::Promises>,
     pub(crate) shutdown: Option<Shutdown>,
     pub(crate) tls: Option<TlsSource>,
     pub(crate) ready: Vec<Ready>,
@@ -185,6 +192,15 @@ pub(crate) struct InitCommand {
     program: Option<PathBuf>,
     pub(crate) filter: Option<Arc<Filter>>,
     /// The name of its output; in `migrate`, the file that the output becomes.
+    pub(crate) name: Option<String>,
+    pub(crate) is_secret: bool,
+}
+
+/// An entry of `setup`.
+#[derive(Debug, Clone)]
+pub(crate) struct SetupRequest {
+    pub(crate) request: Request,
+    /// The name of its result.
     pub(crate) name: Option<String>,
     pub(crate) is_secret: bool,
 }
@@ -388,7 +404,8 @@ impl AppFile {
             Ready::Answers(request, _) => request.answer_within,
             _ => None,
         });
-        limits.chain(self.answer_within).max()
+        let of_starts = self.after_start.iter().filter_map(|it| it.answer_within);
+        limits.chain(of_starts).chain(self.answer_within).max()
     }
 
     /// The longest interval between polls that it or one of its kinds sets.

@@ -56,6 +56,7 @@ pub mod __private {
     pub use crate::file::kinds::runs_alike;
     pub use crate::file::lookup::{copied_from, read_beside};
     pub use crate::file::needed_kind;
+    pub use crate::file::promises::{Promises, promises_of};
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
@@ -76,9 +77,11 @@ pub mod __private {
         keys::{
             answerers::with_answerers,
             doubts::{doubt_of_write, unknown_since},
+            padding::pad_values,
         },
         ports::takes_request,
         replica::implied::ImpliedKeys,
+        starts::releases_of,
     };
     pub use crate::request::{
         condition::{advice_for, existence_of},

@@ -10,4 +10,5 @@ pub(crate) mod log_scan;
 pub(crate) mod ports;
 pub(crate) mod ready;
 pub(crate) mod replica;
+pub(crate) mod starts;
 pub(crate) mod tls;

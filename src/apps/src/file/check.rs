@@ -152,6 +152,7 @@ impl<'a> Checker<'a> {
         let roles = raw.roles.iter();
         let is_https = own.ports.iter().any(|port| port.scheme == "https");
         let within = raw.answer_within;
+        let later = self.with_results();
         Ok(AppFile {
             name: self.name()?,
             folder: self.folder(),
@@ -170,7 +171,15 @@ impl<'a> Checker<'a> {
             init: self.init(raw, &own, neighbours)?,
             migrate: self.migrate(raw)?,
             secret_outputs: self.secret_outputs.clone(),
-            setup: self.setup(raw)?,
+            setup: later.setup(raw)?,
+            after_start: later.after_start(raw)?,
+            checks: later.checks(raw)?,
+            release: raw
+                .release
+                .as_ref()
+                .map(|it| later.request(it, within))
+                .transpose()?,
+            promises: raw.promises.as_ref().map(|it| it.get_ref().clone()),
             setup_origin: raw.setup.first().map(|first| first.span().start),
             shutdown: self.shutdown(raw)?,
             ready: self.ready(raw)?,
@@ -179,20 +188,20 @@ impl<'a> Checker<'a> {
             watch_every: self.watch_every(raw)?,
             failover_within: raw.failover_within,
             redelivery_within: raw.redelivery_within,
-            watch: self.requests(&raw.watch, within)?,
-            requests: self
+            watch: later.requests(&raw.watch, within)?,
+            requests: later
                 .with_operands(&[template::SEQUENCE])
                 .requests(&raw.requests, within)?
                 .into_iter()
                 .collect(),
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
-            client: raw.client.as_ref().map(|it| self.client(it)).transpose()?,
+            client: raw.client.as_ref().map(|it| later.client(it)).transpose()?,
             client_origin: raw.client.as_ref().map(|it| it.span().start),
-            chain: self.chain(raw)?.map(Arc::new),
+            chain: later.chain(raw)?.map(Arc::new),
             chain_driver: self.chain_driver(raw)?.map(Arc::new),
-            faults: self.faults(raw)?,
-            membership: self.membership(raw, &own)?,
+            faults: later.faults(raw)?,
+            membership: later.membership(raw, &own)?,
             node_identity: self.value(raw.identity.node.as_ref())?,
             network_identity: self.value(raw.identity.network.as_ref())?,
             alarms: LogAlarms {
@@ -207,7 +216,7 @@ impl<'a> Checker<'a> {
             needed_kinds: neighbours.needed_kinds(),
             ports: own.ports,
             phrases: Vec::new(),
-            known: self.known.clone(),
+            known: later.known.clone(),
             written: super::written::Written::default(),
             dropped_checks: Vec::new(),
             sources: self.source.files().collect(),

@@ -123,7 +123,8 @@ impl RawFile {
         replace!(roles, replica, client, identity, after, watch_every, alarms);
         replace!(faults, membership, binding, chain, needs, tls, kinds, error);
         replace!(failover_within, redelivery_within, phrases, values, env);
-        replace!(migrate, logs, chain_driver);
+        replace!(migrate, logs, chain_driver, after_start, checks, release);
+        replace!(promises);
         file.inherit_keys(self, own, merged);
         file
     }

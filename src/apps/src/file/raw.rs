@@ -18,7 +18,7 @@ pub(super) use self::{
     client::{RawClient, RawDriver, RawLog, RawTransaction},
 };
 pub(super) use super::spanned::Spanned;
-use crate::file::replica::ReplicaField;
+use crate::file::{promises::Promises, replica::ReplicaField};
 
 /// A string with its span.
 pub(super) type Text = Spanned<String>;
@@ -59,7 +59,15 @@ pub(super) struct RawFile {
     /// In a kind: commands that convert the files and the data of a stopped node that is upgraded to this kind.
     pub(super) migrate: Vec<Spanned<RawMigration>>,
     /// Requests and commands that run once when all nodes are ready.
-    pub(super) setup: Vec<Spanned<RawRequest>>,
+    pub(super) setup: Vec<Spanned<RawSetup>>,
+    /// Requests and commands that are repeated after each start of a node until they succeed, such as an unlock. The node is not ready before.
+    pub(super) after_start: Vec<Spanned<RawRequest>>,
+    /// Named requests and commands that must hold after each recovery of a node, written like the entries of `ready`.
+    pub(super) checks: BTreeMap<String, Spanned<RawRequest>>,
+    /// A request or command that gives the version of the system, for reports.
+    pub(super) release: Option<Spanned<RawRequest>>,
+    /// What the system promises. With it, `trellis explore --app NAME` needs no feature.
+    pub(super) promises: Option<Spanned<Promises>>,
     /// How a node is stopped, by steps and at the end of a scenario.
     pub(super) stop: Option<RawStop>,
     /// Your own certificates, instead of generated ones.
@@ -285,6 +293,30 @@ pub(super) enum RawRequest {
 }
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a request such as \"PUT /db\", or { name = \"id\", request = \"POST /db | .id\", headers = {}, body = \"\", secret = false }"
+)]
+pub(super) enum RawSetup {
+    Plain(RawRequest),
+    Named {
+        /// The name of its result, which later requests read as `setup.NAME`.
+        name: String,
+        /// A request such as "POST /db | .id", or a command.
+        request: String,
+        /// The headers of a request.
+        #[serde(default)]
+        headers: BTreeMap<String, String>,
+        /// The body of a request, or the standard input of a command.
+        body: Option<RawBody>,
+        /// Whether the result is kept out of messages and of the files of a run.
+        #[serde(default)]
+        secret: bool,
+    },
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(untagged, deny_unknown_fields)]
 pub(super) enum RawBody {
     Template(String),
@@ -399,6 +431,37 @@ impl RawFile {
             RawInit::Named { name, .. } => Some(name),
             RawInit::Command(_) => None,
         })
+    }
+}
+
+impl RawSetup {
+    pub(super) fn name(&self) -> Option<&String> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Named { name, .. } => Some(name),
+        }
+    }
+}
+
+impl Spanned<RawSetup> {
+    /// The entry without its name.
+    pub(super) fn request(&self) -> Spanned<RawRequest> {
+        let request = match self.get_ref().clone() {
+            RawSetup::Plain(request) => request,
+            RawSetup::Named {
+                request,
+                headers,
+                body,
+                ..
+            } => RawRequest::Long {
+                request,
+                headers,
+                body,
+                answer_within: None,
+                text: false,
+            },
+        };
+        Spanned::new(self.span(), request)
     }
 }
 

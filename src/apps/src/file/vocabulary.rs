@@ -5,7 +5,7 @@ use trellis_settings::suggest;
 use super::raw::RawFile;
 use crate::data::template::ROOTS;
 use crate::file::{
-    tls,
+    SETUP, tls,
     variables::{HIDABLE_MEMBERS, NODE_MEMBERS, PORT_MEMBERS},
 };
 
@@ -28,6 +28,8 @@ pub(super) struct Vocabulary {
     kinds: Vec<String>,
     /// The names of the outputs of `init`.
     pub(super) outputs: Vec<String>,
+    /// The names of the results of `setup`, in the templates that can use them.
+    pub(super) results: Vec<String>,
     /// Whether there are certificates. While a file is checked, using them is what makes them.
     pub(super) has_tls: bool,
     /// The variables of the `[client]` request that is being checked.
@@ -52,6 +54,7 @@ impl Vocabulary {
             needs: raw.needs.keys().cloned().collect(),
             kinds: raw.kinds.keys().cloned().collect(),
             outputs: raw.outputs().cloned().collect(),
+            results: Vec::new(),
             has_tls: true,
             operands: &[],
         }
@@ -73,6 +76,15 @@ impl Vocabulary {
                 message: format!("unknown variable `{name}`"),
                 help: format!("write env('{variable}', 'default')"),
             });
+        }
+        if let Some(result) = parts.clone().next().filter(|_| root == SETUP) {
+            return match &self.results[..] {
+                [] => Some(Unknown {
+                    message: format!("unknown variable `{name}`"),
+                    help: "only requests after the start of the cluster can use the result of an entry of `setup` that has a `name`".to_owned(),
+                }),
+                known => nearest(name, result, known.iter().map(String::as_str)),
+            };
         }
         if !ROOTS.contains(&root) {
             return nearest(name, root, ROOTS.iter().chain(self.operands).copied());

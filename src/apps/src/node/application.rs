@@ -347,6 +347,11 @@ impl Application for FileApp {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
+        if node.is_managed()
+            && let Err(seen) = client.finish_start().await
+        {
+            return Ok(Probe::NotYet(seen));
+        }
         let variables = client.variables(&Variables::new());
         let access = if node.is_managed() {
             self.access

@@ -293,6 +293,7 @@ impl NodeClient {
     ) -> Result<(), String> {
         self.send_confirmed_for(Purpose::Operation, request, variables, within)
             .await
+            .map(drop)
     }
 
     pub(super) async fn send_confirmed_for(
@@ -301,7 +302,7 @@ impl NodeClient {
         request: &Request,
         variables: &Variables,
         within: Duration,
-    ) -> Result<(), String> {
+    ) -> Result<Answer, String> {
         let shown = format!("`{}` on {}", self.rendered(request, variables), self.node);
         let route = Route {
             connections: Some(&Connections::default()),
@@ -311,7 +312,7 @@ impl NodeClient {
             .send_and_read(purpose, request, variables, route, None, within)
             .await
         {
-            Ok((answer, ..)) if request.confirms(&answer) => Ok(()),
+            Ok((answer, ..)) if request.confirms(&answer) => Ok(answer),
             Ok((answer, ..)) => Err(format!("{shown} returned {answer}")),
             Err(error) => Err(format!("{shown}: {}", readable::in_one_line(&error))),
         }
@@ -415,6 +416,7 @@ impl NodeClient {
             .variables(Some(self.node.name()), &Variables::new());
         variables.extend(self.cluster.configured_values(&self.node));
         variables.extend(self.cluster.shared_variables());
+        variables.extend(self.cluster.setup_variable());
         variables.insert("node".to_owned(), self.cluster.node_variable(&self.node));
         variables.extend(more.clone());
         variables

@@ -17,12 +17,12 @@ use super::application::administration::Look;
 use crate::{
     data::template::Variables,
     file::{
-        AppFile, tls,
+        AppFile, SETUP, tls,
         variables::{self, Traits},
     },
     node::{
         driver::Drivers,
-        keys::{doubts::Doubts, missing::MissingKeys},
+        keys::{doubts::Doubts, missing::MissingKeys, padding::Padding},
         tls::ClusterTls,
     },
     request::{reader::ValueReader, usual::UsualResponses},
@@ -39,6 +39,10 @@ pub(crate) struct ClusterState {
     shared: Mutex<Option<(Arc<NodeInventory>, Variables)>>,
     /// The lists of `setup` that have run, by their positions in the file.
     setups: Mutex<BTreeSet<Option<usize>>>,
+    /// The named results of those.
+    results: Mutex<Variables>,
+    /// The sizes to which the values of keys are padded, once a step has set them.
+    pub(crate) padding: OnceLock<Padding>,
     tls: OnceLock<Result<ClusterTls, String>>,
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
@@ -66,6 +70,10 @@ pub(crate) struct NodeState {
     pub(crate) configured: Option<(NodePlan, Variables)>,
     /// What the `confirm` of each declared fault gave before it was last injected.
     pub(crate) before_faults: BTreeMap<String, Look>,
+    /// One of its starts, and the number of the entries of `after_start` that have succeeded since.
+    pub(crate) after_start: Option<(u32, usize)>,
+    /// What `release` gave for each of the kinds that it has had.
+    pub(crate) releases: Vec<String>,
 }
 
 impl ClusterState {
@@ -77,6 +85,8 @@ impl ClusterState {
             inventory: Mutex::default(),
             shared: Mutex::default(),
             setups: Mutex::default(),
+            results: Mutex::default(),
+            padding: OnceLock::new(),
             tls: OnceLock::new(),
             drivers: Drivers::default(),
             reader: ValueReader::default(),
@@ -89,6 +99,10 @@ impl ClusterState {
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })
+    }
+
+    pub(crate) fn has_client(&self) -> bool {
+        self.file.has_client()
     }
 
     pub(crate) fn strict_consoles(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
@@ -105,6 +119,21 @@ impl ClusterState {
         // An earlier attempt to start the cluster may have set them.
         *lock(&self.inventory) = Some(inventory.clone());
         lock(&self.setups).clear();
+        lock(&self.results).clear();
+        for node in lock(&self.nodes).values_mut() {
+            node.after_start = None;
+        }
+    }
+
+    /// The named results of `setup` so far.
+    pub(crate) fn results(&self) -> MutexGuard<'_, Variables> {
+        lock(&self.results)
+    }
+
+    /// `setup` in requests, once it has a result.
+    pub(crate) fn setup_variable(&self) -> Option<(String, Value)> {
+        let results = Some(self.results().clone()).filter(|it| !it.is_empty());
+        Some((SETUP.to_owned(), results?.into()))
     }
 
     /// Whether this is the first call for a list of `setup`.

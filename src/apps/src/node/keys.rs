@@ -8,6 +8,7 @@ pub(crate) mod doubts;
 mod lists;
 pub(crate) mod missing;
 mod operands;
+pub(crate) mod padding;
 mod requests;
 mod wording;
 
@@ -112,6 +113,7 @@ impl NodeClient {
     /// # Errors
     /// The write was not acknowledged.
     pub async fn write_key(&self, key: &str, value: &str) -> Result<(), KeyError> {
+        let value = &self.cluster.padded(value);
         self.perform(Call::Write { key, value }).await.map(drop)
     }
 
@@ -121,7 +123,7 @@ impl NodeClient {
     /// The answer shows neither a value nor its absence.
     pub async fn read_key(&self, key: &str, is_local: bool) -> Result<Option<String>, KeyError> {
         let value = self.perform(Call::Read { key, is_local }).await?;
-        Ok(value.as_str().map(str::to_owned))
+        Ok(value.as_str().map(|text| self.cluster.unpadded(text)))
     }
 
     /// Sets a key to `value` if it has the value `old`, by `client.cas`. Returns whether it had.
@@ -129,6 +131,7 @@ impl NodeClient {
     /// # Errors
     /// The answer is not a boolean, 1 or 0, and not listed in `client.mismatch`.
     pub async fn swap_key(&self, key: &str, old: &str, value: &str) -> Result<bool, KeyError> {
+        let (old, value) = (&self.cluster.padded(old), &self.cluster.padded(value));
         Ok(self.perform(Call::Swap { key, old, value }).await? == true)
     }
 

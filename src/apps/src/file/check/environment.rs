@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::{Checked, Checker};
-use crate::file::raw::{RawFile, RawRequest};
+use crate::file::raw::{RawFile, RawRequest, Spanned};
 
 /// As in the tables of features: the whole value, or its end, as in `Bearer env(TOKEN)`.
 static CALL: LazyLock<Regex> = LazyLock::new(|| {
@@ -14,6 +14,7 @@ static CALL: LazyLock<Regex> = LazyLock::new(|| {
 
 impl Checker<'_> {
     pub(super) fn refuse_env_calls(&self, raw: &RawFile) -> Checked {
+        let setup: Vec<_> = raw.setup.iter().map(Spanned::request).collect();
         let args = raw.args.iter().map(|it| (it.get_ref().text(), it.span()));
         let env = raw.env.values();
         let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
@@ -23,7 +24,10 @@ impl Checker<'_> {
             .watch
             .values()
             .chain(raw.requests.values())
-            .chain(&raw.setup)
+            .chain(&setup)
+            .chain(&raw.after_start)
+            .chain(raw.checks.values())
+            .chain(&raw.release)
             .chain(raw.ready.iter().flatten())
             .chain(client.iter().flatten())
             .map(|request| (request.get_ref(), request.span()));

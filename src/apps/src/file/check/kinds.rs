@@ -48,6 +48,14 @@ impl Checker<'_> {
             let message = "`migrate` belongs in the table [kinds.NAME] of the new release";
             return Err(self.at(first.span(), message));
         }
+        if let Some(table) = raw
+            .kinds
+            .values()
+            .find_map(|it| it.get_ref().promises.as_ref())
+        {
+            let message = "`promises` are those of the whole cluster; move them out of the kind";
+            return Err(self.at(table.span(), message));
+        }
         let kinds = self.merged(raw, written)?;
         let outlines = kinds.iter();
         let outlines = outlines.map(|(kind, raw)| self.outline(raw, Some(kind)));

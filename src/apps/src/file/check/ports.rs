@@ -24,9 +24,15 @@ impl RawFile {
             own.env.contains_key(name) || !ports_in(text.get_ref()).iter().any(is_lost)
         });
         // The list runs once, as a whole, against a node of another kind.
-        if own.setup.is_empty() && !self.setup.iter().all(fits) {
+        if own.setup.is_empty() && !self.setup.iter().all(|it| fits(&it.request())) {
             self.setup.clear();
         }
+        self.after_start
+            .retain(|request| !own.after_start.is_empty() || fits(request));
+        self.checks
+            .retain(|name, request| own.checks.contains_key(name) || fits(request));
+        self.release
+            .take_if(|request| own.release.is_none() && !fits(request));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Validates `init`, `migrate`, `setup`, `stop` and `[tls]`.
+//! Validates `init`, `migrate`, `setup`, `after_start`, `stop` and `[tls]`.
 
 use std::{fs, ops::Range, path::PathBuf, time::Duration};
 
@@ -9,12 +9,13 @@ use super::{Checked, Checker};
 use crate::{
     data::filter::Filter,
     file::{
-        InitCommand,
+        InitCommand, SETUP, SetupRequest,
         placement::render_words,
         program_path,
-        raw::{RawFile, RawInit, RawMigration, RawRequest, Spanned, Text},
+        raw::{RawFile, RawInit, RawMigration, RawRequest, RawSetup, Spanned, Text},
         sample::{Neighbours, Outline},
         tls::{self, Identity, TlsSource},
+        variables,
         vocabulary::Scope,
     },
     request::{Request, RequestKind},
@@ -138,17 +139,56 @@ impl Checker<'_> {
         (!program.starts_with("/sample/")).then(|| program_path(&self.folder(), program))
     }
 
-    pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<Request>> {
-        let request = |entry: &Spanned<RawRequest>| {
-            let mut request = self.request(entry, None)?.with_plain_jq();
-            if request.templates()[0].contains(" has /") {
-                let error = self.at(entry.span(), "`has` is only for `ready`");
-                return Err(error.with_help("check the answer with a filter: `| .ok == true`"));
+    /// A checker for the requests that can use the results of `setup`, in any kind.
+    pub(super) fn with_results(&self) -> Self {
+        let raw = &self.source.raw;
+        let files = raw.kinds.values().map(Spanned::get_ref).chain([raw]);
+        let entries = files.flat_map(|file| &file.setup);
+        let names: Vec<String> = entries
+            .filter_map(|it| it.get_ref().name().cloned())
+            .collect();
+        let samples = variables::table(names.iter().map(|name| (name, "0".into())));
+        let mut checker = self.clone();
+        if !names.is_empty() {
+            checker.variables.insert(SETUP.to_owned(), samples);
+        }
+        checker.known.results = names;
+        checker
+    }
+
+    pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<SetupRequest>> {
+        let request = |entry: &Spanned<RawSetup>| {
+            let name = entry.get_ref().name();
+            if let Some(name) = name.filter(|name| !is_identifier(name)) {
+                let message =
+                    format!("{name:?} is no name for a result; use letters, digits and _");
+                return Err(self.at(entry.span(), message));
             }
-            request.escapes = true;
-            Ok(request)
+            Ok(SetupRequest {
+                request: self.confirmed(&entry.request())?,
+                name: name.cloned(),
+                is_secret: matches!(entry.get_ref(), RawSetup::Named { secret: true, .. }),
+            })
         };
         raw.setup.iter().map(request).collect()
+    }
+
+    pub(super) fn after_start(&self, raw: &RawFile) -> Checked<Vec<Request>> {
+        raw.after_start
+            .iter()
+            .map(|it| self.confirmed(it))
+            .collect()
+    }
+
+    /// A request that must succeed.
+    fn confirmed(&self, entry: &Spanned<RawRequest>) -> Checked<Request> {
+        let mut request = self.request(entry, None)?.with_plain_jq();
+        if request.templates()[0].contains(" has /") {
+            let error = self.at(entry.span(), "`has` is only for `ready`");
+            return Err(error.with_help("check the answer with a filter: `| .ok == true`"));
+        }
+        request.escapes = true;
+        Ok(request)
     }
 
     pub(super) fn shutdown(&self, raw: &RawFile) -> Checked<Option<Shutdown>> {
@@ -200,4 +240,11 @@ impl Checker<'_> {
             client,
         }))
     }
+}
+
+fn is_identifier(name: &str) -> bool {
+    name.starts_with(|it: char| !it.is_ascii_digit())
+        && name
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || it == '_')
 }

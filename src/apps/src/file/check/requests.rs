@@ -78,33 +78,43 @@ impl Checker<'_> {
         let Some(ready) = &raw.ready else {
             return Ok(raw.ports.keys().cloned().map(Ready::Bound).collect());
         };
-        let mut checked = Vec::new();
-        for entry in ready {
-            let span = entry.span();
-            let mut written = entry.get_ref().clone();
-            let is_long = matches!(written, RawRequest::Long { .. });
-            let (RawRequest::Short(text) | RawRequest::Long { request: text, .. }) = &mut written;
-            let mut ready = Ready::parse(text).map_err(|error| self.at(span.clone(), error))?;
-            match &mut ready {
-                Ready::Answers(request, condition) => {
-                    // The text without its condition.
-                    request.text().clone_into(text);
-                    **request =
-                        self.request(&Spanned::new(span.clone(), written), raw.answer_within)?;
-                    if let Some(condition) = condition {
-                        self.condition(condition, &span)?;
-                    }
+        let probes = ready.iter();
+        probes.map(|it| self.probe(it, raw.answer_within)).collect()
+    }
+
+    pub(super) fn checks(&self, raw: &RawFile) -> Checked<Vec<(String, Ready)>> {
+        let check = |(name, entry): (&String, &Spanned<RawRequest>)| match self
+            .probe(entry, raw.answer_within)?
+        {
+            probe @ Ready::Answers(..) => Ok((name.clone(), probe)),
+            _ => Err(self.at(entry.span(), "a check is a request or a command")),
+        };
+        raw.checks.iter().map(check).collect()
+    }
+
+    fn probe(&self, entry: &Spanned<RawRequest>, within: Option<Duration>) -> Checked<Ready> {
+        let span = entry.span();
+        let mut written = entry.get_ref().clone();
+        let is_long = matches!(written, RawRequest::Long { .. });
+        let (RawRequest::Short(text) | RawRequest::Long { request: text, .. }) = &mut written;
+        let mut ready = Ready::parse(text).map_err(|error| self.at(span.clone(), error))?;
+        match &mut ready {
+            Ready::Answers(request, condition) => {
+                // The text without its condition.
+                request.text().clone_into(text);
+                **request = self.request(&Spanned::new(span.clone(), written), within)?;
+                if let Some(condition) = condition {
+                    self.condition(condition, &span)?;
                 }
-                _ if is_long => {
-                    let error = self.at(span, "only a request or a command has the long form");
-                    return Err(error.with_help(format!("write just {text:?}")));
-                }
-                Ready::Logged(text) => drop(self.template(text, &span, Scope::CommandLine)?),
-                other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
             }
-            checked.push(ready);
+            _ if is_long => {
+                let error = self.at(span, "only a request or a command has the long form");
+                return Err(error.with_help(format!("write just {text:?}")));
+            }
+            Ready::Logged(text) => drop(self.template(text, &span, Scope::CommandLine)?),
+            other => other.port().map_or(Ok(()), |port| self.port(port, &span))?,
         }
-        Ok(checked)
+        Ok(ready)
     }
 
     fn condition(&self, text: &str, span: &Range<usize>) -> Checked<Condition> {

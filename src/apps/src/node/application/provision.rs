@@ -23,11 +23,14 @@ use crate::{
         program_path,
         ready::Ready,
     },
-    node::client::Purpose,
 };
 
 /// The time limit of a filter.
 const FILTERED_WITHIN: Duration = Duration::from_secs(10);
+/// For how long the checks must hold after a recovery, since a background task may find the damage.
+const CHECKED_FOR: Duration = Duration::from_secs(1);
+/// Marks the results of `setup` among the outputs of a node. They belong to its data too.
+const OF_SETUP: &str = "setup.";
 
 #[async_trait]
 impl Provisioning for FileApp {
@@ -148,7 +151,9 @@ impl Provisioning for FileApp {
     }
 
     fn outputs(&self, node: &NodeName) -> InitOutputs {
-        let outputs = self.cluster.traits(node).outputs.into_iter();
+        let results = self.cluster.results().clone().into_iter();
+        let results = results.map(|(name, value)| (format!("{OF_SETUP}{name}"), value));
+        let outputs = self.cluster.traits(node).outputs.into_iter().chain(results);
         let as_json =
             |(name, value): (String, Value)| Some((name, serde_json::to_value(value).ok()?));
         outputs.filter_map(as_json).collect()
@@ -162,10 +167,18 @@ impl Provisioning for FileApp {
                 .as_str()
                 .map_or_else(|| value.to_string(), str::to_owned);
             conceal_keys(&text);
-            if file.secret_outputs.contains(name) {
+            let result = name.strip_prefix(OF_SETUP);
+            let mut entries = self.file.with_kinds().flat_map(|(_, it)| &it.setup);
+            if file.secret_outputs.contains(name)
+                || entries.any(|it| it.is_secret && it.name.as_deref() == result)
+            {
                 readable::conceal(&text);
             }
-            inherited.insert(name.clone(), Value::from(Serde(value.clone())));
+            let value = Value::from(Serde(value.clone()));
+            match result {
+                Some(name) => self.cluster.results().insert(name.to_owned(), value),
+                None => inherited.insert(name.clone(), value),
+            };
         }
         self.cluster
             .with_node(node, |node| node.traits.outputs = inherited);
@@ -183,16 +196,25 @@ impl Provisioning for FileApp {
         for node in nodes.iter().filter(|node| node.state.is_running()) {
             let client = self.client(node);
             // Kinds that inherit the list share it.
-            if !self.cluster.begin_setup(client.file.setup_origin) {
-                continue;
+            if self.cluster.begin_setup(client.file.setup_origin) {
+                client.run_setup(within).await?;
             }
-            for request in &client.file.setup {
-                client
-                    .send_confirmed_for(Purpose::Setup, request, &Variables::new(), within)
-                    .await?;
+        }
+        for node in nodes.iter().filter(|node| node.state.is_running()) {
+            let client = self.client(node);
+            client.ask_release().await;
+            // Otherwise a mistake in a check would be blamed on a recovery.
+            if let Some((check, seen)) = client.failed_check(Duration::ZERO).await {
+                return Err(
+                    format!("the check {check} fails on {node} before any fault: {seen}").into(),
+                );
             }
         }
         Ok(())
+    }
+
+    async fn failed_check(&self, node: &NodeHandle) -> Option<(String, String)> {
+        self.client(node).failed_check(CHECKED_FOR).await
     }
 
     fn set_first_start(&self, node: &NodeName, is_first: bool) -> bool {

@@ -34,7 +34,7 @@ struct Form {
 pub fn doubt_of_write(node: &NodeHandle, key: &str, value: &str) -> Option<String> {
     let cluster = node.context.get::<ClusterState>()?;
     let forms = &cluster.doubts().forms;
-    let write = (key.to_owned(), value.to_owned());
+    let write = (key.to_owned(), cluster.padded(value).into_owned());
     let form = forms.values().find(|it| it.writes.contains(&write))?;
     forms.values().any(|it| it.is_confirmed).then(|| {
         format!(

@@ -1,0 +1,31 @@
+//! The table `[promises]`, from which `trellis explore` makes its standard scenarios. The search knows the words in it.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::AppFile;
+
+/// What a system promises.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Promises {
+    /// The cluster, as in the step `a cluster of ..`, such as "3 nodes" or "1 primary and 2 standby nodes".
+    pub cluster: String,
+    /// The kinds of random faults under which it loses no acknowledged write, such as "kills", "power losses" and "partitions".
+    pub survives: Vec<String>,
+    /// What its clients see: "linearizable", an isolation level such as "serializable", "consistent logs" or "no doubled messages".
+    pub consistency: Option<String>,
+    /// The size of the largest value that the search writes, in KiB. Without it, all values are small.
+    pub largest_value_kib: Option<u32>,
+    /// Whether it survives those faults only while a majority of its nodes stays up.
+    #[serde(default)]
+    pub needs_majority: bool,
+    /// Whether the file cannot start a cluster of one node.
+    #[serde(default)]
+    pub needs_peers: bool,
+}
+
+/// The table of `file`.
+pub fn promises_of(file: &AppFile) -> Option<&Promises> {
+    file.promises.as_ref()
+}

@@ -1,0 +1,146 @@
+//! The requests around the starts of a node: `after_start`, `setup`, `release` and `checks`.
+
+use std::time::Duration;
+
+use trellis_bootstrap::{PortAccess, Probe};
+use trellis_clock::{Instant, sleep};
+use trellis_domain::NodeHandle;
+
+use crate::{
+    data::{
+        template::{Variables, variables_in},
+        text::{as_text, conceal_keys, shortened},
+    },
+    file::SETUP,
+    node::{
+        client::{NodeClient, Purpose},
+        cluster::ClusterState,
+    },
+    request::{Request, answer::Answer},
+};
+
+/// The time limit of an entry of `after_start`, like that of a probe, and of `release`.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long a node that is ready may fail its checks.
+const CHECKS_HOLD_WITHIN: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+const RELEASE_CHARS_MAX: usize = 200;
+
+/// What `release` has given for `node`.
+pub fn releases_of(node: &NodeHandle) -> Vec<String> {
+    let cluster = node.context.get::<ClusterState>();
+    let releases = cluster.map(|it| it.with_node(node.name(), |it| it.releases.clone()));
+    releases.unwrap_or_default()
+}
+
+impl NodeClient {
+    /// Sends the entries of `after_start` that have not succeeded since the last start.
+    ///
+    /// # Errors
+    /// The first that fails.
+    pub(super) async fn finish_start(&self) -> Result<(), String> {
+        let (name, start) = (self.node().name(), self.node().incarnation);
+        let progress = self.cluster.with_node(name, |it| it.after_start);
+        let done = progress.filter(|it| it.0 == start).map_or(0, |it| it.1);
+        for (index, request) in self.file.after_start.iter().enumerate().skip(done) {
+            if !self.lacks_result_for(request) {
+                self.send_for_setup(request, ANSWER_WITHIN).await?;
+            }
+            self.cluster
+                .with_node(name, |it| it.after_start = Some((start, index + 1)));
+        }
+        Ok(())
+    }
+
+    /// Whether `request` uses a result of `setup` that does not exist yet, as in the first start.
+    fn lacks_result_for(&self, request: &Request) -> bool {
+        let templates = request.templates().into_iter();
+        let mut used = templates.flat_map(|text| variables_in(text).unwrap_or_default());
+        used.any(|path| match path.split('.').collect::<Vec<_>>()[..] {
+            [SETUP, name, ..] => !self.cluster.results().contains_key(name),
+            _ => false,
+        })
+    }
+
+    /// Sends the entries of `setup`, and keeps their named results.
+    ///
+    /// # Errors
+    /// The first that fails.
+    pub(super) async fn run_setup(&self, within: Duration) -> Result<(), String> {
+        for entry in &self.file.setup {
+            let answer = self.send_for_setup(&entry.request, within).await?;
+            let Some(name) = &entry.name else { continue };
+            let text = result_of(&entry.request, answer);
+            let text =
+                text.ok_or_else(|| format!("`{}` gave no value for {name}", entry.request.text()))?;
+            conceal_keys(&text);
+            if entry.is_secret {
+                readable::conceal(&text);
+            }
+            self.cluster.results().insert(name.clone(), text.into());
+        }
+        Ok(())
+    }
+
+    /// A report can do without the version, so a failure is only noted there.
+    pub(super) async fn ask_release(&self) {
+        let Some(request) = &self.file.release else {
+            return;
+        };
+        let release = match self.send_for_setup(request, ANSWER_WITHIN).await {
+            Ok(answer) => result_of(request, answer).unwrap_or_else(|| "unknown".to_owned()),
+            Err(error) => format!("unknown: {error}"),
+        };
+        let release = readable::line(&shortened(&readable::masked(&release), RELEASE_CHARS_MAX));
+        self.cluster
+            .with_node(self.node().name(), |it| it.releases.push(release));
+    }
+
+    /// Polls the checks until all have held for the time `hold_for`. If they do not, returns the name of the last that failed, and what it saw.
+    pub(super) async fn failed_check(&self, hold_for: Duration) -> Option<(String, String)> {
+        if self.file.checks.is_empty() {
+            return None;
+        }
+        let deadline = Instant::now() + CHECKS_HOLD_WITHIN;
+        let mut held_since = None;
+        loop {
+            let began = Instant::now();
+            match self.first_failed_check().await {
+                None if held_since.get_or_insert(began).elapsed() >= hold_for => return None,
+                None => {}
+                Some(failed) if began >= deadline => return Some(failed),
+                Some(_) => held_since = None,
+            }
+            sleep(CHECK_EVERY).await;
+        }
+    }
+
+    async fn first_failed_check(&self) -> Option<(String, String)> {
+        let variables = self.variables(&Variables::new());
+        for (name, check) in &self.file.checks {
+            let seen = match check.probe(self, &variables, None, PortAccess::Proxy).await {
+                Ok(Probe::Ready) => continue,
+                Ok(Probe::NotYet(seen)) => seen,
+                Err(error) => readable::in_one_line(&*error),
+            };
+            return Some((name.clone(), seen));
+        }
+        None
+    }
+
+    async fn send_for_setup(&self, request: &Request, within: Duration) -> Result<Answer, String> {
+        let variables = Variables::new();
+        let sent = self.send_confirmed_for(Purpose::Setup, request, &variables, within);
+        Box::pin(sent).await
+    }
+}
+
+/// The result of the filter of `request`, or else the whole `answer`, as text.
+fn result_of(request: &Request, answer: Answer) -> Option<String> {
+    let text = if request.filter.is_some() || answer.value.is_string() {
+        as_text(answer.value)?
+    } else {
+        answer.text
+    };
+    Some(text.trim().to_owned()).filter(|it| !it.is_empty())
+}
