@@ -47,4 +47,5 @@ pub mod __private {
         transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
     };
     pub use crate::phrase::Composite;
+    pub use crate::phrases::faults::victims::{HELPED_BY_PEERS, VICTIMS};
 }

@@ -69,6 +69,7 @@ pub(super) const PARTS: &[Part] = &[
             "Disk faults",
             "Power and syncs",
             "Crash points",
+            "Victims",
             "Damaged files",
             "Clocks",
             "Declared faults",
@@ -87,6 +88,7 @@ pub(super) const PARTS: &[Part] = &[
             "Histories",
             "Isolation",
             "Messages",
+            "Stronger workloads",
         ],
     },
     Part {

@@ -13,6 +13,7 @@ mod observer;
 mod port;
 mod preflight;
 pub(crate) mod probe;
+pub(crate) mod progress;
 mod recorder;
 mod retry;
 mod session;

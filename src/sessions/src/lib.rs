@@ -47,6 +47,7 @@ pub mod __private {
         checkpoint::settle,
         findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
+        progress::{is_unused, try_writes},
         trial::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
     };
     pub use crate::waiter::failed_wait;

@@ -104,6 +104,7 @@ struct Planner<'a> {
     focus: dependencies::Focus,
     /// Whether a step has isolated a node.
     has_isolated: bool,
+    has_victim: bool,
     open_faults: Vec<checkpoints::OpenFault>,
     windows: Windows<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
@@ -151,6 +152,7 @@ pub(crate) fn plan(
         configured: Vec::new(),
         focus: dependencies::Focus::default(),
         has_isolated: false,
+        has_victim: false,
         open_faults: Vec::new(),
         windows: Windows::default(),
         unread_damage: Vec::new(),
@@ -260,6 +262,7 @@ impl Planner<'_> {
             | OwnEffect::Claims(EffectClaim::Rises(_) | EffectClaim::NeverRises(_)) => {}
             OwnEffect::Claims(_) | OwnEffect::SearchesLogs => self.plan.judges_logs = true,
             OwnEffect::Isolates => self.has_isolated = true,
+            OwnEffect::ChoosesVictim => self.has_victim = true,
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::OnPort(port, effect) => {
                 self.check_port(&port, step);

@@ -1,7 +1,9 @@
 //! Makes the folder of a failure reproduce it alone, and writes its `report.md`.
 
+mod circumstances;
 mod files;
 mod logs;
+mod paths;
 mod versions;
 
 use std::{
@@ -16,7 +18,8 @@ use trellis_report::{Fact, FailureReport};
 use trellis_sessions::__private::TRIAL;
 use trellis_settings::Dialect;
 
-use self::files::Project;
+pub(super) use self::circumstances::Circumstances;
+use self::{files::Project, paths::LocalPaths};
 use super::{hooks::quoted, options::HarnessOptions};
 use crate::world::{ScenarioKey, TrellisWorld};
 
@@ -39,6 +42,11 @@ pub(super) struct Bundler {
 /// What `report.md` says beside the failure.
 pub(super) struct Bundle {
     pub(super) application: String,
+    /// Its name alone.
+    name: String,
+    circumstances: Circumstances,
+    /// The steps for which the random faults stood.
+    schedules: Vec<String>,
     command: String,
     is_of_crate: bool,
     versions: Vec<String>,
@@ -75,6 +83,7 @@ impl Bundler {
         world: &TrellisWorld,
         scenario: &ScenarioKey,
         has_passed_steps: bool,
+        mut circumstances: Circumstances,
     ) -> Option<io::Result<Bundle>> {
         let is_trial = env::var_os(TRIAL).is_some_and(|it| !it.is_empty());
         if is_trial || self.command.is_empty() {
@@ -84,6 +93,7 @@ impl Bundler {
         let folder = &world.attempt.folder;
         let command_lines = command_lines(folder);
         let mut versions = versions::of(&command_lines, self.is_local, &self.checksums).await;
+        versions.splice(..0, circumstances.releases.clone());
         versions.insert(0, format!("application: {}", app.description()));
         world.attempt.journal.observe_timed(|| {
             vec![Fact::new(
@@ -104,78 +114,90 @@ impl Bundler {
         let feature = self.base.join(&scenario.feature);
         let sources = app.sources().to_vec();
         let project = tokio::task::spawn_blocking(move || {
-            logs::mask_below(&target)?;
-            Project::copy(&feature, &sources, lacks_secret, &target)
+            circumstances.remove_secret_data(lacks_secret)?;
+            let crashes = circumstances.crashes.iter();
+            let data: Vec<PathBuf> = crashes.filter_map(|it| it.data.clone()?.ok()).collect();
+            logs::mask_below(&target, &data)?;
+            let project = Project::copy(&feature, &sources, lacks_secret, &target)?;
+            Ok((project, circumstances))
         });
-        Some(
-            project
-                .await
-                .map_err(io::Error::other)
-                .flatten()
-                .and_then(|mut project| {
-                    // The settings may have credentials, and their paths lead out of the folder.
-                    let settings = &world.suite.settings;
-                    let dialect = if settings.dialect() == Dialect::LogosQa {
-                        "chain.dialect = \"logos-qa\"\n"
-                    } else {
-                        ""
-                    };
-                    fs::write(folder.join(&project.current).join("trellis.toml"), dialect)?;
-                    project.left_out.extend(settings.file().map(|_| {
-                        "trellis.toml: its nodes and clusters may have credentials".to_owned()
-                    }));
-                    let chosen = project
+        let schedules = (1..=world.attempt.steps.random).filter_map(|number| {
+            fs::read_to_string(folder.join(format!("faults-{number}.txt"))).ok()
+        });
+        Some(project.await.map_err(io::Error::other).flatten().and_then(
+            |(mut project, circumstances)| {
+                // The settings may have credentials, and their paths lead out of the folder.
+                let settings = &world.suite.settings;
+                let dialect = if settings.dialect() == Dialect::LogosQa {
+                    "chain.dialect = \"logos-qa\"\n"
+                } else {
+                    ""
+                };
+                fs::write(folder.join(&project.current).join("trellis.toml"), dialect)?;
+                project.left_out.extend(settings.file().map(|_| {
+                    "trellis.toml: its nodes and clusters may have credentials".to_owned()
+                }));
+                let chosen = project
+                    .given
+                    .get(1)
+                    .map_or(app.name().to_string(), |it| it.display().to_string());
+                let place = format!("{}:{}", project.given[0].display(), scenario.line);
+                let change = project
+                    .current
+                    .to_str()
+                    .filter(|it| !it.is_empty())
+                    .map(|it| format!("cd {} && ", quoted(it)));
+                Ok(Bundle {
+                    application: app.description(),
+                    name: app.name().to_string(),
+                    circumstances,
+                    schedules: schedules.collect(),
+                    command: format!(
+                        "{}{} --app {} --seed {} {}",
+                        change.unwrap_or_default(),
+                        self.command,
+                        quoted(&chosen),
+                        world.seed(),
+                        quoted(&place)
+                    ),
+                    is_of_crate: self.is_of_crate,
+                    versions,
+                    command_lines,
+                    shown: project
                         .given
-                        .get(1)
-                        .map_or(app.name().to_string(), |it| it.display().to_string());
-                    let place = format!("{}:{}", project.given[0].display(), scenario.line);
-                    let change = project
-                        .current
-                        .to_str()
-                        .filter(|it| !it.is_empty())
-                        .map(|it| format!("cd {} && ", quoted(it)));
-                    Ok(Bundle {
-                        application: app.description(),
-                        command: format!(
-                            "{}{} --app {} --seed {} {}",
-                            change.unwrap_or_default(),
-                            self.command,
-                            quoted(&chosen),
-                            world.seed(),
-                            quoted(&place)
-                        ),
-                        is_of_crate: self.is_of_crate,
-                        versions,
-                        command_lines,
-                        shown: project
-                            .given
-                            .iter()
-                            .map(|it| project.current.join(it))
-                            .collect(),
-                        left_out: project.left_out,
-                    })
-                }),
-        )
+                        .iter()
+                        .map(|it| project.current.join(it))
+                        .collect(),
+                    left_out: project.left_out,
+                })
+            },
+        ))
     }
 }
 
 impl Bundle {
     pub(super) fn write_report(&self, report: &FailureReport) -> io::Result<()> {
         let step = report.step.as_ref().map(|it| format!("{}\n\n", it.text));
-        let mut text = format!(
-            "# {}\n",
-            code(report.error.lines().next().unwrap_or_default())
-        );
+        let paths = LocalPaths::new(&report.bundle);
+        let mut text = format!("# {}\n", code(&paths.shortened(&self.title(report))));
         let mut section = |title: &str, language: &str, content: &str| {
             if !content.is_empty() {
                 let _ = write!(text, "\n{title}\n\n{}", block(language, content));
             }
         };
         section(
-            &format!("The scenario {} failed:", code(&report.title)),
+            &format!(
+                "The scenario {} failed:",
+                code(&paths.shortened(&report.title))
+            ),
             "text",
-            &(step.unwrap_or_default() + &report.error),
+            &paths.shortened(&(step.unwrap_or_default() + &report.error)),
         );
+        let crashes = self.circumstances.describe_crashes(&report.bundle);
+        section("## Crashes", "text", &paths.shortened(&crashes));
+        for schedule in &self.schedules {
+            section("## Random faults", "gherkin", schedule);
+        }
         section(
             "## To reproduce\n\nRun this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.",
             "sh",
@@ -189,11 +211,16 @@ impl Bundle {
         section(
             "These files are not in the folder:",
             "text",
-            &self.left_out.join("\n"),
+            &paths.shortened(&self.left_out.join("\n")),
         );
-        section("## Versions", "text", &self.versions.join("\n"));
+        section(
+            "## Versions",
+            "text",
+            &paths.shortened(&self.versions.join("\n")),
+        );
         let commands = self.command_lines.iter();
-        let lines = commands.map(|(node, line)| format!("{node}: {line}"));
+        let lines =
+            commands.map(|(node, line)| format!("{node}: {}", paths.shortened_command(line)));
         section("## Command lines", "text", &joined(lines, "\n"));
         for (index, file) in self.shown.iter().enumerate() {
             let content = fs::read_to_string(report.bundle.join(file)).unwrap_or_default();
@@ -205,6 +232,20 @@ impl Bundle {
             );
         }
         fs::write(report.bundle.join("report.md"), text)
+    }
+
+    /// Such as `etcd: a lost write, after the kill of NODE_1`.
+    fn title(&self, report: &FailureReport) -> String {
+        const FAILURE_BYTES_MAX: usize = 100;
+        let Circumstances { anomaly, fault, .. } = &self.circumstances;
+        let headline = readable::masked(report.error.lines().next().unwrap_or_default());
+        let failure = anomaly.as_deref().unwrap_or(&headline);
+        let Some(fault) = fault else {
+            return format!("{}: {failure}", self.name);
+        };
+        let (shown, rest) = failure.split_at(failure.floor_char_boundary(FAILURE_BYTES_MAX));
+        let more = if rest.is_empty() { "" } else { " .." };
+        format!("{}: {shown}{more}, after the {fault}", self.name)
     }
 }
 

@@ -14,6 +14,9 @@ use trellis_scenario::Publishing;
 use trellis_sessions::{__private::TRIAL, StepError};
 use trellis_settings::Settings;
 
+use trellis_apps::{__private::promises_of, AppFile};
+use trellis_sessions::__private::{CLIENT_KINDS, words_of};
+
 use super::{
     EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
     options::HarnessOptions,
@@ -131,11 +134,19 @@ impl Harness {
         self.run(runtime, options, settings, screen, checked, backend)
     }
 
-    /// Tells a search, in a line of JSON, which application its scenario has.
+    /// Tells a search, in a line of JSON, which application and nodes its scenario has.
     fn name_applications(&self, checked: &SuiteCheck, screen: &Screen) {
         for plan in checked.plans.values() {
             let app = self.apps.get(plan.app.as_ref().map(AppName::as_str)).ok();
+            let file = app.map(SuiteApp::file);
+            let file = file.as_deref();
+            let clients = CLIENT_KINDS.into_iter();
+            let clients = clients.filter(|kind| file.is_some_and(|it| it.serves(*kind)));
             screen.line(json!({
+                "nodes": plan.nodes,
+                "has_leader": file.is_some_and(AppFile::has_leader),
+                "clients": clients.map(|kind| words_of(kind).1).collect::<Vec<_>>(),
+                "promises": file.and_then(promises_of),
                 "application": app.map_or("", |app| app.name().as_str()),
                 "files": app.map_or(&[][..], SuiteApp::sources),
             }));

@@ -10,6 +10,8 @@ use super::parameters::NodeRef;
 pub(crate) enum OwnEffect {
     /// Later steps may refer to `the isolated node`.
     Isolates,
+    /// Later steps may refer to `the victim node`.
+    ChoosesVictim,
     /// Splits the network as its table says.
     Partitions,
     /// Limits a network fault, which may have an effect of its own, to this port.

@@ -144,6 +144,7 @@ impl FromStr for Percent {
 
 /// The name that stands for `the isolated node`; other roles are written alike. A new variant would break programs that match on [`NodeRef`].
 const ISOLATED: &str = "the.isolated.node";
+const VICTIM: &str = "the.victim.node";
 
 /// One node, by its name or its current role, such as `NODE_1` or `the leader`.
 ///
@@ -220,6 +221,11 @@ impl NodeRef {
     /// Whether it is `the isolated node`.
     pub(crate) fn is_isolated(&self) -> bool {
         matches!(self, Self::Named(name) if name.as_str() == ISOLATED)
+    }
+
+    /// Whether it is `the victim node`. Unless a step has chosen one, that is a role or a kind like any other.
+    pub(crate) fn is_victim(&self) -> bool {
+        matches!(self, Self::Named(name) if name.as_str() == VICTIM)
     }
 
     /// The node's name, for steps that come before the cluster runs.

@@ -8,3 +8,4 @@ mod disks;
 pub(crate) mod network;
 mod power;
 mod random;
+pub(crate) mod victims;

@@ -12,6 +12,7 @@ mod keys;
 mod leaders;
 mod members;
 mod messages;
+mod workload;
 
 /// The nodes of a claim about all running nodes. Fails if there are none, since any claim would pass, and if one is unreachable.
 fn running_nodes(world: &TrellisWorld) -> StepResult<Vec<NodeHandle>> {

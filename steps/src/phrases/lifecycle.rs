@@ -13,6 +13,7 @@ use trellis_domain::{
 use trellis_runtime::{__private::Dependencies as _, Cluster, OperationError};
 use trellis_sessions::{Needs, Probes, StepError, StepResult};
 
+pub(crate) use self::several::kill_nodes;
 use super::chain::await_online;
 use crate::{
     phrase::{

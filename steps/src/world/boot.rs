@@ -8,6 +8,9 @@ use trellis_runtime::ClusterPlan;
 use trellis_scenario::Observable;
 use trellis_sessions::{StepError, StepResult};
 
+use trellis_runtime::__private::keep_crash_data;
+use trellis_sessions::__private::TRIAL;
+
 use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
 
 /// The error for a second cluster while one runs.
@@ -91,6 +94,10 @@ impl TrellisWorld {
             for cluster in owned.all() {
                 cluster.keep_log_files();
             }
+        }
+        // The trials of a search get no report.
+        if std::env::var_os(TRIAL).is_none_or(|it| it.is_empty()) {
+            owned.all().for_each(keep_crash_data);
         }
         parts.wallets = std::mem::take(&mut self.draft.wallets);
         self.add_session(Holders::default());

@@ -57,6 +57,11 @@ impl TrellisWorld {
                 let isolated = self.attempt.steps.isolated.clone();
                 isolated.ok_or_else(|| StepError::mistake(NONE_ISOLATED))
             }
+            _ if node.is_victim()
+                && let Some(victim) = &self.attempt.steps.victim =>
+            {
+                Ok(victim.name.clone())
+            }
             _ if let Some(role) = node.role() => self.resolve_role(role).await,
             NodeRef::Named(name) => Ok(self.cluster()?.of_node(name).node(name)?.name().clone()),
             NodeRef::Leader => {

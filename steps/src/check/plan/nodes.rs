@@ -41,6 +41,9 @@ impl Planner<'_> {
         if node.is_isolated() {
             return self.check_isolated(step);
         }
+        if node.is_victim() && self.has_victim {
+            return;
+        }
         if let Some(role) = node.role() {
             return self.check_role(&role, step);
         }

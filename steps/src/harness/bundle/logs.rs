@@ -3,24 +3,56 @@
 use std::{
     borrow::Cow,
     fs::{self, File},
-    io::{self, BufRead as _, BufReader, BufWriter, Write as _},
-    path::Path,
+    io::{self, BufRead as _, BufReader, BufWriter, Read as _, Write as _},
+    path::{Path, PathBuf},
 };
 
 use tempfile::NamedTempFile;
 
-/// The nodes have ended. Blocks.
-pub(super) fn mask_below(folder: &Path) -> io::Result<()> {
+/// A data file is searched in blocks, which overlap by the length of a long secret.
+const BLOCK_BYTES: u64 = 1 << 20;
+const OVERLAP_BYTES: usize = 8 << 10;
+
+/// Leaves out the folders `kept`. The nodes have ended. Blocks.
+pub(super) fn mask_below(folder: &Path, kept: &[PathBuf]) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let (path, kind) = (entry.path(), entry.file_type()?);
-        if kind.is_dir() {
-            mask_below(&path)?;
+        if kind.is_dir() && !kept.contains(&path) {
+            mask_below(&path, kept)?;
         } else if kind.is_file() && (folder.ends_with("logs") || is_log(&path)) {
             mask(&path, folder)?;
         }
     }
     Ok(())
+}
+
+/// Whether any file below `folder` has a known secret. Blocks.
+pub(super) fn has_secret_below(folder: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let (path, kind) = (entry.path(), entry.file_type()?);
+        if kind.is_dir() && has_secret_below(&path)? || kind.is_file() && has_secret(&path)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn has_secret(file: &Path) -> io::Result<bool> {
+    let mut file = File::open(file)?;
+    let mut block = Vec::new();
+    loop {
+        let has_ended = (&mut file).take(BLOCK_BYTES).read_to_end(&mut block)? == 0;
+        if has_ended {
+            return Ok(false);
+        }
+        // Most of a reserved file is zeros, which are quick to compare.
+        if block != vec![0; block.len()] && masked(&block).is_some() {
+            return Ok(true);
+        }
+        block.drain(..block.len().saturating_sub(OVERLAP_BYTES));
+    }
 }
 
 /// Also a rotated one, such as `server.log.1`.

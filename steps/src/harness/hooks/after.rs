@@ -18,6 +18,7 @@ use trellis_sessions::StepError;
 use super::{AttemptKey, Context, Evidence};
 use crate::{
     harness::{
+        bundle::Circumstances,
         log_lines::{self, NewLines},
         pause::Withdrawal,
         situation::Situation,
@@ -95,6 +96,7 @@ impl Context {
             .attempt
             .failed_as
             .map(|kind| world.attempt.journal.blame(kind));
+        let circumstances = Circumstances::of(world);
         let released = world.release().await;
         if let Some(withdrawal) = withdrawal {
             withdrawal.await;
@@ -117,7 +119,7 @@ impl Context {
         if has_failed {
             evidence.reproduction = self
                 .bundler
-                .pack(world, &key.scenario, has_passed_steps)
+                .pack(world, &key.scenario, has_passed_steps, circumstances)
                 .await;
         }
         self.evidence

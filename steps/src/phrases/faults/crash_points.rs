@@ -15,7 +15,10 @@ use trellis_sessions::{
     kv::{KvFeature, ReplicaView},
 };
 
-use super::power::{Outcome, SYNC_FAULT, delay};
+use super::{
+    power::{Outcome, SYNC_FAULT, delay},
+    victims::name_victims,
+};
 use crate::{
     phrase::{
         Companion, Effect, NodeRef, Position, StepArguments, Topic, Within, declare, parameter,
@@ -295,7 +298,7 @@ async fn list_all(world: &mut TrellisWorld) -> StepResult {
     for name in member_nodes(cluster, |_| true) {
         cluster.list_file_calls(&name).await?;
     }
-    Ok(())
+    name_victims(world)
 }
 
 async fn aimed(

@@ -127,7 +127,7 @@ fn some(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> StepResult<Vec<Nod
     nodes.ok_or_else(|| StepError::mistake("no managed node is running"))
 }
 
-async fn kill_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
+pub(crate) async fn kill_nodes(cluster: &Cluster, nodes: &[NodeName]) -> StepResult {
     let kill = async |cluster: Cluster, node: NodeName| cluster.of_node(&node).kill(&node).await;
     Ok(cluster.on_all(nodes, kill).await.map(drop)?)
 }

@@ -1,0 +1,43 @@
+//! Writes that move a cluster on, for steps that set up a state and claim nothing.
+
+use std::time::Duration;
+
+use trellis_clock::timeout;
+
+use super::KvSession;
+use crate::StepResult;
+
+/// Writes as the clients do, or to new keys, until `count` writes are acknowledged or the time is over. Returns how many were.
+///
+/// # Errors
+/// An interruption.
+pub async fn try_writes(kv: &KvSession, count: usize, within: Duration) -> StepResult<usize> {
+    let (store, model) = (&*kv.store, kv.model());
+    let (mut acknowledged, mut failed) = (0, 0);
+    let writes = async {
+        while acknowledged < count {
+            let key = model.key_to_write(store, acknowledged);
+            let action = model.write(&key, &store.next_value());
+            let write = async {
+                store
+                    .record(&store.leader_or(failed)?, &key, action)
+                    .await
+                    .ok()
+            };
+            if let Ok(Some(_)) = timeout(kv.clients.give_up_after(), write).await {
+                model.written(acknowledged);
+                acknowledged += 1;
+            } else {
+                failed += 1;
+                store.await_leader().await;
+            }
+        }
+    };
+    let _ = store.waiter.interruptible(timeout(within, writes)).await?;
+    Ok(acknowledged)
+}
+
+/// Whether no step and no client has sent an operation so far.
+pub fn is_unused(kv: &KvSession) -> bool {
+    kv.store.history().is_empty()
+}

@@ -1,0 +1,52 @@
+//! Takes the paths of this machine out of a report.
+
+use std::{
+    env,
+    path::{self, Path},
+};
+
+use regex::Regex;
+
+/// Patterns of folders, each with what is written in its place.
+pub(super) struct LocalPaths(Vec<(Regex, &'static str)>);
+
+impl LocalPaths {
+    /// For the failure in `folder`.
+    pub(super) fn new(folder: &Path) -> Self {
+        let escaped = |path: &Path| regex::escape(&path.to_string_lossy());
+        let folder = escaped(&path::absolute(folder).unwrap_or_default());
+        let alias = escaped(&env::temp_dir().components().collect::<path::PathBuf>());
+        let mut patterns = vec![
+            (format!("{folder}/(?:[^/\\s]+/)*?nodes/"), "nodes/"),
+            // A long path of a node has a short alias.
+            (format!("(?:/tmp|{alias})/trellis-[0-9a-f]{{8}}/"), "nodes/"),
+            (format!("{folder}/"), ""),
+        ];
+        for (path, short) in [(env::current_dir().ok(), ""), (env::home_dir(), "~/")] {
+            // A folder such as `/` or `/app` says nothing about the machine, and may be part of a URL.
+            let path = path.filter(|it| it.components().count() > 2);
+            patterns.extend(path.map(|it| (format!("{}/", escaped(&it)), short)));
+        }
+        let compiled = |(pattern, short): (String, _)| Some((Regex::new(&pattern).ok()?, short));
+        Self(patterns.into_iter().filter_map(compiled).collect())
+    }
+
+    pub(super) fn shortened(&self, text: &str) -> String {
+        self.0
+            .iter()
+            .fold(text.to_owned(), |text, (pattern, short)| {
+                pattern.replace_all(&text, *short).into_owned()
+            })
+    }
+
+    /// The same for a command `line`, in which a path may be quoted in parts.
+    pub(super) fn shortened_command(&self, line: &str) -> String {
+        let words = shlex::split(line).map(|words| {
+            let words: Vec<String> = words.iter().map(|word| self.shortened(word)).collect();
+            shlex::try_join(words.iter().map(String::as_str))
+        });
+        words
+            .and_then(Result::ok)
+            .unwrap_or_else(|| self.shortened(line))
+    }
+}

@@ -1,0 +1,189 @@
+//! Victims: Healthy peers refill a node that has forgotten its data. These steps [make its disk decide](../how-to/crash-points.md#clusters) what the cluster keeps.
+
+use std::{collections::BTreeMap, env, pin::pin};
+
+use cucumber::when;
+use trellis_clock::timeout;
+use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
+use trellis_report::Fact;
+use trellis_runtime::__private::Excuses;
+use trellis_sessions::{
+    __private::{TRIAL, try_writes},
+    StepError, StepResult,
+    kv::{KvFeature, KvSession},
+};
+
+use crate::{
+    phrase::{Companion, Effect, NodeRef, OwnEffect, Position, Topic, declare},
+    phrases::lifecycle::{kill_nodes, start_again},
+    world::{TrellisWorld, member_nodes},
+};
+
+/// The kind of the fact that the cluster took no write with a bare majority, so that the peers of the victim may have refilled it.
+pub const HELPED_BY_PEERS: &str = "helped_by_peers";
+/// The kind of the fact with the words by which a search names each node as a victim.
+pub const VICTIMS: &str = "victims";
+
+/// The writes that set a bare majority apart from the other nodes.
+const WRITES: usize = 3;
+
+const CHOICE: Companion = Companion(&["I choose .. as the victim"]);
+const LAG: Companion = Companion(&["I kill nodes until every majority needs the victim"]);
+
+/// The node of the last `I choose .. as the victim`.
+pub(crate) struct Victim {
+    pub(crate) name: NodeName,
+    /// The nodes that lack the writes since then. `None` until a step has killed them, and if the cluster needs them.
+    lagging: Option<Vec<NodeName>>,
+}
+
+declare! {
+    Topic::Faults.phrase();
+    "I choose {node} as the victim" => counts_as(&[CHOICE])
+        .effects(|step| Ok(vec![Effect::Mentions(step.get(0)?)]))
+        .also(|_| Ok(OwnEffect::ChoosesVictim))
+        .passive(),
+    "I kill nodes until every majority needs the victim" => needs_kv(&[KvFeature::Clients])
+        .counts_as(&[LAG])
+        .companions(&[(Position::Earlier, CHOICE)])
+        .effects(|_| Ok(vec![Effect::DoesToAll(Operation::Kill)])),
+    "I start the stopped nodes, the victim and the lagging ones first" => needs_kv(&[KvFeature::Clients])
+        .companions(&[(Position::Earlier, LAG)])
+        .effects(|_| Ok(vec![Effect::DoesToAll(Operation::Start)])),
+}
+
+/// Lets later steps call this node `the victim node`, even when it has lost its role or is down.
+///
+/// ```gherkin
+/// When I choose a follower as the victim
+/// And I kill the victim node
+/// And I start the victim node
+/// ```
+#[when(expr = "I choose {node} as the victim")]
+async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
+    let name = world.resolve(&node).await?;
+    world.report(&format!("the victim is {name}"));
+    world.attempt.steps.victim = Some(Victim {
+        name,
+        lagging: None,
+    });
+    Ok(())
+}
+
+/// Kills as many nodes as a majority can spare, other than the victim and the leader, and then writes three times.
+/// The killed nodes lag from then on, and each write must reach the victim.
+/// If the cluster takes no write without them, the step starts them again and says so.
+///
+/// ```gherkin
+/// When I choose NODE_1 as the victim
+/// And I kill nodes until every majority needs the victim
+/// And I start the stopped nodes
+/// ```
+#[when(expr = "I kill nodes until every majority needs the victim")]
+async fn kill_minority(world: &mut TrellisWorld) -> StepResult {
+    let (victim, kv) = (victim(world)?.name.clone(), world.kv()?);
+    let (running, leader) = (kv.running(), kv.latest().leader);
+    let names = running.iter().map(NodeHandle::name);
+    let others = names.filter(|it| **it != victim && Some(*it) != leader.as_ref());
+    let spare = running.len().saturating_sub(1) / 2;
+    let lagging: Vec<NodeName> = others.take(spare).cloned().collect();
+    kill_nodes(world.cluster()?, &lagging).await?;
+    let works = takes_writes(world).await?;
+    if !works {
+        note_help(world, "the cluster takes no write without a minority");
+        start_again(world, &lagging).await?;
+    }
+    world.attempt.steps.victim = Some(Victim {
+        name: victim,
+        lagging: works.then_some(lagging),
+    });
+    Ok(())
+}
+
+/// Starts the victim and the nodes that lag, writes three times, and only then starts the other stopped nodes.
+/// If the victim has forgotten a write, the cluster continues without it.
+/// If those nodes take no write by themselves, the step starts the others anyway and says so.
+///
+/// ```gherkin
+/// When I choose NODE_1 as the victim
+/// And I kill nodes until every majority needs the victim
+/// And I kill all nodes
+/// And I start the stopped nodes, the victim and the lagging ones first
+/// ```
+#[when(expr = "I start the stopped nodes, the victim and the lagging ones first")]
+async fn start_victim_first(world: &mut TrellisWorld) -> StepResult {
+    let (victim, cluster, kv) = (victim(world)?, world.cluster()?, world.kv()?);
+    let stopped = member_nodes(cluster, NodeState::is_down);
+    let Some(lagging) = &victim.lagging else {
+        return start_again(world, &stopped).await;
+    };
+    // A proxy or a monitor has no data, and the cluster may need it.
+    let has_keys = |name: &NodeName| cluster.node(name).is_ok_and(|it| kv.port().is_replica(&it));
+    let (first, rest): (Vec<NodeName>, Vec<NodeName>) = stopped
+        .into_iter()
+        .partition(|it| *it == victim.name || lagging.contains(it) || !has_keys(it));
+    let problem = "the victim and the lagging nodes take no write by themselves";
+    let mut starts = pin!(start_again(world, &first));
+    // They may need the others to get ready, for which the second half of their time is left.
+    let Ok(started) = timeout(cluster.spec().ready_within / 2, &mut starts).await else {
+        note_help(world, problem);
+        return tokio::try_join!(starts, start_again(world, &rest)).map(drop);
+    };
+    started?;
+    if !takes_writes(world).await? {
+        note_help(world, problem);
+    }
+    start_again(world, &rest).await
+}
+
+fn victim(world: &TrellisWorld) -> StepResult<&Victim> {
+    let victim = world.attempt.steps.victim.as_ref();
+    victim.ok_or_else(|| StepError::mistake("no earlier step is `I choose {node} as the victim`"))
+}
+
+/// Whether a write is acknowledged within the time of a failover.
+async fn takes_writes(world: &TrellisWorld) -> StepResult<bool> {
+    let within = Excuses(&world.cluster()?.timeline().view()).failover();
+    Ok(try_writes(world.kv()?, WRITES, within).await? > 0)
+}
+
+fn note_help(world: &TrellisWorld, reason: &str) {
+    world.report(&format!(
+        "note: {reason}, so its peers can refill the victim"
+    ));
+    let fact = Fact::new(HELPED_BY_PEERS, None, true);
+    world.attempt.journal.observe(|| vec![fact]);
+}
+
+/// Tells a search how to name each node as a victim: by its role, or else as the first of its kind.
+///
+/// A node without a role whose kind has an earlier one is left out, since they share their crash points.
+pub(super) fn name_victims(world: &TrellisWorld) -> StepResult {
+    if env::var_os(TRIAL).is_none() {
+        return Ok(());
+    }
+    let cluster = world.cluster()?;
+    let names = member_nodes(cluster, |_| true);
+    let nodes: Vec<NodeHandle> = names.iter().flat_map(|it| cluster.node(it)).collect();
+    let kv = world.kv().ok().filter(|it| it.running().len() > 1);
+    let leader = kv.and_then(|kv| kv.latest().leader);
+    let mut others = kv.into_iter().flat_map(KvSession::running);
+    let follower = others.find(|it| leader.as_ref().is_some_and(|leader| leader != it.name()));
+    let (mut victims, mut kinds) = (BTreeMap::new(), Vec::new());
+    for node in &nodes {
+        let words = if leader.as_ref() == Some(node.name()) {
+            NodeRef::Leader.to_string()
+        } else if follower.as_ref().is_some_and(|it| it.kind == node.kind) {
+            NodeRef::Follower.to_string()
+        } else if kinds.contains(&&node.kind) {
+            continue;
+        } else {
+            kinds.push(&node.kind);
+            node.name().to_string()
+        };
+        victims.insert(node.name().to_string(), words);
+    }
+    let fact = Fact::new(VICTIMS, None, victims);
+    world.attempt.journal.observe(|| vec![fact]);
+    Ok(())
+}

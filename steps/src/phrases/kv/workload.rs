@@ -1,0 +1,86 @@
+//! Stronger workloads: These steps make a store reach the code that small and few writes never do.
+
+use std::ops::RangeInclusive;
+
+use cucumber::{given, when};
+use trellis_apps::__private::pad_values;
+use trellis_sessions::{
+    __private::{is_unused, try_writes},
+    StepError, StepResult,
+    kv::KvFeature,
+};
+
+use crate::{
+    phrase::{Count, Effect, StepArguments, Topic, Within, declare},
+    world::TrellisWorld,
+};
+
+const KIB: usize = 1024;
+const KIB_MAX: usize = 1024;
+
+declare! {
+    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
+    "the written values have {count} KiB" => effects(sized).passive(),
+    "the written values have up to {count} KiB" => effects(sized).passive(),
+    "I write {count} time(s), for at most {duration}" => needs_kv(&[KvFeature::Clients]),
+}
+
+fn sized(step: &StepArguments) -> Result<Vec<Effect>, String> {
+    if (1..=KIB_MAX).contains(&*step.get::<Count>(0)?) {
+        return Ok(Vec::new());
+    }
+    Err(format!("expected a size from 1 to {KIB_MAX} KiB"))
+}
+
+/// Pads each value that a step or a client writes to a key, and checks the padding in each read.
+/// A write then spans several pages, so a power loss can tear it.
+/// The step belongs between the start of the cluster and its first write. Histories and messages show the values without their padding.
+///
+/// ```gherkin
+/// Given the written values have 20 KiB
+/// When I write 20 keys
+/// ```
+#[given(expr = "the written values have {count} KiB")]
+fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
+    pad(world, *size * KIB..=*size * KIB)
+}
+
+/// Like `the written values have {count} KiB`, with mixed sizes: half of the values stay small, and the others have any size up to this one.
+///
+/// ```gherkin
+/// Given the written values have up to 20 KiB
+/// When I write 20 keys
+/// ```
+#[given(expr = "the written values have up to {count} KiB")]
+fn mixed_values(world: &mut TrellisWorld, size: Count) -> StepResult {
+    pad(world, 0..=*size * KIB)
+}
+
+fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
+    let kv = world.kv()?;
+    let node = kv.running().into_iter().next();
+    if is_unused(kv) && node.is_some_and(|node| pad_values(&node, sizes)) {
+        return Ok(());
+    }
+    Err(StepError::mistake(
+        "the size of values can be set only once, before the first write, for running nodes whose application file has a [client] table",
+    ))
+}
+
+/// Writes until this many writes are acknowledged, or the time is over, and prints how many were.
+/// It writes what the clients do, or else new keys. Later claims check these writes too.
+/// The step claims nothing, so use it to let a stopped node fall behind, on a machine of any speed.
+///
+/// ```gherkin
+/// When I pause a follower
+/// And I write 1000 times, for at most 20 seconds
+/// And I resume the paused nodes
+/// ```
+#[when(expr = "I write {count} time(s), for at most {duration}")]
+async fn write_for(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
+    let acknowledged = try_writes(world.kv()?, *count, *within).await?;
+    world.report(&format!(
+        "{acknowledged} of {count} writes were acknowledged"
+    ));
+    Ok(())
+}
