@@ -17,23 +17,39 @@ use crate::points::Choice;
 /// The scenario needs a step `I inject random ..`, and runs with one seed after the other.
 /// At the first failure, it tries the faults that were active then, and removes and shortens more for as long as the same failure remains.
 /// With --crash-points, it instead crashes each node at each of its file calls, and in its recovery.
+/// With --app, it needs no feature, and runs the standard scenarios for the `[promises]` of that application.
 /// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
 ///
 /// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(verbatim_doc_comment)]
 pub struct Arguments {
     /// Feature file; with the line of a scenario or an example (`a.feature:12`) if several have random faults
-    #[arg(value_name = "FEATURE[:LINE]")]
-    pub(crate) feature: String,
+    #[arg(value_name = "FEATURE[:LINE]", required_unless_present = "app")]
+    pub(crate) feature: Option<String>,
+    /// The application; without a feature, search its standard scenarios
+    #[arg(long, value_name = "NAME")]
+    pub(crate) app: Option<String>,
+    /// Print the standard scenarios as a feature, and search nothing
+    #[arg(long, conflicts_with = "feature")]
+    pub(crate) print: bool,
+    /// Search all scenarios of the feature, one after the other; those tagged @crash-points by crash points
+    #[arg(long, conflicts_with = "crash_points")]
+    pub(crate) all: bool,
     /// Try each file call of the nodes in place of the random step, with its kills, power losses or failing disks
-    #[arg(long)]
+    #[arg(long, requires = "feature")]
     pub(crate) crash_points: bool,
+    /// Try only the calls that a node makes for this request, such as "compact" or "POST /vacuum"
+    #[arg(long, value_name = "REQUEST", requires = "crash_points")]
+    pub(crate) during: Option<String>,
+    /// Add no trials in which most or all nodes are down at once
+    #[arg(long)]
+    pub(crate) spare_majority: bool,
     /// Try only these crash points: a call, a glob for its path, or both, as in "renames *.tmp"
-    #[arg(long, value_name = "POINTS", requires = "crash_points")]
+    #[arg(long, value_name = "POINTS")]
     pub(crate) only: Vec<Choice>,
     /// Leave out these crash points
-    #[arg(long, value_name = "POINTS", requires = "crash_points")]
+    #[arg(long, value_name = "POINTS")]
     pub(crate) skip: Vec<Choice>,
     /// Go on after a failure, and report each symptom once
     #[arg(long)]

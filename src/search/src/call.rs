@@ -8,7 +8,7 @@ use std::{
 
 use readable::NodeUrl;
 
-use crate::{SearchError, Surroundings};
+use crate::{Arguments, SearchError, Surroundings};
 
 /// Options of `trellis test` that would have no effect on a trial, each with the reason.
 const REFUSED: [(&str, &str); 3] = [
@@ -31,8 +31,9 @@ pub(crate) struct Call<'a> {
 impl Options {
     pub(crate) fn resolve(
         surroundings: &Surroundings,
-        given: &[OsString],
+        arguments: &Arguments,
     ) -> Result<Self, SearchError> {
+        let given = &arguments.options;
         for word in given.iter().map(|it| it.to_string_lossy()) {
             if let Some((_, why)) = REFUSED.iter().find(|(it, _)| word.starts_with(it)) {
                 let text = format!("{word} has no effect on the runs of `trellis explore`: {why}");
@@ -43,7 +44,10 @@ impl Options {
         let mut words = Vec::new();
         for (option, value) in [
             ("--config", surroundings.config.clone().map(OsString::from)),
-            ("--app", variables.app.map(OsString::from)),
+            (
+                "--app",
+                arguments.app.clone().or(variables.app).map(OsString::from),
+            ),
             ("--on", variables.on.map(OsString::from)),
         ] {
             words.extend(value.into_iter().flat_map(|value| [option.into(), value]));

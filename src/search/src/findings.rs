@@ -24,6 +24,7 @@ pub(crate) async fn shrink(
 ) -> Result<bool, SearchError> {
     let Found {
         trial,
+        peers,
         symptom,
         ended,
     } = found;
@@ -34,9 +35,13 @@ pub(crate) async fn shrink(
                 arguments,
                 table.rows(),
                 crashes,
+                peers,
                 ended,
             ))
             .await?
+        }
+        Trial::Outage(outage) => {
+            Box::pin(seeds::shrink_outage(trials, arguments, outage, ended)).await?
         }
         Trial::Seed(_) | Trial::Profile(_) => {
             Box::pin(seeds::shrink(trials, arguments, ended)).await?
@@ -88,6 +93,7 @@ fn name(trial: &Trial) -> String {
     match trial {
         Trial::Seed(seed) => format!("seed {seed}"),
         Trial::Profile(_) => "no fault".to_owned(),
+        Trial::Outage(outage) => outage.to_string(),
         Trial::Crashes(crashes) => readable::line(&crashes.to_string()),
     }
 }

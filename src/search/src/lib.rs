@@ -1,23 +1,29 @@
 //! The searches of `trellis explore`. Only that command uses this crate, which can change in any release.
 //!
 //! A strategy, of `seeds` or of crash `points`, chooses trials. The loop in `search` runs each as a call of `trellis test`, and enters its outcome into the `table`.
-//! In the end, the first failure of each symptom is shrunk.
+//! In the end, the first failure of each symptom is shrunk. A `series` does all that for each scenario of a feature, such as the `standard` one.
 
 mod arguments;
 mod call;
 mod error;
 mod findings;
+mod outages;
 mod points;
 mod scenario;
 mod search;
 mod seeds;
+mod series;
 mod shrink;
+mod standard;
 mod subject;
 mod table;
 mod trial;
 mod verdict;
 
-use std::path::PathBuf;
+use std::{
+    path::PathBuf,
+    time::{Duration, Instant},
+};
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
@@ -27,10 +33,11 @@ use trellis_settings::RunSettings;
 pub use self::{arguments::Arguments, error::SearchError};
 use self::{
     points::{Actions, Points},
+    scenario::Template,
     search::{Search, Strategy, without_result},
     seeds::Seeds,
     table::{Outcome, Row, Subject, Table},
-    trial::Trials,
+    trial::{Trials, unique_name},
 };
 
 /// What a search gets from its command.
@@ -67,38 +74,74 @@ pub async fn explore(
     arguments: &Arguments,
     surroundings: Surroundings,
 ) -> Result<Ending, SearchError> {
-    let trials = Trials::new(arguments, surroundings)?;
+    let fresh = || surroundings.out.join(format!("explore-{}", unique_name()));
+    let folder = arguments.resume.first().cloned().unwrap_or_else(fresh);
+    let feature = match &arguments.feature {
+        Some(feature) if arguments.all => feature.into(),
+        Some(selected) => {
+            let has_choices = !arguments.only.is_empty() || !arguments.skip.is_empty();
+            if has_choices && !arguments.crash_points {
+                return Err(SearchError::new("--only and --skip need --crash-points"));
+            }
+            let template = Template::load(selected)?;
+            let trials = Trials::new(template, folder, arguments, &surroundings).await?;
+            return explore_scenario(&trials, arguments, &mut Duration::default()).await;
+        }
+        None => {
+            let text = series::standard_feature(arguments, &surroundings).await?;
+            if arguments.print {
+                return Ok(Ending::Clean(text.trim_end().to_owned()));
+            }
+            series::save_standard(&folder, &text)?
+        }
+    };
+    Box::pin(series::explore_all(
+        &feature,
+        &folder,
+        arguments,
+        &surroundings,
+    ))
+    .await
+}
+
+/// Adds the time of its trials, without that of shrinking, to `spent`.
+async fn explore_scenario(
+    trials: &Trials,
+    arguments: &Arguments,
+    spent: &mut Duration,
+) -> Result<Ending, SearchError> {
     let actions = arguments
         .crash_points
-        .then(|| Actions::of(&trials.template));
+        .then(|| Actions::of(&trials.template, arguments));
     let actions = actions.transpose()?;
-    let mut table = open_table(&trials, arguments).await?;
+    let mut table = open_table(trials, arguments)?;
     let seed = arguments.seed.unwrap_or(table.first_seed);
     loop {
         let rows = table.rows();
         let mut strategy: Box<dyn Strategy> = match actions {
-            Some(actions) => Box::new(Points::new(&trials, arguments, actions, seed, rows)?),
-            None => Box::new(Seeds::new(&trials, arguments, seed, rows)),
+            Some(actions) => Box::new(Points::new(trials, arguments, actions, seed, rows)?),
+            None => Box::new(Seeds::new(trials, arguments, seed, rows)),
         };
-        let mut search = Search::new(&trials, arguments, &mut table, &mut *strategy);
+        let mut search = Search::new(trials, arguments, &mut table, &mut *strategy);
+        let began = Instant::now();
         let mut searched = search.run().await;
+        *spent += began.elapsed();
         let mut has_withdrawn = false;
         for found in search.found {
-            match findings::shrink(&trials, arguments, &mut table, found).await {
+            match findings::shrink(trials, arguments, &mut table, found).await {
                 Ok(stands) => has_withdrawn |= !stands,
                 Err(error) => searched = searched.and(Err(error)),
             }
         }
         if !has_withdrawn || searched.is_err() || trials.interrupt.is_cancelled() {
-            return end(&trials, &table, &*strategy, searched);
+            return end(trials, &table, &*strategy, searched);
         }
         trials.say("these writes were late, not lost; searching again with the full waits");
     }
 }
 
-async fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchError> {
-    let checked = trials.check().await?;
-    let subject = Subject::of(&trials.template, &checked, arguments.crash_points)?;
+fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchError> {
+    let subject = Subject::of(&trials.template, &trials.system, arguments)?;
     let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
     let others = arguments.resume.get(1..).unwrap_or_default();
     let table = Table::open(&trials.folder, others, &subject, seed)?;

@@ -8,7 +8,10 @@ mod plan;
 mod queue;
 mod share;
 
-use std::{collections::HashSet, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
+};
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
@@ -16,22 +19,24 @@ use trellis_runtime::Listing;
 
 pub(crate) use self::{
     choice::Choice,
-    plan::{Actions, Crashes, Plan},
+    plan::{Actions, Crashes},
 };
-use self::{coverage::Coverage, queue::Queue};
+use self::{coverage::Coverage, plan::Plan, queue::Queue};
 use crate::{
     Arguments, SearchError,
     scenario::Faults as _,
-    search::{Conclusion, Strategy},
+    search::{Conclusion, Planned, Strategy},
     shrink::{SHORTENING, Shrinker},
     subject::stable_hash,
-    table::{Calls, Outcome, Phase, Row, Trial},
+    table::{Calls, Outcome, Peers, Phase, Row, Trial},
     trial::{Ended, Trials},
     verdict::Record,
 };
 
 /// Two profiles show which parts of a path are random.
 const PROFILES: usize = 2;
+/// After so many trials in which the cluster took no write with lagging nodes, and none in which it did, its victim keeps healthy peers.
+const HELPED_MAX: usize = 2;
 
 pub(crate) struct Points<'a> {
     trials: &'a Trials,
@@ -43,6 +48,8 @@ pub(crate) struct Points<'a> {
     /// Once all profiles have ended.
     queue: Option<Queue<'a>>,
     running: HashSet<Crashes>,
+    /// The victims without whose peers the cluster does not work.
+    helped: HashSet<String>,
 }
 
 impl<'a> Points<'a> {
@@ -69,9 +76,30 @@ impl<'a> Points<'a> {
             profiles,
             queue: None,
             running: HashSet::new(),
+            helped: helped_victims(rows),
         };
         points.begin(rows)?;
         Ok(points)
+    }
+
+    fn planned(&self, trial: Trial, seed: u64) -> Planned {
+        let (crashes, system) = (crashes_of(&trial), &self.trials.system);
+        let peers = crashes.filter(|_| system.nodes.len() > 1).map(|crashes| {
+            let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
+            if can_lag && !self.arguments.spare_majority {
+                Peers::Lagging
+            } else {
+                Peers::Healthy
+            }
+        });
+        let window = self.actions.window;
+        let plan = Plan::new(self.trials, self.arguments, window, crashes.cloned(), peers);
+        Planned {
+            feature: Some(self.trials.template.with(&plan, "")),
+            trial,
+            seed,
+            peers,
+        }
     }
 
     /// Makes the queue, if all profiles have ended.
@@ -124,15 +152,15 @@ impl<'a> Points<'a> {
 }
 
 impl Strategy for Points<'_> {
-    fn next(&mut self) -> Option<(Trial, u64)> {
+    fn next(&mut self) -> Option<Planned> {
         if let Some(number) = self.profiles.pop() {
-            return Some((Trial::Profile(number), self.seed));
+            return Some(self.planned(Trial::Profile(number), self.seed));
         }
         let crashes = self.queue.as_ref()?.next(&self.running)?.clone();
         self.running.insert(crashes.clone());
         // Seeds of 32 bits are easier to read.
         let seed = stable_hash(&format!("{} {crashes} {}", self.seed, crashes.is_again)) >> 32;
-        Some((Trial::Crashes(crashes), seed))
+        Some(self.planned(Trial::Crashes(crashes), seed))
     }
 
     fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
@@ -141,6 +169,7 @@ impl Strategy for Points<'_> {
             return self.begin(rows);
         };
         self.running.remove(crashes);
+        self.helped = helped_victims(rows);
         queue.learn(rows);
         Coverage::of(queue, rows).write(&self.trials.folder)?;
         let ended = ended(rows);
@@ -174,17 +203,42 @@ impl Strategy for Points<'_> {
             readable::text(&table),
             file.display()
         ));
+        let is_helped =
+            |row: &&Row| row.outcome == Outcome::Passed && row.peers == Some(Peers::Healthy);
+        let helped = rows.iter().filter(is_helped).count();
+        if helped > 0 {
+            self.trials.say(format_args!(
+                "in {} that passed, healthy peers may have refilled the victim with what it had forgotten\n",
+                counted(helped, "trial")
+            ));
+        }
         let rest = match queue.left() {
             0 => String::new(),
             left => format!(", and --resume can run {left} more"),
         };
         Ok(Conclusion {
             covered: format!("{trials}; {}{rest}", coverage.share()),
-            futility: coverage.is_mostly_missed().then(|| {
-                "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer".to_owned()
-            }),
+            futility: coverage.futility().map(str::to_owned),
         })
     }
+}
+
+fn crashes_of(trial: &Trial) -> Option<&Crashes> {
+    match trial {
+        Trial::Crashes(crashes) => Some(crashes),
+        _ => None,
+    }
+}
+
+fn helped_victims(rows: &[Row]) -> HashSet<String> {
+    let mut peers = HashMap::<&String, Vec<Peers>>::new();
+    for row in rows.iter().filter(|row| row.outcome == Outcome::Passed) {
+        if let Some(crashes) = crashes_of(&row.trial) {
+            peers.entry(&crashes.node).or_default().extend(row.peers);
+        }
+    }
+    peers.retain(|_, all| all.len() >= HELPED_MAX && !all.contains(&Peers::Lagging));
+    peers.into_keys().cloned().collect()
 }
 
 fn ended(rows: &[Row]) -> usize {
@@ -193,8 +247,8 @@ fn ended(rows: &[Row]) -> usize {
         .count()
 }
 
-/// The file calls that the run of `trial` has shown.
-pub(crate) fn calls_of(trial: &Trial, record: &Record) -> Vec<Calls> {
+/// The file calls that the run of `trial` has shown, of all victims or `only` of one.
+pub(crate) fn calls_of(trial: &Trial, record: &Record, only: Option<&String>) -> Vec<Calls> {
     let lists = record.calls.iter().enumerate();
     let calls = lists.filter_map(|(index, (node, listed))| {
         let phase = match trial {
@@ -209,13 +263,16 @@ pub(crate) fn calls_of(trial: &Trial, record: &Record) -> Vec<Calls> {
             }
             _ => return None,
         };
+        let victim = crashes_of(trial).map(|crashes| &crashes.node);
         Some(Calls {
-            node: node.clone(),
+            node: victim.or(record.victims.get(node))?.clone(),
             phase,
             counts: listed.calls.clone(),
         })
     });
-    calls.collect()
+    calls
+        .filter(|it| only.is_none_or(|node| it.node == *node))
+        .collect()
 }
 
 /// Returns the text of the finding, or `None` if it came only from a shortened wait.
@@ -224,17 +281,18 @@ pub(crate) async fn shrink(
     arguments: &Arguments,
     rows: &[Row],
     mut crashes: Crashes,
+    peers: Option<Peers>,
     found: Ended,
 ) -> Result<Option<String>, SearchError> {
     // Only a crash that has happened is blamed.
     crashes.second.take_if(|_| found.record.injected < 2);
-    let actions = Actions::of(&trials.template)?;
+    let actions = Actions::of(&trials.template, arguments)?;
     let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
     let shrinker = Shrinker::new(
         trials,
         found,
-        Plan::to_read(crashes, actions.window),
+        Plan::new(trials, arguments, actions.window, Some(crashes), peers).without_lists(),
         progress,
     )?;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {

@@ -5,10 +5,13 @@ use std::{
     fs,
     hash::Hash,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use readable::__private::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
+use trellis_scenario::FaultKind;
+use trellis_steps::Within;
 
 use crate::SearchError;
 
@@ -16,6 +19,12 @@ const RANDOM: &str = "I inject random ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
 const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
+/// The beginnings of the claims that read all data, and can be repeated.
+const CLAIMS_OF_DATA: [&str; 3] = [
+    "no acknowledged write is lost",
+    "every node has every acknowledged write",
+    "a linearizable read of every acknowledged key",
+];
 
 /// What a trial has in place of the random steps.
 pub(crate) trait Faults: Clone + Eq + Hash {
@@ -26,6 +35,17 @@ pub(crate) trait Faults: Clone + Eq + Hash {
 
     /// For a line of progress.
     fn summary(&self) -> String;
+
+    /// The node that is started a second time in the end.
+    fn restarted(&self) -> Option<String> {
+        None
+    }
+}
+
+/// The only random step of a scenario, if that hits all members of the cluster.
+pub(crate) struct RandomStep {
+    pub(crate) kinds: Vec<FaultKind>,
+    pub(crate) duration: Duration,
 }
 
 /// One scenario with the steps of its backgrounds and the values of its example.
@@ -43,6 +63,40 @@ struct Step {
     text: String,
     /// With its keyword, and its table or doc string.
     written: String,
+    is_claim: bool,
+}
+
+impl RandomStep {
+    /// The error continues a sentence about an option.
+    pub(crate) fn of(template: &Template) -> Result<Self, String> {
+        let [step] = template.random_steps().collect::<Vec<_>>()[..] else {
+            return Err("needs a scenario with exactly one random step".to_owned());
+        };
+        let (kinds, time) = step.rsplit_once(" for ").unwrap_or((step, ""));
+        if time.contains(" including ") || time.contains(" only on ") {
+            return Err("searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
+        }
+        let kinds = kinds.split(',').flat_map(|it| it.split(" and "));
+        let kinds = kinds.map(str::trim).filter(|it| !it.is_empty());
+        Ok(Self {
+            kinds: kinds.map(str::parse).collect::<Result<_, _>>()?,
+            duration: *time.parse::<Within>()?,
+        })
+    }
+
+    pub(crate) fn cuts_power(kinds: &[FaultKind]) -> bool {
+        use FaultKind::{PowerLosses, ReorderedWrites, TornWrites};
+        let mut kinds = kinds.iter();
+        kinds.any(|it| matches!(it, PowerLosses | TornWrites | ReorderedWrites))
+    }
+
+    pub(crate) fn fails_disks(kinds: &[FaultKind]) -> bool {
+        kinds.contains(&FaultKind::FailingDisks) || kinds.contains(&FaultKind::SyncErrors)
+    }
+
+    pub(crate) fn has_crash_points(kinds: &[FaultKind]) -> bool {
+        kinds.contains(&FaultKind::Kills) || Self::cuts_power(kinds) || Self::fails_disks(kinds)
+    }
 }
 
 impl Template {
@@ -56,6 +110,18 @@ impl Template {
             text.map_err(|error| SearchError::new(format!("cannot read {path}: {error}")))?;
         Self::parse(path.as_ref(), &text, line)
             .map_err(|it| SearchError::new(format!("{path}: {it}")))
+    }
+
+    /// Reads all scenarios of the feature at `path`; at least one.
+    pub(crate) fn load_all(path: &Path) -> Result<Vec<Self>, SearchError> {
+        let invalid = |problem: String| SearchError::new(format!("{}: {problem}", path.display()));
+        let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
+        let document = trellis_gherkin::parse(&text).map_err(|it| invalid(it.to_string()))?;
+        let all: Vec<Self> = document.pickles().map(|it| Self::of(path, &it)).collect();
+        if all.is_empty() {
+            return Err(invalid("it has no scenario".to_owned()));
+        }
+        Ok(all)
     }
 
     fn parse(path: &Path, text: &str, line: Option<usize>) -> Result<Self, String> {
@@ -74,15 +140,45 @@ impl Template {
                 ),
             });
         };
+        Ok(Self::of(path, pickle))
+    }
+
+    fn of(path: &Path, pickle: &Pickle<'_>) -> Self {
         let tags = pickle.tags().map(|tag| tag.name.clone());
-        Ok(Self {
+        Self {
             path: path.to_owned(),
             line: pickle.location().line,
             feature: pickle.feature.name.clone(),
             name: pickle.name().replace('\n', " "),
             tags: tags.filter(|tag| !is_retry(tag)).collect(),
             steps: pickle.steps().map(|step| Step::of(&step)).collect(),
-        })
+        }
+    }
+
+    /// Whether it has no random step, and so names its faults itself.
+    pub(crate) fn is_directed(&self) -> bool {
+        self.random_steps().next().is_none()
+    }
+
+    pub(crate) fn has_tag(&self, tag: &str) -> bool {
+        let name = |tag: &str| tag.trim_start_matches('@').to_owned();
+        self.tags.iter().any(|it| name(it) == name(tag))
+    }
+
+    /// Whether a node can be restarted after its last step: no step after the random one changes the nodes.
+    pub(crate) fn allows_restart(&self) -> bool {
+        let writes =
+            |step: &Step| step.text.starts_with("I write ") || step.text == "I stop writing";
+        self.last_steps().all(|step| step.is_claim || writes(step))
+    }
+
+    /// Those after its last random step.
+    fn last_steps(&self) -> impl Iterator<Item = &Step> {
+        let random = self
+            .steps
+            .iter()
+            .rposition(|it| it.text.starts_with(RANDOM));
+        self.steps[random.map_or(0, |it| it + 1)..].iter()
     }
 
     /// Whether `text` is one of its own steps, and none that injects random faults or comes from their schedule.
@@ -90,8 +186,13 @@ impl Template {
         !text.starts_with(RANDOM) && self.steps.iter().any(|step| step.text == text)
     }
 
+    /// Whether `text` is one of its claims.
+    pub(crate) fn has_claim(&self, text: &str) -> bool {
+        self.steps.iter().any(|it| it.is_claim && it.text == text)
+    }
+
     /// What follows `I inject random ` in each of its random steps.
-    pub(crate) fn random_steps(&self) -> impl Iterator<Item = &str> {
+    fn random_steps(&self) -> impl Iterator<Item = &str> {
         self.steps
             .iter()
             .filter_map(|it| it.text.strip_prefix(RANDOM))
@@ -148,6 +249,14 @@ impl Template {
                 steps => add("    ", &steps),
             }
         }
+        if let Some(node) = faults.restarted() {
+            add("    ", &format!("When I restart {node}"));
+            let is_of_data =
+                |step: &&Step| CLAIMS_OF_DATA.iter().any(|it| step.text.starts_with(it));
+            for step in self.last_steps().filter(is_of_data) {
+                add("    ", &step.written);
+            }
+        }
         if is_outline {
             add("    ", LINE_BREAK_EXAMPLE);
         }
@@ -187,6 +296,7 @@ impl Step {
         Self {
             text: step.text().into_owned(),
             written: lines.join("\n"),
+            is_claim: step.step_type == StepType::Outcome,
         }
     }
 }

@@ -10,10 +10,10 @@ use trellis_sessions::__private::SEARCHING;
 
 use crate::{
     Arguments, SearchError,
-    points::{Plan, calls_of},
-    table::{Entry, Outcome, Row, Table, Trial},
+    points::calls_of,
+    table::{Entry, Outcome, Peers, Row, Table, Trial},
     trial::{Ended, Trials},
-    verdict::{Verdict, is_same_symptom},
+    verdict::{Record, Verdict, is_same_symptom},
 };
 
 /// A search gives up if most of its trials have had no result, and at least so many.
@@ -21,14 +21,22 @@ const WITHOUT_RESULT_MIN: usize = 3;
 
 /// Chooses the trials. All that it knows comes from the rows of the table, so it can begin anywhere.
 pub(crate) trait Strategy {
-    /// The next trial with its seed. The result of a running one may bring more.
-    fn next(&mut self) -> Option<(Trial, u64)>;
+    /// The next trial. The result of a running one may bring more.
+    fn next(&mut self) -> Option<Planned>;
 
     /// Takes note of the last of the `rows`, and reports it with the prefix `time`.
     fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError>;
 
     /// Prints the details of what the `rows` have covered, and returns that in a few words.
     fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError>;
+}
+
+pub(crate) struct Planned {
+    pub(crate) trial: Trial,
+    pub(crate) seed: u64,
+    /// The text of its feature, unless it runs the scenario as it is.
+    pub(crate) feature: Option<String>,
+    pub(crate) peers: Option<Peers>,
 }
 
 pub(crate) struct Conclusion {
@@ -40,6 +48,8 @@ pub(crate) struct Conclusion {
 /// The first trial with its symptom.
 pub(crate) struct Found {
     pub(crate) trial: Trial,
+    /// As they were planned.
+    pub(crate) peers: Option<Peers>,
     pub(crate) symptom: String,
     pub(crate) ended: Ended,
 }
@@ -50,6 +60,8 @@ pub(crate) struct Search<'a> {
     table: &'a mut Table,
     strategy: &'a mut dyn Strategy,
     began: Instant,
+    /// When the last profile ended. They cover nothing, so the time of the search counts from then.
+    profiled: Instant,
     /// The number of rows from before.
     earlier: usize,
     pub(crate) found: Vec<Found>,
@@ -69,6 +81,7 @@ impl<'a> Search<'a> {
             table,
             strategy,
             began: Instant::now(),
+            profiled: Instant::now(),
             found: Vec::new(),
         }
     }
@@ -83,16 +96,16 @@ impl<'a> Search<'a> {
             while running.len() < trials.jobs
                 && !stop.is_cancelled()
                 && self.has_time()
-                && let Some((trial, seed)) = self.strategy.next()
+                && let Some(planned) = self.strategy.next()
             {
-                running.push(async move { (attempt(trials, &trial, seed, stop).await, trial) });
+                running.push(async move { (attempt(trials, &planned, stop).await, planned) });
             }
             // After the stop, the others are awaited, so that they release their nodes.
-            let Some((ended, trial)) = running.next().await else {
+            let Some((ended, planned)) = running.next().await else {
                 return result;
             };
             if !stop.is_cancelled() {
-                result = ended.and_then(|(outcome, ended)| self.enter(trial, outcome, ended));
+                result = ended.and_then(|(outcome, ended)| self.enter(planned, outcome, ended));
                 if result.is_err() || !self.found.is_empty() && !self.arguments.keep_going {
                     stop.cancel();
                 }
@@ -103,15 +116,21 @@ impl<'a> Search<'a> {
     /// Even the shortest new search begins its first trials.
     fn has_time(&self) -> bool {
         let is_new = self.earlier == 0 && self.table.rows().iter().all(Row::is_profile);
-        is_new || self.began.elapsed() < self.arguments.search_for
+        is_new || self.profiled.elapsed() < self.arguments.search_for
     }
 
     fn enter(
         &mut self,
-        trial: Trial,
+        planned: Planned,
         outcome: Outcome,
         mut ended: Ended,
     ) -> Result<(), SearchError> {
+        let Planned { trial, peers, .. } = planned;
+        if matches!(trial, Trial::Profile(_)) {
+            self.profiled = Instant::now();
+        }
+        let victims = self.trials.system.victims();
+        let only = victims.first().filter(|_| self.arguments.during.is_some());
         // One run of each kind is enough to look at, and a night of them could fill the disk.
         let is_first = match &outcome {
             Outcome::Passed | Outcome::NotReached => false,
@@ -125,8 +144,15 @@ impl<'a> Search<'a> {
             Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
         };
         self.table.add(Entry::Trial(Row {
-            calls: calls_of(&trial, &ended.record),
-            faults: ended.record.injected,
+            calls: calls_of(&trial, &ended.record, only),
+            faults: faults_of(&trial, &ended.record, self.trials),
+            peers: peers.map(|it| {
+                if ended.record.was_helped {
+                    Peers::Healthy
+                } else {
+                    it
+                }
+            }),
             took_ms: u64::try_from(ended.took.as_millis()).unwrap_or(u64::MAX),
             folder: is_first.then(|| ended.keep()),
             seed: ended.seed,
@@ -146,6 +172,7 @@ impl<'a> Search<'a> {
                     .say(format_args!("\n{}\n", readable::text(report)));
                 self.found.push(Found {
                     trial,
+                    peers,
                     symptom,
                     ended,
                 });
@@ -190,17 +217,22 @@ pub(crate) fn without_result(rows: &[Row]) -> Option<(usize, String)> {
 /// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
 async fn attempt(
     trials: &Trials,
-    trial: &Trial,
-    seed: u64,
+    planned: &Planned,
     stop: &CancellationToken,
 ) -> Result<(Outcome, Ended), SearchError> {
     let mut doubted = None;
     loop {
-        let mut ended = match Plan::of(trial, &trials.template)? {
-            Some(plan) => trials.run_faults(&plan, seed, SEARCHING, stop).await?,
-            None => trials.run_seed(seed, stop).await?,
+        let mut ended = match &planned.feature {
+            Some(feature) => {
+                trials
+                    .run_feature(feature, planned.seed, SEARCHING, stop)
+                    .await?
+            }
+            None => trials.run_seed(planned.seed, stop).await?,
         };
-        let outcome = outcome_of(trial, &ended).inspect_err(|_| drop(ended.keep()))?;
+        let faults = faults_of(&planned.trial, &ended.record, trials);
+        let outcome =
+            outcome_of(&planned.trial, &ended, faults).inspect_err(|_| drop(ended.keep()))?;
         let outcome = match outcome {
             Outcome::Failed { symptom } if ended.record.verdict.is_inconclusive() => match &doubted
             {
@@ -217,8 +249,16 @@ async fn attempt(
     }
 }
 
+/// The number of the faults of a trial that have happened. Those that its steps name count as one.
+fn faults_of(trial: &Trial, record: &Record, trials: &Trials) -> usize {
+    if matches!(trial, Trial::Outage(_)) || trials.template.is_directed() {
+        return record.has_fault.into();
+    }
+    record.injected
+}
+
 /// Decides first whether the faults have happened, and only then what the verdict means.
-fn outcome_of(trial: &Trial, ended: &Ended) -> Result<Outcome, SearchError> {
+fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, SearchError> {
     let record = &ended.record;
     let no_result = |reason: &str| {
         let reason = reason.to_owned();
@@ -229,9 +269,11 @@ fn outcome_of(trial: &Trial, ended: &Ended) -> Result<Outcome, SearchError> {
             Trial::Seed(_) => {
                 format!("the scenario fails before its first random fault:\n{report}")
             }
-            Trial::Profile(_) => format!("the scenario fails without any fault:\n{report}"),
+            Trial::Profile(_) | Trial::Outage(_) => {
+                format!("the scenario fails without any fault:\n{report}")
+            }
             Trial::Crashes(_) => format!(
-                "the scenario fails without any fault, in a run in which no node has crashed:\n{report}"
+                "the scenario fails in a run in which no node has crashed at its point:\n{report}"
             ),
         }))
     };
@@ -256,11 +298,11 @@ fn outcome_of(trial: &Trial, ended: &Ended) -> Result<Outcome, SearchError> {
             symptom,
             is_inconclusive: true,
             ..
-        } if record.has_failed_fault || record.injected == 0 => match trial {
+        } if record.has_failed_fault || faults == 0 => match trial {
             Trial::Crashes(_) if record.has_missed_point() => Ok(Outcome::NotReached),
             _ => no_result(symptom),
         },
-        Verdict::Failed { report, .. } if record.injected == 0 => without_fault(report),
+        Verdict::Failed { report, .. } if faults == 0 => without_fault(report),
         Verdict::Failed { symptom, .. } => Ok(Outcome::Failed {
             symptom: symptom.clone(),
         }),

@@ -1,4 +1,6 @@
-//! The search with random faults: one seed after the other, and then simpler schedules.
+//! The search with random faults: crashes of all nodes, one seed after the other, and then simpler schedules.
+//!
+//! A scenario without a random step runs a few times, since its failure may depend on timing.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -9,8 +11,9 @@ use trellis_scenario::Schedule;
 use crate::{
     Arguments, SearchError,
     arguments::Shard,
-    scenario::Faults,
-    search::{Conclusion, Strategy},
+    outages::Outage,
+    scenario::{Faults, RandomStep},
+    search::{Conclusion, Planned, Strategy},
     shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
     table::{Outcome, Row, Trial},
     trial::{Ended, Trials},
@@ -18,53 +21,103 @@ use crate::{
 
 /// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
 const PARTS_WITHOUT_FAULTS: u32 = 10;
+/// The runs of a scenario without a random step, in one search.
+const DIRECTED_RUNS: usize = 4;
 
 pub(crate) struct Seeds<'a> {
     trials: &'a Trials,
     shard: Shard,
     next: u64,
+    /// Those that are left, the next one last.
+    outages: Vec<Outage>,
+    runs_left: usize,
     /// The seeds of earlier searches.
     tried: HashSet<u64>,
 }
 
 impl<'a> Seeds<'a> {
     pub(crate) fn new(trials: &'a Trials, arguments: &Arguments, first: u64, rows: &[Row]) -> Self {
-        trials.say(format_args!(
-            "trying seeds from {first} on for {}, {} at a time",
+        let (time, jobs) = (
             humantime::format_duration(arguments.search_for),
-            trials.jobs
-        ));
+            trials.jobs,
+        );
+        trials.say(if trials.template.is_directed() {
+            format!("running it up to {DIRECTED_RUNS} times in {time}, {jobs} at a time")
+        } else {
+            format!("trying seeds from {first} on for {time}, {jobs} at a time")
+        });
+        let step = RandomStep::of(&trials.template).ok();
+        let step = step.filter(|_| !arguments.spare_majority);
+        let kinds = step.map(|it| it.kinds).unwrap_or_default();
+        let is_due = |(outage, number): &(Outage, u64)| {
+            let trial = Trial::Outage(outage.clone());
+            arguments.shard.has(*number) && rows.iter().all(|row| row.trial != trial)
+        };
+        let outages = Outage::all(&kinds, &trials.system).into_iter().zip(0..);
+        let mut outages: Vec<Outage> = outages.filter(is_due).map(|it| it.0).collect();
+        outages.reverse();
+        let seeds = rows
+            .iter()
+            .filter(|row| matches!(row.trial, Trial::Seed(_)));
         Self {
             trials,
             shard: arguments.shard,
             next: first,
-            tried: rows.iter().map(|row| row.seed).collect(),
+            outages,
+            runs_left: if trials.template.is_directed() {
+                DIRECTED_RUNS
+            } else {
+                usize::MAX
+            },
+            tried: seeds.map(|row| row.seed).collect(),
         }
     }
 }
 
 impl Strategy for Seeds<'_> {
-    fn next(&mut self) -> Option<(Trial, u64)> {
+    fn next(&mut self) -> Option<Planned> {
+        if let Some(outage) = self.outages.pop() {
+            return Some(Planned {
+                feature: Some(self.trials.template.with(&outage, "")),
+                trial: Trial::Outage(outage),
+                seed: self.next,
+                peers: None,
+            });
+        }
+        self.runs_left = self.runs_left.checked_sub(1)?;
         loop {
             let seed = self.next;
             self.next = seed.wrapping_add(1);
             if self.shard.has(seed) && !self.tried.contains(&seed) {
-                return Some((Trial::Seed(seed), seed));
+                return Some(Planned {
+                    trial: Trial::Seed(seed),
+                    seed,
+                    feature: None,
+                    peers: None,
+                });
             }
         }
     }
 
     fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
         let row = rows.last().expect("a trial has ended");
-        let faults = counted(row.faults, "fault");
+        let (name, faults) = match &row.trial {
+            Trial::Outage(outage) => (outage.to_string(), String::new()),
+            _ if self.trials.template.is_directed() => {
+                (format!("seed {}", row.seed), String::new())
+            }
+            _ => (
+                format!("seed {}", row.seed),
+                format!(" with {}", counted(row.faults, "fault")),
+            ),
+        };
         let outcome = match &row.outcome {
-            Outcome::Passed => format!("passed with {faults}"),
-            Outcome::Failed { .. } => format!("failed with {faults}"),
+            Outcome::Passed => format!("passed{faults}"),
+            Outcome::Failed { .. } => format!("failed{faults}"),
             Outcome::NoResult { reason } => format!("no result, since {}", readable::line(reason)),
             Outcome::NotReached => "no result".to_owned(),
         };
-        self.trials
-            .say(format_args!("{time}  seed {}: {outcome}", row.seed));
+        self.trials.say(format_args!("{time}  {name}: {outcome}"));
         Ok(())
     }
 
@@ -77,12 +130,13 @@ impl Strategy for Seeds<'_> {
             0 => String::new(),
             others => format!("; {others} more had no result"),
         };
+        let faults = if self.trials.template.is_directed() {
+            String::new()
+        } else {
+            format!(" with {}", counted(faults, "fault"))
+        };
         Ok(Conclusion {
-            covered: format!(
-                "{} with {}{rest}",
-                counted(runs, "run"),
-                counted(faults, "fault")
-            ),
+            covered: format!("{}{faults}{rest}", counted(runs, "run")),
             futility: (2 * runs < rows.len()).then(|| "most runs have had no result".to_owned()),
         })
     }
@@ -99,6 +153,23 @@ pub(crate) async fn shrink(
     let reduce = async |it: &mut Shrinker<'_, Schedule>, stop: &CancellationToken| {
         it.reduce(arguments.shrink_for, stop).await
     };
+    shrinker.run(arguments, reduce).await
+}
+
+/// The same for a crash of all nodes.
+pub(crate) async fn shrink_outage(
+    trials: &Trials,
+    arguments: &Arguments,
+    outage: Outage,
+    found: Ended,
+) -> Result<Option<String>, SearchError> {
+    let progress = |it: &Shrinker<'_, Outage>| format!("Its fault: {}", it.best);
+    let reduce = async |it: &mut Shrinker<'_, Outage>, stop: &CancellationToken| {
+        it.take_first(it.best.simpler(), SHORTENING, stop)
+            .await
+            .map(drop)
+    };
+    let shrinker = Shrinker::new(trials, found, outage, progress)?;
     shrinker.run(arguments, reduce).await
 }
 
@@ -124,6 +195,9 @@ impl Shrinker<'_, Schedule> {
         budget: Duration,
         stop: &CancellationToken,
     ) -> Result<(), SearchError> {
+        if self.trials.template.is_directed() {
+            return Ok(());
+        }
         self.take_first(self.found.record.suspects.clone(), REMOVAL, stop)
             .await?;
         while self
@@ -171,6 +245,9 @@ impl Shrinker<'_, Schedule> {
 
     /// What shrinking has achieved.
     fn progress(&self) -> String {
+        if self.trials.template.is_directed() {
+            return "Its steps name its faults".to_owned();
+        }
         let (before, now) = (self.found.record.injected, self.best.faults());
         let faults = counted(before, "fault");
         if now < before || before == 1 {

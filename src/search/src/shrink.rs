@@ -84,12 +84,14 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), SearchError>,
     ) -> Result<Option<String>, SearchError> {
         self.save("not measured")?;
-        self.trials.say(format_args!(
-            "shrinking for up to {}: {}; it came after {}",
-            humantime::format_duration(arguments.shrink_for),
-            self.symptom,
-            counted(self.best.count(), "fault")
-        ));
+        if !self.trials.template.is_directed() {
+            self.trials.say(format_args!(
+                "shrinking for up to {}: {}; it came after {}",
+                humantime::format_duration(arguments.shrink_for),
+                self.symptom,
+                counted(self.best.count(), "fault")
+            ));
+        }
         let stop = self.trials.interrupt.child_token();
         tokio::select! {
             reduced = reduce(&mut self, &stop) => reduced?,
@@ -170,8 +172,9 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             let trials = self.trials;
             match candidate {
                 Some((faults, _)) => {
+                    let feature = trials.template.with(faults, "");
                     trials
-                        .run_faults(faults, self.found.seed, SHRINKING, stop)
+                        .run_feature(&feature, self.found.seed, SHRINKING, stop)
                         .await
                 }
                 None if self.is_confirmed.get() => {

@@ -1,4 +1,4 @@
-//! Finds out which scenario and application a search is about, so that it continues no table of others.
+//! Finds out which scenario, application and cluster a search is about.
 
 use std::{fs, path::PathBuf};
 
@@ -6,43 +6,67 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    SearchError,
+    Arguments, SearchError,
     scenario::Template,
+    standard::Promises,
     table::{Fingerprint, Subject},
 };
 
-/// The line of JSON with which the dry run of a trial names its application.
-#[derive(Deserialize)]
-struct Chosen {
-    application: String,
-    files: Vec<PathBuf>,
+/// The line of JSON that the dry run of a trial prints.
+#[derive(Default, Deserialize)]
+pub(crate) struct System {
+    pub(crate) application: String,
+    pub(crate) files: Vec<PathBuf>,
+    /// The managed nodes of the scenario.
+    pub(crate) nodes: Vec<String>,
+    pub(crate) has_leader: bool,
+    /// What its clients can share: `keys`, `lists`, `logs` or `queues`.
+    pub(crate) clients: Vec<String>,
+    pub(crate) promises: Option<Promises>,
 }
 
-impl Subject {
+impl System {
     /// `checked` is the output of a dry run.
-    pub(crate) fn of(
-        template: &Template,
-        checked: &str,
-        has_crash_points: bool,
-    ) -> Result<Self, SearchError> {
-        let chosen = checked
+    pub(crate) fn of(checked: &str) -> Result<Self, SearchError> {
+        let system = checked
             .lines()
-            .find_map(|line| serde_json::from_str::<Chosen>(line).ok());
-        let chosen = chosen.ok_or_else(|| {
+            .find_map(|line| serde_json::from_str(line).ok());
+        system.ok_or_else(|| {
             SearchError::new(format!(
                 "`trellis test` would not run the scenario:\n{}",
                 checked.trim_end()
             ))
-        })?;
-        let files: Vec<Vec<u8>> = chosen
-            .files
-            .iter()
-            .map(fs::read)
-            .collect::<Result<_, _>>()?;
+        })
+    }
+
+    /// Whether a trial can let some nodes lag, and go on writing.
+    pub(crate) fn can_lag(&self) -> bool {
+        self.nodes.len() >= 3 && !self.clients.is_empty()
+    }
+
+    /// The words for the nodes that differ, as far as that is known before a run. The first takes requests.
+    pub(crate) fn victims(&self) -> Vec<String> {
+        if self.has_leader && self.nodes.len() > 1 {
+            return vec!["the leader".to_owned(), "a follower".to_owned()];
+        }
+        self.nodes.iter().take(1).cloned().collect()
+    }
+}
+
+impl Subject {
+    pub(crate) fn of(
+        template: &Template,
+        system: &System,
+        arguments: &Arguments,
+    ) -> Result<Self, SearchError> {
+        let files = system.files.iter().map(fs::read);
+        let files: Vec<Vec<u8>> = files.collect::<Result<_, _>>()?;
+        // That request is a step of each trial.
+        let steps = template.steps() + arguments.during.as_deref().unwrap_or_default();
         Ok(Self {
-            has_crash_points,
-            scenario: fingerprint(template.name.clone(), template.steps().as_bytes()),
-            application: fingerprint(chosen.application, &files.concat()),
+            has_crash_points: arguments.crash_points,
+            scenario: fingerprint(template.name.clone(), steps.as_bytes()),
+            application: fingerprint(system.application.clone(), &files.concat()),
         })
     }
 }

@@ -12,7 +12,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 use trellis_bootstrap::CallCount;
 
-use crate::{SearchError, error::cannot_write, points::Crashes, verdict::is_same_symptom};
+use crate::{
+    SearchError, error::cannot_write, outages::Outage, points::Crashes, verdict::is_same_symptom,
+};
 
 const FILE: &str = "trials.ndjson";
 /// The format that this release writes, and the newest that it reads.
@@ -50,6 +52,17 @@ pub(crate) enum Trial {
     /// No fault; the run lists the file calls. The number tells such runs apart.
     Profile(usize),
     Crashes(Crashes),
+    Outage(Outage),
+}
+
+/// The state of the other nodes when the victim of a crash point returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Peers {
+    /// They can refill it.
+    Healthy,
+    /// They lag or are down, so its disk decides.
+    Lagging,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,6 +90,9 @@ pub(crate) struct Row {
     /// The number of faults that have happened.
     pub(crate) faults: usize,
     pub(crate) took_ms: u64,
+    /// For a crash point in a cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) peers: Option<Peers>,
     /// Its run, if that is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) folder: Option<PathBuf>,
@@ -87,6 +103,7 @@ pub(crate) struct Row {
 /// The file calls of one node in one phase of a trial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Calls {
+    /// Its role, such as `the leader`, or else its name.
     pub(crate) node: String,
     pub(crate) phase: Phase,
     pub(crate) counts: Vec<CallCount>,

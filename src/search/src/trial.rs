@@ -14,19 +14,20 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
-use trellis_scenario::Schedule;
 use trellis_sessions::__private::{SEARCHING, TRIAL};
 
 use crate::{Arguments, SearchError, Surroundings, error::cannot_write};
 use crate::{
     call::{Call, Options},
-    scenario::{Faults, Template},
+    scenario::Template,
+    subject::System,
     verdict::{Record, Verdict},
 };
 
 /// What all trials of one call have in common.
 pub(crate) struct Trials {
     pub(crate) template: Template,
+    pub(crate) system: System,
     pub(crate) jobs: usize,
     pub(crate) interrupt: CancellationToken,
     progress: fn(&str),
@@ -57,33 +58,34 @@ pub(crate) struct Ended {
 struct Temporary(Option<PathBuf>);
 
 impl Trials {
-    pub(crate) fn new(
+    /// Checks the scenario by a dry run.
+    pub(crate) async fn new(
+        template: Template,
+        folder: PathBuf,
         arguments: &Arguments,
-        surroundings: Surroundings,
+        surroundings: &Surroundings,
     ) -> Result<Self, SearchError> {
-        let now = humantime::format_rfc3339_seconds(SystemTime::now());
-        let now = now.to_string().replace([':', '-'], "");
-        let name = format!("{now}-{}", std::process::id());
-        let fresh = || surroundings.out.join(format!("explore-{name}"));
         let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-        let trials = Self {
-            template: Template::load(&arguments.feature)?,
-            options: Options::resolve(&surroundings, &arguments.options)?,
+        let mut trials = Self {
+            template,
+            system: System::default(),
+            options: Options::resolve(surroundings, arguments)?,
             jobs: arguments.jobs.map_or(cores.min(8), NonZeroUsize::get),
-            folder: arguments.resume.first().cloned().unwrap_or_else(fresh),
+            folder,
             prefix: if arguments.resume.is_empty() {
                 String::new()
             } else {
-                format!("{name}-")
+                format!("{}-", unique_name())
             },
-            interrupt: surroundings.interrupt,
+            interrupt: surroundings.interrupt.clone(),
             progress: surroundings.progress,
-            state: surroundings.state,
+            state: surroundings.state.clone(),
             count: Cell::new(0),
             has_late_writes: Cell::new(false),
         };
         // Found now, and not after the search.
-        trials.write_feature(&Schedule::default())?;
+        trials.write_feature("")?;
+        trials.system = System::of(&trials.check().await?)?;
         Ok(trials)
     }
 
@@ -93,7 +95,7 @@ impl Trials {
     }
 
     /// The output of a dry run of the scenario.
-    pub(crate) async fn check(&self) -> Result<String, SearchError> {
+    async fn check(&self) -> Result<String, SearchError> {
         let selected = self.template.selected();
         let mut command = self.command(&self.call(&selected, 0), SEARCHING)?;
         let output = command.arg("--dry-run").output().await?;
@@ -110,15 +112,15 @@ impl Trials {
         self.run(&self.call(&selected, seed), SEARCHING, stop).await
     }
 
-    /// Runs it with `faults` in place of its random steps.
-    pub(crate) async fn run_faults(
+    /// Runs a `feature` that [`Template::with`] has made of it.
+    pub(crate) async fn run_feature(
         &self,
-        faults: &impl Faults,
+        feature: &str,
         seed: u64,
         phase: &str,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
-        let file = self.write_feature(faults)?;
+        let file = self.write_feature(feature)?;
         let path = file.0.as_deref().expect("it is not kept");
         self.run(&self.call(path, seed), phase, stop).await
     }
@@ -133,7 +135,7 @@ impl Trials {
     }
 
     /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
-    fn write_feature(&self, faults: &impl Faults) -> Result<Temporary, SearchError> {
+    fn write_feature(&self, text: &str) -> Result<Temporary, SearchError> {
         let name = format!(
             ".explore-{}-{}.trial",
             std::process::id(),
@@ -141,7 +143,7 @@ impl Trials {
         );
         let path = self.template.path.with_file_name(name);
         let file = Temporary(Some(path.clone()));
-        fs::write(&path, self.template.with(faults, "")).map_err(cannot_write(&path))?;
+        fs::write(&path, text).map_err(cannot_write(&path))?;
         Ok(file)
     }
 
@@ -228,6 +230,13 @@ impl Trials {
     fn next_number(&self) -> usize {
         self.count.replace(self.count.get() + 1)
     }
+}
+
+/// The time and the process, which keep the folders of different searches apart.
+pub(crate) fn unique_name() -> String {
+    let now = humantime::format_rfc3339_seconds(SystemTime::now());
+    let now = now.to_string().replace([':', '-'], "");
+    format!("{now}-{}", std::process::id())
 }
 
 impl Ended {

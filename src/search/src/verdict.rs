@@ -1,6 +1,6 @@
 //! Reads the events of a trial: its verdict, the symptom of its failure, and the random faults before that.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -9,12 +9,16 @@ use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, St
 use trellis_runtime::{FileCalls, Listing};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::LIKELY_LOSS;
-use trellis_steps::__private::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT};
+use trellis_steps::__private::{
+    FAILED_INNER_STEP, FAILED_START, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
+};
 
 use crate::SearchError;
 use crate::scenario::Template;
 
 const ENDS: &str = "a node ends by itself";
+/// The kind of the fact for each fault of a timeline.
+const FAULT: &str = "fault";
 const ALARM: &str = "a node logs an alarm";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,6 +44,12 @@ pub(crate) struct Record {
     pub(crate) verdict: Verdict,
     /// The number of random faults that it has injected, or of crash points that it has reached.
     pub(crate) injected: usize,
+    /// Whether any fault has begun, also one that a step names.
+    pub(crate) has_fault: bool,
+    /// The words for each node that a trial can have as its victim.
+    pub(crate) victims: BTreeMap<String, String>,
+    /// Whether the peers of its victim could refill that, although they were to lag.
+    pub(crate) was_helped: bool,
     /// The random faults that began before its failure.
     pub(crate) schedule: Schedule,
     /// The parts of these that were nearest to its cause.
@@ -146,6 +156,23 @@ impl Record {
             .any(|(_, listed)| listed.cause == Listing::Missed)
     }
 
+    /// Keeps a fact that says something about the whole run.
+    fn note(&mut self, fact: Fact) -> serde_json::Result<()> {
+        match &*fact.kind {
+            FileCalls::KIND => {
+                let listed = serde_json::from_value(fact.value).ok();
+                self.calls.extend(fact.node.zip(listed));
+            }
+            VICTIMS => self.victims = serde_json::from_value(fact.value)?,
+            TRIAL_REPORT => self.report_without_command = serde_json::from_value(fact.value)?,
+            HELPED_BY_PEERS => self.was_helped = true,
+            FAULT => self.has_fault = true,
+            LIKELY_LOSS => self.has_likely_loss = true,
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// The record of the run in `folder`; `None` unless exactly one scenario has passed or failed in it.
     pub(crate) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, SearchError> {
         let mut events = EventReader::open(folder)?;
@@ -154,25 +181,16 @@ impl Record {
         let (mut failed_as, mut has_failed_fault) = (None, false);
         // Those before a step has failed, and the symptoms of those that no fault or step allows.
         let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
-        let mut has_likely_loss = false;
         let mut has_failed_start = false;
         let mut inner_step = None;
-        let mut report_without_command = String::new();
-        let mut calls: Vec<(String, FileCalls)> = Vec::new();
+        let mut record = Self::default();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
             match recorded.event {
                 Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
                     rounds.push((at_us, fact.value));
                 }
-                Event::Observed(fact) if fact.kind == FileCalls::KIND => {
-                    calls.extend(fact.node.zip(serde_json::from_value(fact.value).ok()));
-                }
-                Event::Observed(fact) if fact.kind == LIKELY_LOSS => has_likely_loss = true,
                 Event::Observed(fact) if fact.kind == FAILED_START => has_failed_start = true,
-                Event::Observed(fact) if fact.kind == TRIAL_REPORT => {
-                    report_without_command = serde_json::from_value(fact.value)?;
-                }
                 Event::Observed(fact) if fact.kind == FAILED_INNER_STEP => {
                     inner_step = serde_json::from_value(fact.value)?;
                 }
@@ -180,6 +198,7 @@ impl Record {
                     let events: Vec<ClusterEvent> = serde_json::from_value(fact.value)?;
                     unexpected.extend(events.iter().filter_map(incident));
                 }
+                Event::Observed(fact) => record.note(fact)?,
                 Event::Cluster(ClusterEvent::Anomaly {
                     anomaly: name,
                     operations,
@@ -195,16 +214,20 @@ impl Record {
                     incidents.extend(incident(&event).map(|it| Failed::at(it, at_us)));
                 }
                 Event::StepFinished(step) if step.status == Status::Failed => {
-                    let symptom = if template.has_step(&step.text) {
-                        // An own phrase begins all of its errors with its words, so its failed step tells them apart.
-                        let reason = inner_step.take().or(step.error).unwrap_or_default();
-                        format!("`{}` fails: {}", step.text, beginning(&reason))
-                    } else if has_failed_start {
-                        "a node does not start again".to_owned()
-                    } else {
-                        has_failed_fault = true;
-                        "a fault cannot be injected or healed".to_owned()
-                    };
+                    // The actions of a directed scenario are its faults.
+                    let is_action = template.is_directed() && !template.has_claim(&step.text);
+                    has_failed_fault |= is_action && !has_failed_start;
+                    let symptom =
+                        if template.has_step(&step.text) && !(is_action && has_failed_start) {
+                            // An own phrase begins all of its errors with its words, so its failed step tells them apart.
+                            let reason = inner_step.take().or(step.error).unwrap_or_default();
+                            format!("`{}` fails: {}", step.text, beginning(&reason))
+                        } else if has_failed_start {
+                            "a node does not start again".to_owned()
+                        } else {
+                            has_failed_fault = true;
+                            "a fault cannot be injected or healed".to_owned()
+                        };
                     failure = failure
                         .or(anomaly.take())
                         .or(Some(Failed::at(symptom, at_us)));
@@ -214,8 +237,10 @@ impl Record {
                 _ => {}
             }
         }
+        // A start that fails often logs an alarm, which may or may not be seen first.
         let first = incidents
             .into_iter()
+            .filter(|it| !(has_failed_start && it.symptom == ALARM))
             .find(|it| unexpected.contains(&it.symptom));
         let failure = first.or(failure);
         let (verdict, failed_us, cause_us) = match &ends[..] {
@@ -235,7 +260,8 @@ impl Record {
         let until = |until_us| schedule_until(&rounds, until_us);
         let schedule = until(failed_us)?;
         let begun_us: Vec<u64> = rounds.iter().map(|(at_us, _)| *at_us).collect();
-        let reached = calls
+        let reached = record
+            .calls
             .iter()
             .filter(|(_, listed)| listed.cause == Listing::Reached);
         Ok(Some(Self {
@@ -243,10 +269,8 @@ impl Record {
             injected: until(u64::MAX)?.faults() + reached.count(),
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
-            calls,
             has_failed_fault,
-            has_likely_loss,
-            report_without_command,
+            ..record
         }))
     }
 }

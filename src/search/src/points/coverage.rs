@@ -97,9 +97,17 @@ impl Coverage {
         )
     }
 
-    pub(super) fn is_mostly_missed(&self) -> bool {
-        with_state(&self.0, State::NotReached)
-            > MISSED_PER_PASSED_MAX * with_state(&self.0, State::Passed)
+    /// Why it says nothing about the system, if it covers almost nothing.
+    pub(super) fn futility(&self) -> Option<&'static str> {
+        let passed = with_state(&self.0, State::Passed);
+        if with_state(&self.0, State::NotReached) > MISSED_PER_PASSED_MAX * passed {
+            return Some(
+                "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer",
+            );
+        }
+        (100 * passed < self.count()).then_some(
+            "the time was too short for even 1 % of the points; allow more with --for, or continue with --resume",
+        )
     }
 
     /// Replaces its file in `folder`, and returns that.

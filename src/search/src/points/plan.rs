@@ -5,13 +5,14 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 use trellis_bootstrap::{CrashPoint, FileCall};
 use trellis_scenario::FaultKind;
-use trellis_steps::Within;
 
 use super::names::Names;
 use crate::{
-    SearchError,
-    scenario::{Faults, Template},
-    table::{Phase, Trial},
+    Arguments, SearchError,
+    outages::{KILL_ALL, LAG, START_VICTIM_FIRST, VICTIM},
+    scenario::{Faults, RandomStep, Template},
+    table::{Peers, Phase},
+    trial::Trials,
 };
 
 /// What the kinds of the random step allow.
@@ -53,6 +54,7 @@ pub(super) struct Crash {
 /// The faults of one trial.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Crashes {
+    /// The victim, by its role or its name.
     pub(super) node: String,
     pub(super) first: Crash,
     /// In the start after that.
@@ -66,42 +68,34 @@ pub(crate) struct Plan {
     /// Without any, it lists the calls for the time of `window`.
     crashes: Option<Crashes>,
     window: Duration,
+    /// The request whose calls are tried, and the node that gets it.
+    during: Option<(String, String)>,
+    lags: bool,
+    /// Whether the victim is started a second time in the end.
+    restarts: bool,
     lists_recovery: bool,
 }
 
 impl Actions {
     /// Those of the random step of `template`.
-    pub(crate) fn of(template: &Template) -> Result<Self, SearchError> {
-        Self::parse(template).map_err(SearchError::new)
-    }
-
-    fn parse(template: &Template) -> Result<Self, String> {
-        let [step] = template.random_steps().collect::<Vec<_>>()[..] else {
-            return Err("--crash-points needs a scenario with exactly one random step".to_owned());
-        };
-        let (kinds, time) = step.rsplit_once(" for ").unwrap_or((step, ""));
-        if time.contains(" including ") || time.contains(" only on ") {
-            return Err("--crash-points searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
+    pub(crate) fn of(template: &Template, arguments: &Arguments) -> Result<Self, SearchError> {
+        let refused = |problem: &str| SearchError::new(format!("--crash-points {problem}"));
+        let RandomStep { kinds, duration } = RandomStep::of(template).map_err(|it| refused(&it))?;
+        if !RandomStep::has_crash_points(&kinds) {
+            return Err(refused(
+                "needs `kills`, `power losses` or `failing disks` in the random step",
+            ));
         }
-        let kinds = kinds.split(',').flat_map(|it| it.split(" and "));
-        let kinds = kinds.map(str::trim).filter(|it| !it.is_empty());
-        let kinds: Vec<FaultKind> = kinds.map(str::parse).collect::<Result<_, _>>()?;
-        let has_any = |wanted: &[FaultKind]| kinds.iter().any(|it| wanted.contains(it));
         let actions = Self {
-            kills: has_any(&[FaultKind::Kills]),
-            power_losses: has_any(&[
-                FaultKind::PowerLosses,
-                FaultKind::TornWrites,
-                FaultKind::ReorderedWrites,
-            ]),
-            failing_disks: has_any(&[FaultKind::FailingDisks, FaultKind::SyncErrors]),
-            window: *time.parse::<Within>()?,
+            kills: kinds.contains(&FaultKind::Kills),
+            power_losses: RandomStep::cuts_power(&kinds),
+            failing_disks: RandomStep::fails_disks(&kinds),
+            window: duration,
         };
-        if !(actions.kills || actions.power_losses || actions.failing_disks) {
-            return Err(
-                "--crash-points needs `kills`, `power losses` or `failing disks` in the random step"
-                    .to_owned(),
-            );
+        if arguments.during.is_some() && actions.crashes().next().is_none() {
+            return Err(refused(
+                "with --during needs `kills` or `power losses` in the random step",
+            ));
         }
         Ok(actions)
     }
@@ -117,6 +111,20 @@ impl Actions {
 }
 
 impl Crash {
+    /// Whether the node keeps running for a while after its point. No step can arm such a crash.
+    pub(super) fn waits(&self) -> bool {
+        self.stalls || self.action >= Action::DiskFailure
+    }
+
+    fn armed_words(&self, node: &str) -> String {
+        let words = self.words("", false);
+        let ending = match words.strip_prefix(" is ") {
+            Some(rest) => format!(" be {rest}"),
+            None => words.replacen("loses", "lose", 1),
+        };
+        format!("{node} will{ending}")
+    }
+
     fn words(&self, node: &str, starts: bool) -> String {
         let mut point = CrashPoint::new(self.call, self.path.clone());
         point.is_after = self.is_after;
@@ -199,59 +207,94 @@ impl fmt::Display for Crashes {
 }
 
 impl Plan {
-    /// `None` for a trial that keeps the random step.
-    pub(crate) fn of(trial: &Trial, template: &Template) -> Result<Option<Self>, SearchError> {
-        let crashes = match trial {
-            Trial::Seed(_) => return Ok(None),
-            Trial::Profile(_) => None,
-            Trial::Crashes(crashes) => Some(crashes.clone()),
-        };
-        Ok(Some(Self {
-            lists_recovery: crashes.as_ref().is_some_and(|it| it.second.is_none()),
-            window: Actions::of(template)?.window,
-            crashes,
-        }))
-    }
-
-    /// For a feature that people read.
-    pub(super) fn to_read(crashes: Crashes, window: Duration) -> Self {
+    /// The plan of a trial. Without `crashes`, it is a profile.
+    pub(super) fn new(
+        trials: &Trials,
+        arguments: &Arguments,
+        window: Duration,
+        crashes: Option<Crashes>,
+        peers: Option<Peers>,
+    ) -> Self {
+        let victim = trials.system.victims().into_iter().next();
         Self {
-            crashes: Some(crashes),
+            lists_recovery: crashes.as_ref().is_some_and(|it| it.second.is_none()),
+            during: arguments.during.clone().zip(victim),
+            lags: peers == Some(Peers::Lagging),
+            restarts: trials.template.allows_restart(),
+            crashes,
             window,
-            lists_recovery: false,
         }
     }
 
-    pub(super) fn simpler(&self, names: &Names) -> Vec<Self> {
-        let simpler = self
-            .crashes
-            .iter()
-            .flat_map(|crashes| crashes.simpler(names));
-        simpler
-            .map(|crashes| Self::to_read(crashes, self.window))
-            .collect()
+    /// For a feature that people read.
+    pub(super) fn without_lists(self) -> Self {
+        Self {
+            lists_recovery: false,
+            ..self
+        }
     }
+
+    /// Each differs in one respect.
+    pub(super) fn simpler(&self, names: &Names) -> Vec<Self> {
+        let changed = |change: &dyn Fn(&mut Self)| {
+            let mut plan = self.clone();
+            change(&mut plan);
+            plan
+        };
+        let mut all = vec![changed(&|it| it.restarts = false)];
+        let crashes = self.crashes.iter().flat_map(|it| it.simpler(names));
+        all.extend(crashes.map(|crashes| changed(&|it| it.crashes = Some(crashes.clone()))));
+        all.push(changed(&|it| it.lags = false));
+        all.retain(|it| it != self);
+        all
+    }
+
+    /// The words for the victim in its steps. A role ends with the crash, so it needs a step that remembers the node.
+    fn victim(&self, crashes: &Crashes) -> String {
+        if self.lags || crashes.node.contains(' ') {
+            return VICTIM.to_owned();
+        }
+        named(&crashes.node)
+    }
+}
+
+/// A role as it is, and a name in quotes.
+fn named(node: &str) -> String {
+    if node.contains(' ') {
+        return node.to_owned();
+    }
+    format!("node \"{node}\"")
 }
 
 impl Faults for Plan {
     fn steps(&self, _: usize) -> String {
         const LIST: &str = "I list the file calls of";
         let seconds = self.window.as_secs_f64();
-        let Some(Crashes {
-            node,
-            first,
-            second,
-            ..
-        }) = &self.crashes
-        else {
-            return format!(
-                "When {LIST} all nodes\nAnd the cluster runs for {seconds} s\nAnd {LIST} all nodes"
-            );
+        let Some(crashes) = &self.crashes else {
+            let work = match &self.during {
+                Some((request, node)) => format!("I send {request} to {}", named(node)),
+                None => format!("the cluster runs for {seconds} s"),
+            };
+            return format!("When {LIST} all nodes\nAnd {work}\nAnd {LIST} all nodes");
         };
-        let node = format!("node \"{node}\"");
+        let Crashes { first, second, .. } = crashes;
+        let node = self.victim(crashes);
+        let mut steps = Vec::new();
+        if node == VICTIM {
+            steps.push(format!("I choose {} as the victim", named(&crashes.node)));
+        }
+        steps.extend(self.lags.then(|| LAG.to_owned()));
         // A call that came once in the window may come later in the next run.
         let within = format!("within {} s", 2.0 * seconds);
-        let mut steps = vec![format!("{} {within}", first.words(&node, false))];
+        match &self.during {
+            Some((request, _)) => steps.extend([
+                first.armed_words(&node),
+                format!("I begin sending {request} to {node}"),
+                format!("the crash point of {node} is reached {within}"),
+                "the request ends within 30 s".to_owned(),
+            ]),
+            None => steps.push(format!("{} {within}", first.words(&node, false))),
+        }
         let repair = format!("I repair the disk of {node}");
         let wait = |ms| format!("the cluster runs for {ms} ms");
         let cut = format!("I cut the power of {node}");
@@ -260,14 +303,24 @@ impl Faults for Plan {
             Action::DiskError(ms) => steps.extend([repair, wait(ms), cut]),
             _ => {}
         }
+        // The victim may need a peer to get that far in its recovery.
         steps.extend(
             second
                 .iter()
                 .map(|it| format!("{} {within}", it.words(&node, true))),
         );
-        steps.push(format!("I start {node}"));
+        if self.lags {
+            steps.extend([KILL_ALL, START_VICTIM_FIRST].map(str::to_owned));
+        } else {
+            steps.push(format!("I start {node}"));
+        }
         steps.extend(self.lists_recovery.then(|| format!("{LIST} {node}")));
         format!("When {}", steps.join("\nAnd "))
+    }
+
+    fn restarted(&self) -> Option<String> {
+        let crashes = self.crashes.as_ref().filter(|_| self.restarts)?;
+        Some(self.victim(crashes))
     }
 
     fn count(&self) -> usize {
@@ -277,8 +330,19 @@ impl Faults for Plan {
     }
 
     fn summary(&self) -> String {
-        self.crashes
-            .as_ref()
-            .map_or("no fault".to_owned(), Crashes::to_string)
+        let Some(crashes) = &self.crashes else {
+            return "no fault".to_owned();
+        };
+        let lag = if self.lags {
+            ", beside a lagging peer"
+        } else {
+            ""
+        };
+        let restart = if self.restarts {
+            ", with a second start"
+        } else {
+            ""
+        };
+        format!("{crashes}{lag}{restart}")
     }
 }

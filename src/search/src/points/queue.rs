@@ -26,7 +26,7 @@ const RUNS_MAX: usize = 2;
 /// Within each, rare calls come before frequent ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
-    /// A crash after each call, a stall before it, and the faults of its disk.
+    /// A crash after each call. Then a stall before it and the faults of its disk, which take longer.
     First,
     /// A crash after each call of a start, which follows a crash in steady work.
     Recovery,
@@ -98,8 +98,15 @@ impl<'a> Queue<'a> {
             } else {
                 waiting.round
             };
+            let is_slow = waiting.crashes.first.waits();
             // The path of a single run may never come again.
-            (!facts.is_confirmed, round, waiting.name.call, facts.count)
+            (
+                !facts.is_confirmed,
+                round,
+                is_slow,
+                waiting.name.call,
+                facts.count,
+            )
         };
         let free = self
             .due()
@@ -361,8 +368,9 @@ impl<'a> Queue<'a> {
             known.any(|(name, facts)| choice.matches(name, facts))
         };
         let Arguments { only, skip, .. } = self.arguments;
-        let is_chosen =
-            (only.is_empty() || only.iter().any(is_named)) && !skip.iter().any(is_named);
+        let is_chosen = (only.is_empty() || only.iter().any(is_named))
+            && !skip.iter().any(is_named)
+            && (self.arguments.during.is_none() || !first.waits());
         if is_chosen {
             let crashes = Crashes {
                 node: name.node.clone(),

@@ -37,12 +37,12 @@ impl Share {
             path,
         } = name;
         let is_borrowed = |(other, side): &(Name, bool)| (other, *side) == (name, is_after);
+        // The points of one file take turns, since a hash of each could leave a shard without any.
+        let of_file = stable_hash(&format!("{node} {phase:?} {path}")) >> 1;
         self.shard.is_whole()
             || self.is_rare(name)
             || self.borrowed.as_ref().is_some_and(is_borrowed)
-            || self.shard.has(stable_hash(&format!(
-                "{node} {phase:?} {call} {path} {is_after}"
-            )))
+            || self.shard.has(of_file + *call as u64 + u64::from(is_after))
     }
 
     pub(super) fn add_recovery(&mut self, node: &str, names: &[Name]) {

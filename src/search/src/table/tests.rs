@@ -31,6 +31,7 @@ fn trial(seed: u64, symptom: Option<&str>) -> Entry {
         outcome: failed.unwrap_or(Outcome::Passed),
         faults: 1,
         took_ms: 5,
+        peers: None,
         folder: None,
         calls: Vec::new(),
     })

@@ -39,7 +39,7 @@ fn assert_begins(printed: &Printed, parts: &[&str]) {
     );
 }
 
-fn bundle(trellis: &TrellisCommand, printed: &Printed) -> PathBuf {
+pub(super) fn bundle(trellis: &TrellisCommand, printed: &Printed) -> PathBuf {
     trellis.path(
         printed
             .out

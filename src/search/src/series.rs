@@ -1,0 +1,131 @@
+//! Searches all scenarios of a feature, one after the other, each with a table and a share of the time.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use readable::__private::counted;
+
+use crate::{
+    Arguments, Ending, SearchError, Surroundings,
+    error::cannot_write,
+    explore_scenario,
+    scenario::Template,
+    standard::{self, CRASH_POINTS, SPARE_MAJORITY},
+    subject::System,
+    trial::Trials,
+};
+
+/// A scenario with a random step gets this many times the share of one without, which runs only a few times.
+const WEIGHT_OF_SEARCH: u32 = 5;
+
+/// The standard feature of the application that the `arguments` name.
+pub(crate) async fn standard_feature(
+    arguments: &Arguments,
+    surroundings: &Surroundings,
+) -> Result<String, SearchError> {
+    let scratch = tempfile::tempdir()?;
+    let path = scratch.path().join("promises.feature");
+    let system_of = async |step: &str| {
+        fs::write(&path, format!("Feature: F\nScenario: S\n{step}\n"))?;
+        let template = Template::load_all(&path)?.remove(0);
+        let trials = Trials::new(template, scratch.path().to_owned(), arguments, surroundings);
+        Ok::<System, SearchError>(trials.await?.system)
+    };
+    let system = system_of("Given nodes must be ready within 30 seconds").await?;
+    let name = &system.application;
+    let promises = system.promises.ok_or_else(|| {
+        SearchError::new(format!(
+            "the application {name} has no table [promises]; name a feature, or add one to its file:\n\n[promises]\ncluster = \"3 nodes\"\nsurvives = [\"kills\", \"power losses\"]"
+        ))
+    })?;
+    let invalid = |problem: String| SearchError::new(format!("the application {name}: {problem}"));
+    let system = system_of(&promises.cluster_step()).await;
+    let system = system.map_err(|error| invalid(format!("`promises.cluster`: {error}")))?;
+    standard::feature(&system, &promises).map_err(invalid)
+}
+
+/// Writes the standard feature into the `folder` of a search, and returns its path.
+pub(crate) fn save_standard(folder: &Path, text: &str) -> Result<PathBuf, SearchError> {
+    let path = folder.join("promises.feature");
+    let written = fs::create_dir_all(folder).and_then(|()| fs::write(&path, text));
+    written.map_err(cannot_write(&path))?;
+    Ok(path)
+}
+
+pub(crate) async fn explore_all(
+    feature: &Path,
+    folder: &Path,
+    arguments: &Arguments,
+    surroundings: &Surroundings,
+) -> Result<Ending, SearchError> {
+    let templates = Template::load_all(feature)?;
+    let weight = |it: &Template| {
+        if it.is_directed() {
+            1
+        } else {
+            WEIGHT_OF_SEARCH
+        }
+    };
+    let mut weights: u32 = templates.iter().map(weight).sum();
+    let (count, mut spent) = (templates.len(), Duration::ZERO);
+    let (mut findings, mut obstacles, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    for (number, template) in (1..).zip(templates) {
+        let name = readable::line(&template.name);
+        let is_over = !findings.is_empty() && !arguments.keep_going;
+        if is_over || surroundings.interrupt.is_cancelled() {
+            lines.push(format!("{name}: not searched"));
+            continue;
+        }
+        (surroundings.progress)(&format!("\nscenario {number} of {count}: {name}"));
+        // The time that one leaves goes to the later ones.
+        let share = arguments.search_for.saturating_sub(spent) / weights * weight(&template);
+        weights -= weight(&template);
+        let own = |folder: &Path| folder.join(format!("scenario-{number}"));
+        let arguments = Arguments {
+            crash_points: template.has_tag(CRASH_POINTS),
+            spare_majority: arguments.spare_majority || template.has_tag(SPARE_MAJORITY),
+            search_for: Duration::from_secs(share.as_secs()),
+            resume: arguments.resume.iter().map(|it| own(it)).collect(),
+            ..arguments.clone()
+        };
+        let trials = Trials::new(template, own(folder), &arguments, surroundings).await;
+        let ending = match trials {
+            Ok(trials) => Box::pin(explore_scenario(&trials, &arguments, &mut spent)).await,
+            Err(error) => Err(error),
+        };
+        let last_line = |text: &str| text.lines().last().unwrap_or_default().to_owned();
+        let result = match ending {
+            Ok(Ending::Clean(text)) => last_line(&text),
+            Ok(Ending::Found(text)) => {
+                let (details, result) = text.rsplit_once('\n').unwrap_or_default();
+                findings.push(format!("{details}\n"));
+                result.to_owned()
+            }
+            Err(error) => {
+                obstacles.push(format!("{name}: {error}\n\n"));
+                "no verdict".to_owned()
+            }
+        };
+        lines.push(format!("{name}: {result}"));
+    }
+    let text = format!(
+        "{}{}{}\n",
+        obstacles.concat(),
+        findings.concat(),
+        lines.join("\n")
+    );
+    let scenarios = counted(count, "scenario");
+    match (findings.len(), obstacles.len()) {
+        (0, 0) if surroundings.interrupt.is_cancelled() => Ok(Ending::Clean(text + "interrupted")),
+        (0, 0) => Ok(Ending::Clean(format!("\n{text}no failure in {scenarios}"))),
+        (0, others) => Err(SearchError::new(format!(
+            "{text}no verdict on {others} of {scenarios}"
+        ))),
+        (found, _) => Ok(Ending::Found(format!(
+            "{text}findings in {found} of {scenarios}"
+        ))),
+    }
+}

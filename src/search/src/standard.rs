@@ -1,0 +1,245 @@
+//! The standard scenarios for the `[promises]` of an application file, as an ordinary feature.
+
+use std::fmt::Write as _;
+
+use serde::Deserialize;
+use trellis_scenario::{FaultKind, kv::Isolation};
+
+use crate::{
+    outages::Outage,
+    scenario::{Faults as _, RandomStep},
+    subject::System,
+};
+
+/// The tag of a scenario whose crash points are searched.
+pub(crate) const CRASH_POINTS: &str = "@crash-points";
+/// The tag of one to which a search adds no crash of most or all nodes.
+pub(crate) const SPARE_MAJORITY: &str = "@spare-majority";
+
+const NOTHING_LOST: &str = "no acknowledged write is lost";
+/// A recovery may do its harm only with the next writes.
+const WRITE_AGAIN: &str = "And I write 10 times, for at most 30 seconds";
+/// Enough for a snapshot in most systems that are set up for tests.
+const FALL_BEHIND: &str = "And I write 1000 times, for at most 15 seconds";
+
+/// The table, as `trellis-apps` describes it.
+#[derive(Deserialize)]
+pub(crate) struct Promises {
+    cluster: String,
+    survives: Vec<String>,
+    consistency: Option<String>,
+    largest_value_kib: Option<u32>,
+    needs_majority: bool,
+    needs_peers: bool,
+}
+
+/// What all scenarios do before their faults, and claim after them.
+struct Workload {
+    steps: Vec<String>,
+    claims: Vec<String>,
+}
+
+struct Writer<'a> {
+    system: &'a System,
+    promises: &'a Promises,
+    kinds: Vec<FaultKind>,
+    workload: Workload,
+    text: String,
+}
+
+impl Promises {
+    /// The step that starts its cluster.
+    pub(crate) fn cluster_step(&self) -> String {
+        format!("Given a cluster of {}", readable::line(&self.cluster))
+    }
+}
+
+/// The feature for a `system` with the nodes of its `promises`. The scenarios that find most in the least time come first.
+pub(crate) fn feature(system: &System, promises: &Promises) -> Result<String, String> {
+    let kinds = promises.survives.iter().map(|kind| kind.parse());
+    let kinds: Result<Vec<FaultKind>, String> = kinds.collect();
+    let kinds = kinds.map_err(|problem| format!("`promises.survives`: {problem}"))?;
+    if kinds.is_empty() {
+        return Err(r#"`promises.survives` is empty; name a fault such as "kills""#.to_owned());
+    }
+    let name = &system.application;
+    let mut writer = Writer {
+        workload: Workload::of(system, promises)?,
+        text: format!(
+            "# Search it with: trellis explore FILE --all\nFeature: What {name} promises\n\n  Background:\n    Given the application is \"{name}\"\n"
+        ),
+        system,
+        promises,
+        kinds,
+    };
+    writer.deposed_leaders();
+    writer.outages();
+    writer.crash_points();
+    let faults = format!(
+        "When I inject random {} for 20 seconds",
+        listed(&writer.kinds)
+    );
+    // Its crashes of all nodes have scenarios of their own.
+    writer.scenario(SPARE_MAJORITY, "Random faults", &faults);
+    Ok(writer.text)
+}
+
+impl Workload {
+    fn of(system: &System, promises: &Promises) -> Result<Self, String> {
+        let has = |shared: &str| system.clients.iter().any(|it| it == shared);
+        let (shared, claim) = match promises.consistency.as_deref() {
+            None => (system.clients.first().map_or("keys", String::as_str), None),
+            Some("linearizable") => ("keys", Some("the history is linearizable".to_owned())),
+            Some("consistent logs") => ("logs", Some("the logs are consistent".to_owned())),
+            Some("no doubled messages") => {
+                let shared = if has("queues") { "queues" } else { "logs" };
+                (shared, Some("no message is doubled".to_owned()))
+            }
+            Some(level) => {
+                level.parse::<Isolation>().map_err(|problem| {
+                    format!(r#"`promises.consistency` is not "linearizable", "consistent logs" or "no doubled messages", and is an {problem}"#)
+                })?;
+                ("lists", Some(format!("the transactions are {level}")))
+            }
+        };
+        if !has(shared) {
+            return Err(format!("its promises need a [client] table for {shared}"));
+        }
+        if promises.largest_value_kib.is_some() && shared != "keys" {
+            return Err(format!(
+                "`promises.largest_value_kib` is for keys, not for {shared}"
+            ));
+        }
+        let clients = (2 * system.nodes.len()).max(3);
+        let size = promises.largest_value_kib;
+        let mut steps =
+            Vec::from_iter(size.map(|it| format!("the written values have up to {it} KiB")));
+        steps.extend(match shared {
+            "keys" if claim.is_none() => None,
+            "keys" => Some(format!("{clients} clients keep reading and writing 4 keys")),
+            "lists" => Some(format!(
+                "{clients} clients keep running transactions on 4 keys"
+            )),
+            "logs" => Some(format!(
+                "{clients} clients keep sending to and polling 2 logs"
+            )),
+            _ => Some(format!(
+                "{clients} clients keep enqueuing to and dequeuing from 2 queues"
+            )),
+        });
+        steps.extend((shared == "keys").then(|| "I keep writing".to_owned()));
+        steps.push("I write 10 times, for at most 30 seconds".to_owned());
+        let claims = [NOTHING_LOST.to_owned()].into_iter().chain(claim).collect();
+        Ok(Self { steps, claims })
+    }
+}
+
+impl Writer<'_> {
+    fn deposed_leaders(&mut self) {
+        if !self.system.has_leader || self.system.nodes.len() < 3 {
+            return;
+        }
+        for (kind, name, fault, heal) in [
+            (
+                FaultKind::Partitions,
+                "isolated",
+                "isolate",
+                "heal the network",
+            ),
+            (
+                FaultKind::Pauses,
+                "paused",
+                "pause",
+                "resume the paused nodes",
+            ),
+            (
+                FaultKind::Kills,
+                "killed",
+                "kill",
+                "start the stopped nodes",
+            ),
+        ] {
+            if self.kinds.contains(&kind) {
+                let faults = format!("When I {fault} the leader\n{FALL_BEHIND}\nAnd I {heal}");
+                self.scenario(
+                    "",
+                    &format!("The leader is {name}, and falls far behind"),
+                    &faults,
+                );
+            }
+        }
+    }
+
+    fn outages(&mut self) {
+        if self.promises.needs_majority {
+            return;
+        }
+        for outage in Outage::all(&self.kinds, self.system) {
+            let name = outage.to_string().replacen('a', "A", 1);
+            self.scenario("", &name, &outage.steps(0));
+        }
+    }
+
+    fn crash_points(&mut self) {
+        let mut kinds = self.kinds.clone();
+        kinds.retain(|kind| RandomStep::has_crash_points(&[*kind]));
+        if kinds.is_empty() {
+            return;
+        }
+        let Promises {
+            cluster,
+            needs_majority,
+            needs_peers,
+            ..
+        } = self.promises;
+        let faults = format!("When I inject random {} for 5 seconds", listed(&kinds));
+        // A node of a certain kind may need the others.
+        let has_kinds = cluster.split_whitespace().count() > 2;
+        if self.system.nodes.len() > 1 && !(has_kinds || *needs_majority || *needs_peers) {
+            let name = "Crash points of a single node";
+            self.scenario_on("Given a cluster of 1 node", CRASH_POINTS, name, &faults);
+        }
+        let spare = if *needs_majority { SPARE_MAJORITY } else { "" };
+        self.scenario(&format!("{CRASH_POINTS} {spare}"), "Crash points", &faults);
+    }
+
+    fn scenario(&mut self, tags: &str, name: &str, faults: &str) {
+        self.scenario_on(&self.promises.cluster_step(), tags, name, faults);
+    }
+
+    fn scenario_on(&mut self, cluster: &str, tags: &str, name: &str, faults: &str) {
+        let mut steps = vec![cluster.to_owned()];
+        // Few systems sync what their first start has written, and no promise is about that.
+        let loses_power =
+            faults.contains("power") || faults.contains("random") && self.disturbs_disks();
+        steps.extend(
+            loses_power.then(|| "And all earlier writes have reached the disks".to_owned()),
+        );
+        steps.extend(self.workload.steps.iter().map(|it| format!("And {it}")));
+        steps.extend(faults.lines().chain([WRITE_AGAIN]).map(str::to_owned));
+        let keywords = std::iter::once("Then").chain(std::iter::repeat("And"));
+        let claims = keywords.zip(&self.workload.claims);
+        steps.extend(claims.map(|(keyword, claim)| format!("{keyword} {claim}")));
+        let tags = Some(tags.trim()).filter(|it| !it.is_empty());
+        let tags = tags.map(|it| format!("  {it}\n")).unwrap_or_default();
+        // Writing to a string cannot fail.
+        let _ = writeln!(
+            self.text,
+            "\n{tags}  Scenario: {name}\n    {}",
+            steps.join("\n    ")
+        );
+    }
+
+    fn disturbs_disks(&self) -> bool {
+        RandomStep::cuts_power(&self.kinds) || RandomStep::fails_disks(&self.kinds)
+    }
+}
+
+/// Such as `kills, pauses and partitions`.
+fn listed(kinds: &[FaultKind]) -> String {
+    let names: Vec<String> = kinds.iter().map(ToString::to_string).collect();
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}

@@ -1,0 +1,179 @@
+//! What Trellis does around the starts and recoveries of a node, and what a report keeps of a crash.
+
+use std::fs;
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, assert_steps, reports::bundle, texts_below, with_file};
+
+/// Keeps each key in a file. The node itself does nothing.
+const FILES: &str = r#"
+client.write = "run sh -c 'test ! -e $0/sealed || exec echo sealed by ticket 42; printf %s \"$2\" >$0/$1' {{ node.data }} {{ key }} {{ value }}"
+client.read = "run sh -c 'test ! -e $0/all.bad -a ! -e $0/$1.bad || exit 3; cat $0/$1 2>&- || true' {{ node.data }} {{ key }}"
+client.refused = ["sealed"]
+"#;
+const STARTS: &str = "Given a cluster of 1 node";
+const KEPT: &str = "Then every node has every acknowledged write within 1 second";
+
+fn in_data(script: &str) -> String {
+    format!("When I run \"env -C {{{{ node.data }}}} sh -c '{script}'\" on NODE_1")
+}
+
+#[track_caller]
+fn check(fields: &str, steps: &[&str], code: i32, parts: &[&str]) {
+    let trellis = with_file(&format!("{SLEEPER}{fields}"));
+    assert_steps(
+        &trellis,
+        &format!("{STARTS}\n{}", steps.join("\n")),
+        code,
+        parts,
+    );
+}
+
+#[test]
+fn a_key_that_cannot_be_read_is_a_violation_only_if_others_can() {
+    let write = "When I write 2 keys";
+    let parts = ["an acknowledged write cannot be read", "violation"];
+    for bad in ["touch key-00001.bad", "touch key-00001.bad key-00002.bad"] {
+        check(FILES, &[write, &in_data(bad), KEPT], 1, &parts);
+    }
+    check(
+        FILES,
+        &[write, &in_data("touch all.bad"), KEPT],
+        1,
+        &["inconclusive"],
+    );
+}
+
+#[test]
+fn values_are_padded_and_a_wrong_byte_in_the_padding_is_a_loss() {
+    let (large, write) = ("And the written values have 9 KiB", "When I write 2 keys");
+    let is_large = in_data("test $(wc -c <key-00002) = 9216");
+    check(FILES, &[large, write, &is_large, KEPT], 0, &[]);
+    let torn = in_data("truncate -s 4096 key-00002");
+    check(
+        FILES,
+        &[large, write, &torn, KEPT],
+        1,
+        &["a lost write", "from byte 4096 on"],
+    );
+    check(FILES, &[write, large], 1, &["before the first write"]);
+}
+
+#[test]
+fn a_check_must_hold_after_a_recovery_and_before_any_fault() {
+    let checks = "checks.integrity = 'run test ! -e {{ node.data }}/bad'";
+    let restart = "And I restart NODE_1";
+    check(checks, &[&in_data("true"), restart], 0, &[]);
+    let parts = ["the check integrity fails after a recovery", "violation"];
+    check(checks, &[&in_data("touch bad"), restart], 1, &parts);
+}
+
+#[test]
+fn a_check_that_never_holds_blames_no_recovery() {
+    let parts = ["before any fault", "inconclusive"];
+    check(
+        "checks.typo = 'run false'",
+        &["When I restart NODE_1"],
+        1,
+        &parts,
+    );
+}
+
+#[test]
+fn later_requests_use_the_results_of_setup_and_a_command_follows_each_start() {
+    let fields = r#"setup = [{ name = "id", request = "run echo '{\"id\": \"a b\"}' | .id" }]
+        after_start = [
+          "run sh -c 'echo start >>$0/starts' {{ node.data }}",
+          "run sh -c 'echo $1 >>$0/starts' {{ node.data }} {{ setup.id }}",
+        ]
+        requests.show = "run sh -c 'paste -sd, $0/starts; echo $1' {{ node.data }} {{ setup.id }}""#;
+    let steps = [
+        "When I restart NODE_1",
+        "And I send show to NODE_1",
+        "Then the answer contains \"start,start,a\"",
+    ];
+    check(fields, &steps, 0, &[]);
+    check(
+        &fields.replace("setup.id", "setup.di"),
+        &[],
+        2,
+        &["unknown variable `setup.di`"],
+    );
+    let early = format!("{fields}\nenv.A = '{{{{ setup.id }}}}'");
+    check(&early, &[], 2, &["only requests after the start"]);
+    let steps = "Given nodes must be ready within 1 second\nAnd a cluster of 1 node";
+    let locked = with_file(&format!("{SLEEPER}after_start = ['run false']"));
+    assert_steps(&locked, steps, 1, &["not ready", "`run false`"]);
+}
+
+/// A node that empties its file, fills it with `content`, and overwrites it in its next start.
+fn crashed(content: &str) -> TrellisCommand {
+    let trellis = with_file(&format!(
+        "program = 'sh'
+        args = ['-c', 'cd $0; echo \"{content}\" >other; mkdir -p part-7; echo new >part-7/state; echo up; while sleep 0.05; do echo x >part-7/state; done', '{{{{ node.data }}}}', '{{{{ app.dir }}}}/x']
+        ready = ['log up']
+        release = 'run echo 4.7.11'
+        secrets.path = 'env(PATH)'
+        env.SECRET = '{{{{ secrets.path }}}}'"
+    ));
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        When NODE_1 is killed after it next resizes \"*/state\"
+        And I start NODE_1
+        Then NODE_1 is paused",
+    );
+    trellis
+}
+
+#[test]
+fn a_report_has_the_crash_with_its_files_and_no_local_path() {
+    let trellis = crashed("plain");
+    let folder = bundle(&trellis, &trellis.call(&["test"]));
+    let report = texts_below(&folder.join("report.md"));
+    let title = "# `mine: NODE_1 is running, not paused, after the kill of NODE_1 after it resizes part-7/state`";
+    for part in [
+        title,
+        "NODE_1: 4.7.11",
+        "start: nodes/NODE_1/crash-1",
+        " nodes/NODE_1/data apps/x",
+    ] {
+        assert!(report.contains(part), "{part}: {report}");
+    }
+    assert!(
+        !report.contains(trellis.path("").to_str().unwrap()),
+        "{report}"
+    );
+    let state = fs::read(folder.join("nodes/NODE_1/crash-1/part-7/state"));
+    assert_eq!(state.unwrap(), b"");
+}
+
+#[test]
+fn the_files_of_a_crash_are_left_out_if_they_have_a_secret() {
+    let trellis = crashed("$SECRET");
+    let folder = bundle(&trellis, &trellis.call(&["test"]));
+    let report = texts_below(&folder.join("report.md"));
+    assert!(report.contains("it may contain a secret"), "{report}");
+    assert!(!folder.join("nodes/NODE_1/crash-1").exists());
+}
+
+#[test]
+fn a_report_has_the_random_faults_and_the_history_has_each_refusal() {
+    let trellis = with_file(&format!("{SLEEPER}{FILES}"));
+    trellis.write_scenario(&format!(
+        "{STARTS}\nWhen I write 1 key\n{}
+        And I write 1 time, for at most 1 second
+        And I inject random pauses for 1 second\n{KEPT}",
+        in_data("touch sealed; rm key-00001")
+    ));
+    let folder = bundle(&trellis, &trellis.call(&["test"]));
+    let report = texts_below(&folder.join("report.md"));
+    for part in [
+        "# `mine: a lost write, after the pause of NODE_1`",
+        "And I pause \"NODE_1\"",
+    ] {
+        assert!(report.contains(part), "{part}: {report}");
+    }
+    let history = texts_below(&folder.join("history.ndjson"));
+    assert!(history.contains("sealed by ticket 42"), "{history}");
+}
