@@ -19,9 +19,10 @@ const RANDOM: &str = "I inject random ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
 const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
+pub(crate) const NOTHING_LOST: &str = "no acknowledged write is lost";
 /// The beginnings of the claims that read all data, and can be repeated.
 const CLAIMS_OF_DATA: [&str; 3] = [
-    "no acknowledged write is lost",
+    NOTHING_LOST,
     "every node has every acknowledged write",
     "a linearizable read of every acknowledged key",
 ];
@@ -250,17 +251,29 @@ impl Template {
             }
         }
         if let Some(node) = faults.restarted() {
-            add("    ", &format!("When I restart {node}"));
-            let is_of_data =
-                |step: &&Step| CLAIMS_OF_DATA.iter().any(|it| step.text.starts_with(it));
-            for step in self.last_steps().filter(is_of_data) {
-                add("    ", &step.written);
-            }
+            add("    ", &self.second_start(&node));
         }
         if is_outline {
             add("    ", LINE_BREAK_EXAMPLE);
         }
         text
+    }
+
+    /// The steps that restart `node` in the end, and repeat the claims about data.
+    fn second_start(&self, node: &str) -> String {
+        let is_of_data = |step: &&Step| CLAIMS_OF_DATA.iter().any(|it| step.text.starts_with(it));
+        let claims: Vec<&Step> = self.last_steps().filter(is_of_data).collect();
+        // That claim has stopped the clients, and asks for their work during each fault.
+        let needs_clients = claims.iter().any(|it| it.text == NOTHING_LOST);
+        let clients = self
+            .steps
+            .iter()
+            .rfind(|it| it.text.contains(" clients keep "));
+        let clients = clients.filter(|_| needs_clients);
+        let mut steps = Vec::from_iter(clients.map(|it| it.written.clone()));
+        steps.push(format!("When I restart {node}"));
+        steps.extend(claims.iter().map(|it| it.written.clone()));
+        steps.join("\n")
     }
 }
 

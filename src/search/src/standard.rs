@@ -7,7 +7,7 @@ use trellis_scenario::{FaultKind, kv::Isolation};
 
 use crate::{
     outages::Outage,
-    scenario::{Faults as _, RandomStep},
+    scenario::{Faults as _, NOTHING_LOST, RandomStep},
     subject::System,
 };
 
@@ -16,7 +16,6 @@ pub(crate) const CRASH_POINTS: &str = "@crash-points";
 /// The tag of one to which a search adds no crash of most or all nodes.
 pub(crate) const SPARE_MAJORITY: &str = "@spare-majority";
 
-const NOTHING_LOST: &str = "no acknowledged write is lost";
 /// A recovery may do its harm only with the next writes.
 const WRITE_AGAIN: &str = "And I write 10 times, for at most 30 seconds";
 /// Enough for a snapshot in most systems that are set up for tests.

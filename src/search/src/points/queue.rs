@@ -23,10 +23,10 @@ const REPEATED_MIN: u64 = 4;
 /// A trial without a result gets one more run.
 const RUNS_MAX: usize = 2;
 
-/// Within each, rare calls come before frequent ones.
+/// Within each, and for each kind of fault, rare calls come before frequent ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
-    /// A crash after each call. Then a stall before it and the faults of its disk, which take longer.
+    /// A crash after each call, a stall before it, and the faults of its disk.
     First,
     /// A crash after each call of a start, which follows a crash in steady work.
     Recovery,
@@ -91,6 +91,12 @@ impl<'a> Queue<'a> {
 
     /// The best trial that is not `running`.
     pub(super) fn next(&self, running: &HashSet<Crashes>) -> Option<&Crashes> {
+        // Each kind of fault finds other bugs, so they take turns.
+        let kind = |crashes: &Crashes| (crashes.last().0.action, crashes.last().0.stalls);
+        let mut turns = HashMap::<_, usize>::new();
+        for crashes in self.ended.keys().chain(running) {
+            *turns.entry(kind(crashes)).or_default() += 1;
+        }
         let rank = |waiting: &&Waiting| {
             let facts = self.names.get(&waiting.name).expect("its name was learnt");
             let round = if self.ended.contains_key(&waiting.crashes) {
@@ -98,12 +104,12 @@ impl<'a> Queue<'a> {
             } else {
                 waiting.round
             };
-            let is_slow = waiting.crashes.first.waits();
+            let turn = turns.get(&kind(&waiting.crashes)).copied();
             // The path of a single run may never come again.
             (
                 !facts.is_confirmed,
                 round,
-                is_slow,
+                turn,
                 waiting.name.call,
                 facts.count,
             )

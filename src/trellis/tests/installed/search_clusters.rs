@@ -201,3 +201,20 @@ fn slowly_a_search_aims_at_the_calls_of_one_request() {
     let printed = explore(&trellis, &format!("{options} --during save"));
     printed.assert(1, &["a lost write", "resizes \"state\""]);
 }
+
+#[test]
+fn slowly_the_clients_work_again_during_the_second_start() {
+    if !is_runnable() {
+        return;
+    }
+    let trellis = store("none", "");
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        And 3 clients keep reading and writing 2 keys
+        When I inject random kills for 1 second
+        Then no acknowledged write is lost
+        And the history is linearizable",
+    );
+    let options = format!("features/a.feature --crash-points --for 0s {BRIEFLY}");
+    explore(&trellis, &options).assert(0, &["no failure in 1 trial"]);
+}
