@@ -17,7 +17,7 @@ use crate::{
 /// Lets through at least the files that `Selection` takes for logs, so that a download leaves out the data.
 const MAY_BE_LOG: &str = r#"
 may_be_log() {
-    case $1/ in *[!A-Za-z][Ll][Oo][Gg][!A-Za-z]* | */logs/* | *.err/ | *.out/) return 0 ;; esac
+    case $1/ in *[!A-Za-z][Ll][Oo][Gg][!A-Za-z]* | */logs/* | *.err/ | *.out/ | *.txt/) return 0 ;; esac
     case $(head -c 4096 "$1") in *[0-9]:[0-9][0-9]:[0-9][0-9]*) ;; *) return 1 ;; esac
 }
 "#;
@@ -27,9 +27,9 @@ const PACK: &str = r#"
 list() {
     entry=$1
     shift
-    if [ -L "$entry" ]; then
+    if [ -L "$entry" ] && [ $# = 0 ]; then
         return
-    elif [ -d "$entry" ]; then
+    elif [ -d "$entry" ] && [ ! -L "$entry" ]; then
         for inner in "$entry"/* "$entry"/.[!.]*; do list "$inner" "$@"; done
     elif [ -f "$entry" ] && [ $# = 0 ]; then
         ! may_be_log "./$entry" || echo "./$entry"

@@ -81,6 +81,12 @@ impl Walk {
             if self.selection.accepts(&file) {
                 self.found.push(file);
             }
+        } else if kind.is_symlink()
+            && self
+                .selection
+                .misses_target(path, &self.reach(path).read_link()?)
+        {
+            self.found.push(FoundFile::link(path.to_owned())?);
         }
         Ok(())
     }

@@ -112,12 +112,27 @@ fn an_unnamed_log_that_is_compressed_or_in_utf_16_proves_no_absence() {
 }
 
 #[test]
+fn a_named_link_proves_no_absence_unless_its_target_is_read() {
+    let names = ["logs = ['data/*.log']"];
+    let link = |target| {
+        writes(&format!(
+            "echo good >a.log; echo bad >b; ln -s {target} c.log"
+        ))
+    };
+    let parts = ["inconclusive", "data/c.log is a symbolic link"];
+    check(&names, &[&link("b"), ABSENT], 1, &parts);
+    for target in ["a.log", "/dev/stdout"] {
+        check(&names, &[&link(target), ABSENT], 0, &[]);
+    }
+}
+
+#[test]
 fn the_usual_names_of_logs_are_searched() {
     for name in [
         "a.log.1",
         "error_log",
         "LOG",
-        "log.txt",
+        "errors.txt",
         "logs/current",
         "a.err",
         "catalina.out",
@@ -129,9 +144,9 @@ fn the_usual_names_of_logs_are_searched() {
 
 #[test]
 fn a_file_with_another_name_is_a_log_if_its_first_line_has_a_time() {
-    let log = writes("(echo 01/Jan/2027:14:05:59 good; echo bad) >access.txt");
-    check(&[], &[&log, ABSENT], 1, &["inconclusive", "access.txt"]);
-    let data = writes("(echo bad; echo 14:05:59) >orders.txt");
+    let log = writes("(echo 01/Jan/2027:14:05:59 good; echo bad) >access");
+    check(&[], &[&log, ABSENT], 1, &["inconclusive", "data/access"]);
+    let data = writes("(echo bad; echo 14:05:59) >orders.csv");
     check(&[], &[&data, ABSENT], 0, &[]);
 }
 

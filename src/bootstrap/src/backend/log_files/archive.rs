@@ -106,11 +106,15 @@ fn entries(mut archive: File, root: &Path, selection: &Selection) -> io::Result<
             offset: entry.raw_file_position(),
             length: entry.size(),
             inode: None,
+            is_link: entry.header().entry_type().is_symlink(),
             modified: SystemTime::UNIX_EPOCH
                 .checked_add(modified)
                 .unwrap_or(SystemTime::UNIX_EPOCH),
         };
-        if entry.header().entry_type().is_file() && selection.accepts(&file) {
+        let target = entry.link_name()?.filter(|_| file.is_link);
+        if target.is_some_and(|target| selection.misses_target(&file.path, &target))
+            || entry.header().entry_type().is_file() && selection.accepts(&file)
+        {
             found.push(file);
         }
     }

@@ -232,8 +232,12 @@ impl Copier {
     }
 
     fn copy(&self, cursor: &mut Cursor, file: &FoundFile, look: Look) -> io::Result<()> {
+        let name = self.selection.relative(&file.path).display();
+        if file.is_link {
+            let problem = format!("{name} is a symbolic link; name the file that it leads to");
+            return Err(io::Error::other(problem));
+        }
         if cursor.position == 0 && file.is_compressed() {
-            let name = self.selection.relative(&file.path).display();
             let problem = format!(
                 r#"{name} is compressed; let the node write it as plain text, or ignore it with logs = ["!{name}"]"#
             );

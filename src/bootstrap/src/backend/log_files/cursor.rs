@@ -34,6 +34,8 @@ pub struct FoundFile {
     pub(super) length: u64,
     pub(super) modified: SystemTime,
     pub(super) inode: Option<u64>,
+    /// Whether it is a symbolic link, which has no lines of its own.
+    pub(super) is_link: bool,
 }
 
 /// The read position in a file.
@@ -64,6 +66,15 @@ impl FoundFile {
             length: metadata.len(),
             modified: metadata.modified()?,
             inode: Some(metadata.ino()),
+            is_link: false,
+        })
+    }
+
+    /// A symbolic link of this machine.
+    pub fn link(path: PathBuf) -> io::Result<Self> {
+        Ok(Self {
+            is_link: true,
+            ..Self::new(path, File::open("/dev/null")?)?
         })
     }
 

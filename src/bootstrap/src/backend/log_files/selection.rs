@@ -68,6 +68,13 @@ impl Selection {
         !self.ignores(path) && (self.names(path) || may_be_log())
     }
 
+    /// Whether the link at `path` is named, and leads to a file that is neither named nor the output of the node.
+    pub fn misses_target(&self, path: &Path, target: &Path) -> bool {
+        let target = path.with_file_name(target);
+        let is_output = target.starts_with("/dev") || target.starts_with("/proc");
+        self.names(path) && !self.ignores(path) && !is_output && !self.names(&target)
+    }
+
     /// Whether a pattern such as `!data/**` ignores all files below `folder`.
     pub(super) fn ignores_folder(&self, folder: &Path) -> bool {
         let is_ignored = |above: &Path| self.ignored.iter().any(|it| it.path == above.join("**"));
@@ -169,7 +176,7 @@ fn has_name_of_log(path: &Path) -> bool {
     let folder = path.parent().map(file_name).unwrap_or_default();
     name.split(|it: char| !it.is_ascii_alphabetic())
         .any(|word| word == "log")
-        || [".err", ".out"].iter().any(|it| name.ends_with(it))
+        || [".err", ".out", ".txt"].iter().any(|it| name.ends_with(it))
         || ["log", "logs"].contains(&&*folder)
 }
 
