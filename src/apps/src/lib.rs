@@ -77,7 +77,7 @@ pub mod __private {
         keys::{
             answerers::with_answerers,
             doubts::{doubt_of_write, unknown_since},
-            padding::pad_values,
+            padding::{LARGEST_VALUE, pad_values},
         },
         ports::takes_request,
         replica::implied::ImpliedKeys,

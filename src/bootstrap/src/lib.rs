@@ -108,6 +108,7 @@ pub mod __private {
         copy::{in_order, with_needed_copies},
         document::Document,
     };
+    pub use crate::provisioning::FailedCheck;
     use crate::{DynError, Loss, Supervisor};
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.

@@ -109,9 +109,9 @@ pub trait Provisioning: Send + Sync + 'static {
         false
     }
 
-    /// Called when `node` is ready after a later start. Returns the name of a check that does not hold, and what was seen.
+    /// Called when `node` is ready after a later start. Returns a check that does not hold.
     #[doc(hidden)]
-    async fn failed_check(&self, node: &NodeHandle) -> Option<(String, String)> {
+    async fn failed_check(&self, node: &NodeHandle) -> Option<FailedCheck> {
         let _ = node;
         None
     }
@@ -143,6 +143,17 @@ pub trait Provisioning: Send + Sync + 'static {
 
     /// Removes its files from this machine.
     fn release(&self);
+}
+
+/// A check of an application that does not hold on a node.
+#[derive(Debug)]
+pub struct FailedCheck {
+    /// Its name.
+    pub name: String,
+    /// The response or the error.
+    pub seen: String,
+    /// Whether the node has given a response that refutes it.
+    pub is_answered: bool,
 }
 
 /// When initialisation commands run.

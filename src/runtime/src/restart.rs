@@ -97,9 +97,10 @@ impl Cluster {
             return;
         };
         let begun_us = self.timeline().now_us();
-        let Some((check, seen)) = provisioning.failed_check(node).await else {
+        let Some(failed) = provisioning.failed_check(node).await else {
             return;
         };
+        let (check, seen) = (failed.name, failed.seen);
         let (name, view) = (node.name(), self.timeline().view());
         let mut faults = view.during(begun_us, self.timeline().now_us());
         let is_disturbed = faults.any(|it| it.affects(name) && it.begin_us > begun_us)
@@ -108,6 +109,11 @@ impl Cluster {
             self.tell(format!(
                 "note: the check {check} fails on {name}, which a fault may explain: {seen}"
             ));
+        } else if !failed.is_answered {
+            let text = format!(
+                "the check {check} gets no answer after a recovery: {name}: {seen}; if it needs longer, give it `answer_within`"
+            );
+            self.journal().failed(VerdictKind::Inconclusive, text);
         } else {
             let text = format!("the check {check} fails after a recovery: {name}: {seen}");
             self.journal().failed(VerdictKind::Violation, text);

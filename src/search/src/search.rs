@@ -265,6 +265,13 @@ fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, Se
         Ok(Outcome::NoResult { reason })
     };
     let without_fault = |report: &str| {
+        // The feature of any other trial is gone by now, so it cannot be run again.
+        let is_seed = matches!(trial, Trial::Seed(_));
+        let report = if is_seed {
+            report
+        } else {
+            &record.report_without_command
+        };
         Err(SearchError::new(match trial {
             Trial::Seed(_) => {
                 format!("the scenario fails before its first random fault:\n{report}")

@@ -102,7 +102,9 @@ impl Workload {
             }
         };
         if !has(shared) {
-            return Err(format!("its promises need a [client] table for {shared}"));
+            return Err(format!(
+                "its promises need clients for {shared}, which its [client] table lacks; add those requests, or change `promises.consistency`"
+            ));
         }
         if promises.largest_value_kib.is_some() && shared != "keys" {
             return Err(format!(

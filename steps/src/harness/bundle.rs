@@ -86,8 +86,19 @@ impl Bundler {
         mut circumstances: Circumstances,
     ) -> Option<io::Result<Bundle>> {
         let is_trial = env::var_os(TRIAL).is_some_and(|it| !it.is_empty());
-        if is_trial || self.command.is_empty() {
+        if self.command.is_empty() {
             return None;
+        }
+        if is_trial {
+            // The search keeps the first failure of each symptom, and prints its folder.
+            let folder = world.attempt.folder.clone();
+            let masked = tokio::task::spawn_blocking(move || logs::mask_below(&folder, &[]));
+            return masked
+                .await
+                .map_err(io::Error::other)
+                .flatten()
+                .err()
+                .map(Err);
         }
         let app = world.app().ok()?;
         let folder = &world.attempt.folder;
@@ -243,9 +254,14 @@ impl Bundle {
         let Some(fault) = fault else {
             return format!("{}: {failure}", self.name);
         };
-        let (shown, rest) = failure.split_at(failure.floor_char_boundary(FAILURE_BYTES_MAX));
-        let more = if rest.is_empty() { "" } else { " .." };
-        format!("{}: {shown}{more}, after the {fault}", self.name)
+        // What follows the first clause of a long headline are details.
+        let clause = failure.split([':', ';']).next().unwrap_or_default();
+        let shown = if failure.len() > FAILURE_BYTES_MAX {
+            clause
+        } else {
+            failure
+        };
+        format!("{}: {shown}, after the {fault}", self.name)
     }
 }
 

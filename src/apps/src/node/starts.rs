@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use trellis_bootstrap::{PortAccess, Probe};
+use trellis_bootstrap::{__private::FailedCheck, PortAccess, Probe};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
 
@@ -11,7 +11,7 @@ use crate::{
         template::{Variables, variables_in},
         text::{as_text, conceal_keys, shortened},
     },
-    file::SETUP,
+    file::{SETUP, ready::Ready},
     node::{
         client::{NodeClient, Purpose},
         cluster::ClusterState,
@@ -96,8 +96,8 @@ impl NodeClient {
             .with_node(self.node().name(), |it| it.releases.push(release));
     }
 
-    /// Polls the checks until all have held for the time `hold_for`. If they do not, returns the name of the last that failed, and what it saw.
-    pub(super) async fn failed_check(&self, hold_for: Duration) -> Option<(String, String)> {
+    /// Polls the checks until all have held for the time `hold_for`. If they do not, returns the last that failed.
+    pub(super) async fn failed_check(&self, hold_for: Duration) -> Option<FailedCheck> {
         if self.file.checks.is_empty() {
             return None;
         }
@@ -115,15 +115,24 @@ impl NodeClient {
         }
     }
 
-    async fn first_failed_check(&self) -> Option<(String, String)> {
+    async fn first_failed_check(&self) -> Option<FailedCheck> {
         let variables = self.variables(&Variables::new());
         for (name, check) in &self.file.checks {
-            let seen = match check.probe(self, &variables, None, PortAccess::Proxy).await {
-                Ok(Probe::Ready) => continue,
-                Ok(Probe::NotYet(seen)) => seen,
-                Err(error) => readable::in_one_line(&*error),
+            let probed = check.probe(self, &variables, None, PortAccess::Proxy).await;
+            let is_answered = probed.is_ok();
+            let seen = match (probed, check) {
+                (Ok(Probe::Ready), _) => continue,
+                (Ok(Probe::NotYet(seen)), Ready::Answers(_, Some(condition))) => {
+                    format!("{seen}; expected {condition}")
+                }
+                (Ok(Probe::NotYet(seen)), _) => seen,
+                (Err(error), _) => readable::in_one_line(&*error),
             };
-            return Some((name.clone(), seen));
+            return Some(FailedCheck {
+                name: name.clone(),
+                seen,
+                is_answered,
+            });
         }
         None
     }

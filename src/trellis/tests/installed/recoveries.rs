@@ -61,12 +61,26 @@ fn values_are_padded_and_a_wrong_byte_in_the_padding_is_a_loss() {
 }
 
 #[test]
+fn a_store_that_refuses_large_values_does_not_pass_with_the_small_ones() {
+    let small = FILES.replace("test ! -e $0/sealed", "test $(echo $2 | wc -c) -lt 999");
+    let steps = ["And the written values have up to 9 KiB"];
+    check(&small, &steps, 1, &["inconclusive", "a write of 9 KiB"]);
+}
+
+#[test]
 fn a_check_must_hold_after_a_recovery_and_before_any_fault() {
     let checks = "checks.integrity = 'run test ! -e {{ node.data }}/bad'";
     let restart = "And I restart NODE_1";
     check(checks, &[&in_data("true"), restart], 0, &[]);
     let parts = ["the check integrity fails after a recovery", "violation"];
     check(checks, &[&in_data("touch bad"), restart], 1, &parts);
+}
+
+#[test]
+fn a_check_without_an_answer_refutes_nothing() {
+    let checks = r#"checks.slow = { request = "run sh -c 'test ! -e $0/bad || sleep 9' {{ node.data }}", answer_within = "3s" }"#;
+    let steps = [&in_data("touch bad"), "And I restart NODE_1"];
+    check(checks, &steps, 1, &["inconclusive", "`answer_within`"]);
 }
 
 #[test]

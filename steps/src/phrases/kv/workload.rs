@@ -1,9 +1,10 @@
 //! Stronger workloads: These steps make a store reach the code that small and few writes never do.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use cucumber::{given, when};
-use trellis_apps::__private::pad_values;
+use trellis_apps::__private::{LARGEST_VALUE, pad_values};
+use trellis_domain::VerdictKind;
 use trellis_sessions::{
     __private::{is_unused, try_writes},
     StepError, StepResult,
@@ -17,11 +18,14 @@ use crate::{
 
 const KIB: usize = 1024;
 const KIB_MAX: usize = 1024;
+const LARGEST_KEY: &str = "trellis-largest";
+/// Longer than an election.
+const LARGEST_WITHIN: Duration = Duration::from_secs(10);
 
 declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
-    "the written values have {count} KiB" => effects(sized).passive(),
-    "the written values have up to {count} KiB" => effects(sized).passive(),
+    "the written values have {count} KiB" => effects(sized),
+    "the written values have up to {count} KiB" => effects(sized),
     "I write {count} time(s), for at most {duration}" => needs_kv(&[KvFeature::Clients]),
 }
 
@@ -34,15 +38,16 @@ fn sized(step: &StepArguments) -> Result<Vec<Effect>, String> {
 
 /// Pads each value that a step or a client writes to a key, and checks the padding in each read.
 /// A write then spans several pages, so a power loss can tear it.
-/// The step belongs between the start of the cluster and its first write. Histories and messages show the values without their padding.
+/// The step belongs between the start of the cluster and its first write.
+/// It writes the key `trellis-largest`, and fails if the store refuses a value of that size. Histories and messages show the values without their padding.
 ///
 /// ```gherkin
 /// Given the written values have 20 KiB
 /// When I write 20 keys
 /// ```
 #[given(expr = "the written values have {count} KiB")]
-fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
-    pad(world, *size * KIB..=*size * KIB)
+async fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
+    pad(world, *size * KIB..=*size * KIB).await
 }
 
 /// Like `the written values have {count} KiB`, with mixed sizes: half of the values stay small, and the others have any size up to this one.
@@ -52,19 +57,26 @@ fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
 /// When I write 20 keys
 /// ```
 #[given(expr = "the written values have up to {count} KiB")]
-fn mixed_values(world: &mut TrellisWorld, size: Count) -> StepResult {
-    pad(world, 0..=*size * KIB)
+async fn mixed_values(world: &mut TrellisWorld, size: Count) -> StepResult {
+    pad(world, 0..=*size * KIB).await
 }
 
-fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
+async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
     let kv = world.kv()?;
+    let goal = format!("a write of {} KiB to be acknowledged", sizes.end() / KIB);
     let node = kv.running().into_iter().next();
-    if is_unused(kv) && node.is_some_and(|node| pad_values(&node, sizes)) {
-        return Ok(());
+    if !(is_unused(kv) && node.is_some_and(|node| pad_values(&node, sizes))) {
+        return Err(StepError::mistake(
+            "the size of values can be set only once, before the first write, for running nodes whose application file has a [client] table",
+        ));
     }
-    Err(StepError::mistake(
-        "the size of values can be set only once, before the first write, for running nodes whose application file has a [client] table",
-    ))
+    // Otherwise a store that refuses all large values would pass with the small ones.
+    let write = kv.put_until_acknowledged(LARGEST_KEY, LARGEST_VALUE);
+    let written = kv.complete_within(&goal, LARGEST_WITHIN, write).await;
+    written.map_err(|error| match error.kind() {
+        Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
+        _ => error,
+    })
 }
 
 /// Writes until this many writes are acknowledged, or the time is over, and prints how many were.

@@ -28,6 +28,9 @@ use crate::{
 const WATCH_INTERVALS: RangeInclusive<Duration> =
     Duration::from_millis(10)..=Duration::from_secs(3);
 
+/// The time limit of a check without its own. It may read all data.
+const CHECK_WITHIN: Duration = Duration::from_secs(30);
+
 impl Checker<'_> {
     /// Checks the templates and the port of a request.
     fn check_request(&self, request: &Request, span: &Range<usize>) -> Checked {
@@ -83,9 +86,8 @@ impl Checker<'_> {
     }
 
     pub(super) fn checks(&self, raw: &RawFile) -> Checked<Vec<(String, Ready)>> {
-        let check = |(name, entry): (&String, &Spanned<RawRequest>)| match self
-            .probe(entry, raw.answer_within)?
-        {
+        let within = raw.answer_within.max(Some(CHECK_WITHIN));
+        let check = |(name, entry): (&String, &Spanned<_>)| match self.probe(entry, within)? {
             probe @ Ready::Answers(..) => Ok((name.clone(), probe)),
             _ => Err(self.at(entry.span(), "a check is a request or a command")),
         };

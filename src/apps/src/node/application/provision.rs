@@ -5,8 +5,8 @@ use std::time::Duration;
 use minijinja::{Value, value::Serde};
 use quick_async_trait::async_trait;
 use trellis_bootstrap::{
-    AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner, InitStage, NodeCommand,
-    NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
+    __private::FailedCheck, AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner,
+    InitStage, NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
@@ -204,16 +204,17 @@ impl Provisioning for FileApp {
             let client = self.client(node);
             client.ask_release().await;
             // Otherwise a mistake in a check would be blamed on a recovery.
-            if let Some((check, seen)) = client.failed_check(Duration::ZERO).await {
+            if let Some(FailedCheck { name, seen, .. }) = client.failed_check(Duration::ZERO).await
+            {
                 return Err(
-                    format!("the check {check} fails on {node} before any fault: {seen}").into(),
+                    format!("the check {name} fails on {node} before any fault: {seen}").into(),
                 );
             }
         }
         Ok(())
     }
 
-    async fn failed_check(&self, node: &NodeHandle) -> Option<(String, String)> {
+    async fn failed_check(&self, node: &NodeHandle) -> Option<FailedCheck> {
         self.client(node).failed_check(CHECKED_FOR).await
     }
 

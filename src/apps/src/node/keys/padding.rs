@@ -12,6 +12,8 @@ use trellis_domain::NodeHandle;
 
 use crate::node::cluster::ClusterState;
 
+/// This value gets the largest size.
+pub const LARGEST_VALUE: &str = "largest";
 /// Needs no escape in a URL, a shell or SQL.
 const SEPARATOR: char = '~';
 /// How much of a damaged value is shown.
@@ -47,7 +49,9 @@ impl Padding {
         let seed = BuildHasherDefault::<DefaultHasher>::default().hash_one(value);
         let mut random = fastrand::Rng::with_seed(seed);
         // Half of the values are small, so that large ones begin anywhere in a page.
-        let size = if random.bool() {
+        let size = if value == LARGEST_VALUE {
+            *self.0.end()
+        } else if random.bool() {
             *self.0.start()
         } else {
             random.usize(self.0.clone())
