@@ -57,7 +57,7 @@ pub use extension::{Ending, Extension};
 pub(crate) use marks::Marks;
 pub(crate) use nodes::{describe_nodes, managed_nodes, member_nodes};
 pub use ports::Port;
-pub(crate) use roles::{FOUND_WITHIN, LEADER, NONE_ISOLATED};
+pub(crate) use roles::{FOUND_WITHIN, LEADER, NONE_ISOLATED, Victim};
 pub(crate) use scenario::{ScenarioKey, ScenarioRef, retain_scenarios};
 pub(crate) use serial::{SERIAL, SerialLock};
 pub(crate) use suite::{PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec};

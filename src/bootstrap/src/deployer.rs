@@ -400,7 +400,6 @@ pub trait NodeControl: NodeOperations {
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError>;
 
     /// The bytes that [`NodeControl::collect_data`] would copy. `None` if it cannot.
-    #[doc(hidden)]
     async fn data_size(&self, _node: &OwnedNode) -> Option<u64> {
         None
     }

@@ -71,7 +71,7 @@ pub use patch::{PatchError, apply_overrides, merge_yaml};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};
-pub use provisioning::{InitStage, NodeProfile, Provisioning, assign_kind};
+pub use provisioning::{FailedCheck, InitStage, NodeProfile, Provisioning, assign_kind};
 pub use reap::{ReapError, ReapReport};
 pub use shared_inventory::SharedInventory;
 pub use shutdown::{Shutdown, StopSignal, UnknownSignal};
@@ -108,7 +108,6 @@ pub mod __private {
         copy::{in_order, with_needed_copies},
         document::Document,
     };
-    pub use crate::provisioning::FailedCheck;
     use crate::{DynError, Loss, Supervisor};
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.

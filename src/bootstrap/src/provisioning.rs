@@ -110,7 +110,6 @@ pub trait Provisioning: Send + Sync + 'static {
     }
 
     /// Called when `node` is ready after a later start. Returns a check that does not hold.
-    #[doc(hidden)]
     async fn failed_check(&self, node: &NodeHandle) -> Option<FailedCheck> {
         let _ = node;
         None
@@ -146,7 +145,8 @@ pub trait Provisioning: Send + Sync + 'static {
 }
 
 /// A check of an application that does not hold on a node.
-#[derive(Debug)]
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
 pub struct FailedCheck {
     /// Its name.
     pub name: String,

@@ -207,7 +207,6 @@ impl History {
     }
 
     /// Enters why an operation has not succeeded.
-    #[doc(hidden)]
     pub fn set_error(&mut self, ticket: &Ticket, error: &str) {
         let number = self.number_of_error(error);
         match ticket.0 {

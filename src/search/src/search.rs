@@ -273,10 +273,10 @@ fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, Se
             &record.report_without_command
         };
         Err(SearchError::new(match trial {
-            Trial::Seed(_) => {
+            Trial::Seed(_) | Trial::Outage(_) => {
                 format!("the scenario fails before its first random fault:\n{report}")
             }
-            Trial::Profile(_) | Trial::Outage(_) => {
+            Trial::Profile(_) => {
                 format!("the scenario fails without any fault:\n{report}")
             }
             Trial::Crashes(_) => format!(

@@ -62,7 +62,7 @@ pub(crate) struct StepsSoFar {
     pub(super) focus: Weak<NodeName>,
     /// The node of the last `I isolate`.
     pub(crate) isolated: Option<NodeName>,
-    pub(crate) victim: Option<crate::phrases::faults::victims::Victim>,
+    pub(crate) victim: Option<super::Victim>,
     /// The state of the nodes before each step, for claims about its effects.
     pub(crate) windows: Windows<Marks>,
     /// When the first assertion passed after a command began in the background.

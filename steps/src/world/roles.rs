@@ -26,6 +26,13 @@ pub(crate) const LEADER: &str = "leader";
 pub(crate) const NONE_ISOLATED: &str =
     "there is no isolated node: no earlier step is `I isolate {node}`";
 
+/// The node of the last `I choose .. as the victim`.
+pub(crate) struct Victim {
+    pub(crate) name: NodeName,
+    /// The nodes that lack the writes since then. `None` until a step has killed them, and if the cluster needs them.
+    pub(crate) lagging: Option<Vec<NodeName>>,
+}
+
 /// For each role, the last two different nodes that phrases named by it, the later one first.
 #[derive(Default)]
 pub(crate) struct Holders(Mutex<BTreeMap<String, LastHolders>>);

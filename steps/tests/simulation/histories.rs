@@ -107,13 +107,16 @@ fn a_few_slow_errors_after_the_deadline_do_not_decide() {
     let steps = "Given a cluster of 1 node
         When I write 'a' to key 'user'
         Then every node has every acknowledged write within 1 second";
-    for (mut errors, value, expected) in [
-        (3, "a", Verdict::Pass),
-        (3, "older", Verdict::Violation),
-        (u32::MAX, "a", Verdict::Inconclusive),
+    for (mut errors, failing, value, expected) in [
+        (3, "/read/user", "a", Verdict::Pass),
+        (3, "/read/user", "older", Verdict::Violation),
+        // Only if other keys can be read is the key itself the cause.
+        (u32::MAX, "/read/user", "a", Verdict::Violation),
+        (u32::MAX, "/read/", "a", Verdict::Inconclusive),
     ] {
         let outcome = play(steps, CLIENT, move |request| {
-            if request.path == "/read/user" && errors > 0 {
+            let is_probe = request.path.contains("trellis");
+            if request.path.starts_with(failing) && !is_probe && errors > 0 {
                 errors -= 1;
                 return Response::new(503, "busy").after(Duration::from_millis(2_500));
             }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use trellis_bootstrap::{__private::FailedCheck, PortAccess, Probe};
+use trellis_bootstrap::{FailedCheck, PortAccess, Probe};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
 
@@ -128,11 +128,9 @@ impl NodeClient {
                 (Ok(Probe::NotYet(seen)), _) => seen,
                 (Err(error), _) => readable::in_one_line(&*error),
             };
-            return Some(FailedCheck {
-                name: name.clone(),
-                seen,
-                is_answered,
-            });
+            let mut failed = FailedCheck::default();
+            (failed.name, failed.seen, failed.is_answered) = (name.clone(), seen, is_answered);
+            return Some(failed);
         }
         None
     }

@@ -119,7 +119,8 @@ fn the_result_names_the_command_with_which_its_hit_rate_was_measured() {
 fn a_failure_that_was_not_shrunk_says_so_with_the_time_that_it_needs() {
     let trellis = with_file(SLEEPER);
     trellis.write_scenario(&FAULTS.replace("the cluster runs for 500 ms", "NODE_1 is stopped"));
-    let line = "explore features/a.feature --seed 1 -j 1 --shrink-for 0s --confirm 1";
+    let line =
+        "explore features/a.feature --seed 1 -j 1 --shrink-for 0s --confirm 1 --spare-majority";
     let printed = trellis.call(&line.split(' ').collect::<Vec<_>>());
     printed.assert(1, &["Not shrunk from ", "allow about --shrink-for "]);
 }

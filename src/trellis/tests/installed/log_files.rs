@@ -107,8 +107,11 @@ fn an_unnamed_log_that_is_compressed_or_in_utf_16_proves_no_absence() {
     check(&[], &[&packed, ABSENT], 1, &parts);
     check(&["logs = ['!data/*.gz']"], &[&packed, ABSENT], 0, &[]);
     check(&[], &[&writes("echo bad | gzip >dump.gz"), ABSENT], 0, &[]);
-    let wide = writes("echo bad | iconv -t utf-16 >a.log");
-    check(&[], &[&wide, ABSENT], 1, &["inconclusive", "data/a.log"]);
+    let trellis = project(SLEEPER);
+    std::fs::write(trellis.path("apps/wide"), b"\xff\xfeb\0a\0d\0\n\0").unwrap();
+    let wide = "When I run \"cp {{ app.dir }}/wide {{ node.data }}/a.log\" on NODE_1";
+    let steps = format!("Given a cluster of 1 node\n{wide}\n{ABSENT}");
+    assert_steps(&trellis, &steps, 1, &["inconclusive", "data/a.log"]);
 }
 
 #[test]

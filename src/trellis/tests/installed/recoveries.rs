@@ -101,11 +101,11 @@ fn later_requests_use_the_results_of_setup_and_a_command_follows_each_start() {
           "run sh -c 'echo start >>$0/starts' {{ node.data }}",
           "run sh -c 'echo $1 >>$0/starts' {{ node.data }} {{ setup.id }}",
         ]
-        requests.show = "run sh -c 'paste -sd, $0/starts; echo $1' {{ node.data }} {{ setup.id }}""#;
+        requests.show = "run sh -c 'echo $(cat $0/starts) and $1' {{ node.data }} {{ setup.id }}""#;
     let steps = [
         "When I restart NODE_1",
         "And I send show to NODE_1",
-        "Then the answer contains \"start,start,a\"",
+        "Then the answer contains \"start start a b and a b\"",
     ];
     check(fields, &steps, 0, &[]);
     check(

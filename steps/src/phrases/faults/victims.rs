@@ -16,7 +16,7 @@ use trellis_sessions::{
 use crate::{
     phrase::{Companion, Effect, NodeRef, OwnEffect, Position, Topic, declare},
     phrases::lifecycle::{kill_nodes, start_again},
-    world::{TrellisWorld, member_nodes},
+    world::{TrellisWorld, Victim, member_nodes},
 };
 
 /// The kind of the fact that the cluster took no write with a bare majority, so that the peers of the victim may have refilled it.
@@ -29,13 +29,6 @@ const WRITES: usize = 3;
 
 const CHOICE: Companion = Companion(&["I choose .. as the victim"]);
 const LAG: Companion = Companion(&["I kill nodes until every majority needs the victim"]);
-
-/// The node of the last `I choose .. as the victim`.
-pub(crate) struct Victim {
-    pub(crate) name: NodeName,
-    /// The nodes that lack the writes since then. `None` until a step has killed them, and if the cluster needs them.
-    lagging: Option<Vec<NodeName>>,
-}
 
 declare! {
     Topic::Faults.phrase();

@@ -5,8 +5,8 @@ use std::time::Duration;
 use minijinja::{Value, value::Serde};
 use quick_async_trait::async_trait;
 use trellis_bootstrap::{
-    __private::FailedCheck, AdminRequest, ArtifactFile, DynError, InitOutputs, InitRunner,
-    InitStage, NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
+    AdminRequest, ArtifactFile, DynError, FailedCheck, InitOutputs, InitRunner, InitStage,
+    NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
 
