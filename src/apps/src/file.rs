@@ -449,6 +449,17 @@ pub fn needed_kind<'a>(file: &'a AppFile, name: &str) -> Option<&'a KindName> {
     file.needed_kinds.get(name)
 }
 
+/// The names of the results of `setup` that `request` uses.
+pub(crate) fn results_in(request: &Request) -> Vec<String> {
+    let templates = request.templates().into_iter();
+    let paths = templates.flat_map(|text| template::variables_in(text).unwrap_or_default());
+    let names = paths.filter_map(|path| match path.split('.').collect::<Vec<_>>()[..] {
+        [SETUP, name, ..] => Some(name.to_owned()),
+        _ => None,
+    });
+    names.collect()
+}
+
 /// A program with a slash is relative to `folder`; any other is searched on `PATH`.
 pub(crate) fn program_path(folder: &Path, program: &str) -> PathBuf {
     if program.contains('/') {

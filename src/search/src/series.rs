@@ -84,11 +84,15 @@ pub(crate) async fn explore_all(
         let share = arguments.search_for.saturating_sub(spent) / weights * weight(&template);
         weights -= weight(&template);
         let own = |folder: &Path| folder.join(format!("scenario-{number}"));
+        // A search that is merged may have ended before this scenario.
+        let merged = arguments.resume.iter().skip(1);
+        let merged = merged.filter(|it| own(it).exists() || !it.join("scenario-1").exists());
+        let resumed = arguments.resume.first().into_iter().chain(merged);
         let arguments = Arguments {
             crash_points: template.has_tag(CRASH_POINTS),
             spare_majority: arguments.spare_majority || template.has_tag(SPARE_MAJORITY),
             search_for: Duration::from_secs(share.as_secs()),
-            resume: arguments.resume.iter().map(|it| own(it)).collect(),
+            resume: resumed.map(|it| own(it)).collect(),
             ..arguments.clone()
         };
         let trials = Trials::new(template, own(folder), &arguments, surroundings).await;

@@ -9,13 +9,15 @@ use std::{
 
 use readable::__private::counted;
 use serde_json::json;
+use trellis_apps::__private::promises_of;
 use trellis_domain::AppName;
 use trellis_scenario::Publishing;
-use trellis_sessions::{__private::TRIAL, StepError};
+use trellis_sessions::{
+    __private::{CLIENT_KINDS, TRIAL, words_of},
+    StepError,
+    kv::KvFeature,
+};
 use trellis_settings::Settings;
-
-use trellis_apps::{__private::promises_of, AppFile};
-use trellis_sessions::__private::{CLIENT_KINDS, words_of};
 
 use super::{
     EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
@@ -139,14 +141,14 @@ impl Harness {
         for plan in checked.plans.values() {
             let app = self.apps.get(plan.app.as_ref().map(AppName::as_str)).ok();
             let file = app.map(SuiteApp::file);
-            let file = file.as_deref();
-            let clients = CLIENT_KINDS.into_iter();
-            let clients = clients.filter(|kind| file.is_some_and(|it| it.serves(*kind)));
+            let kv = app.and_then(|app| app.inner.kv.as_ref());
+            let has = |feature| kv.is_some_and(|kv| kv.lacks(feature).is_none());
+            let clients = CLIENT_KINDS.into_iter().filter(|kind| has((*kind).into()));
             screen.line(json!({
                 "nodes": plan.nodes,
-                "has_leader": file.is_some_and(AppFile::has_leader),
+                "has_leader": has(KvFeature::Leader),
                 "clients": clients.map(|kind| words_of(kind).1).collect::<Vec<_>>(),
-                "promises": file.and_then(promises_of),
+                "promises": file.as_deref().and_then(promises_of),
                 "application": app.map_or("", |app| app.name().as_str()),
                 "files": app.map_or(&[][..], SuiteApp::sources),
             }));

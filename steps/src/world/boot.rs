@@ -4,12 +4,9 @@ use std::sync::Arc;
 
 use trellis_bootstrap::FaultSupport;
 use trellis_domain::NodeName;
-use trellis_runtime::ClusterPlan;
+use trellis_runtime::{__private::keep_crash_data, ClusterPlan};
 use trellis_scenario::Observable;
-use trellis_sessions::{StepError, StepResult};
-
-use trellis_runtime::__private::keep_crash_data;
-use trellis_sessions::__private::TRIAL;
+use trellis_sessions::{__private::TRIAL, StepError, StepResult};
 
 use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
 

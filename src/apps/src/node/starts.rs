@@ -8,10 +8,10 @@ use trellis_domain::NodeHandle;
 
 use crate::{
     data::{
-        template::{Variables, variables_in},
+        template::Variables,
         text::{as_text, conceal_keys, shortened},
     },
-    file::{SETUP, ready::Ready},
+    file::{ready::Ready, results_in},
     node::{
         client::{NodeClient, Purpose},
         cluster::ClusterState,
@@ -43,23 +43,17 @@ impl NodeClient {
         let progress = self.cluster.with_node(name, |it| it.after_start);
         let done = progress.filter(|it| it.0 == start).map_or(0, |it| it.1);
         for (index, request) in self.file.after_start.iter().enumerate().skip(done) {
-            if !self.lacks_result_for(request) {
+            // In the first start, `setup` has not run yet.
+            if results_in(request)
+                .iter()
+                .all(|name| self.cluster.results().contains_key(name))
+            {
                 self.send_for_setup(request, ANSWER_WITHIN).await?;
             }
             self.cluster
                 .with_node(name, |it| it.after_start = Some((start, index + 1)));
         }
         Ok(())
-    }
-
-    /// Whether `request` uses a result of `setup` that does not exist yet, as in the first start.
-    fn lacks_result_for(&self, request: &Request) -> bool {
-        let templates = request.templates().into_iter();
-        let mut used = templates.flat_map(|text| variables_in(text).unwrap_or_default());
-        used.any(|path| match path.split('.').collect::<Vec<_>>()[..] {
-            [SETUP, name, ..] => !self.cluster.results().contains_key(name),
-            _ => false,
-        })
     }
 
     /// Sends the entries of `setup`, and keeps their named results.

@@ -104,7 +104,10 @@ impl<'a> Queue<'a> {
             } else {
                 waiting.round
             };
-            let turn = turns.get(&kind(&waiting.crashes)).copied();
+            let turn = turns.get(&kind(&waiting.crashes)).copied().unwrap_or(0);
+            let waits = waiting.crashes.last().0.waits();
+            // A fault that waits takes longer, and gets every other turn.
+            let turn = if waits { (2 * turn + 2, 1) } else { (turn, 0) };
             // The path of a single run may never come again.
             (
                 !facts.is_confirmed,

@@ -17,6 +17,7 @@ use crate::{
         lookup::read_body,
         raw::{RawBody, RawFile, RawRequest, Spanned, Text},
         ready::Ready,
+        results_in,
         vocabulary::Scope,
     },
     request::{
@@ -169,6 +170,8 @@ impl Checker<'_> {
             }
         };
         request.answer_within = request.answer_within.or(within);
+        // A node has chosen that text, so it must not become several arguments, or a part of a URL.
+        request.escapes |= !results_in(&request).is_empty();
         if request.answer_within.is_some_and(|it| it.is_zero()) {
             return Err(self.at(raw.span(), "no answer comes within 0 seconds"));
         }
