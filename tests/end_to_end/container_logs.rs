@@ -44,17 +44,21 @@ pub(crate) fn unnamed_files_are_searched(trellis: &TrellisCommand) {
         None,
     );
 
-    for path in ["data/access.txt", "/tmp/messages"] {
+    for path in ["data/access", "/tmp/messages"] {
         let dated = format!("echo 14:05:59 on fire >{path}");
         check(trellis, &dated, "", &[ABSENT], Some(path));
     }
     check(
         trellis,
-        "echo on fire >data/orders.txt",
+        "echo on fire >data/orders.csv",
         "",
         &[ABSENT],
         None,
     );
+
+    let link = "echo fine >data/a.log; echo on fire >/tmp/b; cp -s /tmp/b data/c.log";
+    let problem = Some("data/c.log is a symbolic link");
+    check(trellis, link, "logs = ['data/*.log']", &[ABSENT], problem);
 
     let at_stop = "trap 'echo on fire >data/a.log; exit' TERM";
     check(
