@@ -263,9 +263,13 @@ pub(crate) fn calls_of(trial: &Trial, record: &Record, only: Option<&String>) ->
             }
             _ => return None,
         };
-        let victim = crashes_of(trial).map(|crashes| &crashes.node);
+        let (node, kind) = match crashes_of(trial) {
+            Some(crashes) => (crashes.node.clone(), None),
+            None => record.victims.get(node)?.clone(),
+        };
         Some(Calls {
-            node: victim.or(record.victims.get(node))?.clone(),
+            node,
+            kind,
             phase,
             counts: listed.calls.clone(),
         })

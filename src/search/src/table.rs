@@ -105,6 +105,9 @@ pub(crate) struct Row {
 pub(crate) struct Calls {
     /// Its role, such as `the leader`, or else its name.
     pub(crate) node: String,
+    /// In a profile, the kind of a node without a role; empty for the default one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) kind: Option<String>,
     pub(crate) phase: Phase,
     pub(crate) counts: Vec<CallCount>,
 }

@@ -46,8 +46,8 @@ pub(crate) struct Record {
     pub(crate) injected: usize,
     /// Whether any fault has begun, also one that a step names.
     pub(crate) has_fault: bool,
-    /// The words for each node that a trial can have as its victim.
-    pub(crate) victims: BTreeMap<String, String>,
+    /// The words for each node as a victim, and its kind if it has no role.
+    pub(crate) victims: BTreeMap<String, (String, Option<String>)>,
     /// Whether the peers of its victim could refill that, although they were to lag.
     pub(crate) was_helped: bool,
     /// The random faults that began before its failure.

@@ -12,7 +12,11 @@ use crate::table::{Calls, Phase};
 const SHOWN_MAX: usize = 20;
 
 #[derive(Debug, Default)]
-pub(super) struct Names(BTreeMap<Name, Facts>);
+pub(super) struct Names {
+    all: BTreeMap<Name, Facts>,
+    /// The kind of each node without a role.
+    kinds: BTreeMap<String, String>,
+}
 
 /// The calls of one kind on the same files. Each has two points: before and after.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,15 +51,15 @@ impl Name {
 
 impl Names {
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Name, &Facts)> {
-        self.0.iter()
+        self.all.iter()
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty()
     }
 
     pub(super) fn get(&self, name: &Name) -> Option<&Facts> {
-        self.0.get(name)
+        self.all.get(name)
     }
 
     /// The most calls with this name in one run.
@@ -65,18 +69,20 @@ impl Names {
 
     /// Adds one list of calls, whose paths are in `data`. Returns their names.
     pub(super) fn learn(&mut self, data: &Folder, list: &Calls) -> Vec<Name> {
+        self.kinds
+            .extend(list.kind.clone().map(|kind| (list.node.clone(), kind)));
         let mut counts = BTreeMap::<Name, u64>::new();
         for call in &list.counts {
             let Some(glob) = data.glob_of(call) else {
                 continue;
             };
-            let name = Name {
+            let name = self.shared(Name {
                 node: list.node.clone(),
                 phase: list.phase,
                 call: call.call,
                 path: glob.text,
-            };
-            self.0.entry(name.clone()).or_insert_with(|| Facts {
+            });
+            self.all.entry(name.clone()).or_insert_with(|| Facts {
                 example: call.example.to_string_lossy().into_owned(),
                 is_confirmed: glob.is_confirmed,
                 ..Facts::default()
@@ -84,10 +90,22 @@ impl Names {
             *counts.entry(name).or_default() += call.count;
         }
         for (name, count) in &counts {
-            let facts = self.0.get_mut(name).expect("it was just added");
+            let facts = self.all.get_mut(name).expect("it was just added");
             facts.count = facts.count.max(*count);
         }
         counts.into_keys().collect()
+    }
+
+    /// Nodes of one kind share the names of the workload, each of which stays with the first that has shown it.
+    fn shared(&self, name: Name) -> Name {
+        let kind = self.kinds.get(&name.node);
+        let alike = self.kinds.iter().filter(|(_, other)| Some(*other) == kind);
+        let mut names = alike.map(|(node, _)| Name {
+            node: node.clone(),
+            ..name.clone()
+        });
+        let known = names.find(|it| it.phase == Phase::Workload && self.all.contains_key(it));
+        known.unwrap_or(name)
     }
 
     /// The shortest end of the glob `path` that matches no other name of this call.
@@ -110,7 +128,7 @@ impl Names {
 impl fmt::Display for Names {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown: Vec<_> = self
-            .0
+            .all
             .keys()
             .map(|name| format!("{} {}", name.call, name.path))
             .collect();
@@ -131,6 +149,7 @@ mod tests {
         let paths = ["store/streams/jobs/msgs", "store/streams/rows/msgs"];
         let list = Calls {
             node: "A".to_owned(),
+            kind: None,
             phase: Phase::Workload,
             counts: paths
                 .map(|path| CallCount::new(FileCall::Renames, path.into(), path.into(), 1))

@@ -304,7 +304,8 @@ fn a_bug_that_only_followers_have_is_found_and_the_correct_store_is_clean() {
         (trellis, printed)
     };
     let (_, clean) = search("none");
-    clean.assert(0, &["NODE_3 points", "no failure in"]);
+    clean.assert(0, &["no failure in"]);
+    assert!(!clean.err.contains("NODE_3 points"), "{}", clean.err);
     let (trellis, found) = search("delete-first");
     found.assert(1, &["Hit rate: 1 of 1"]);
     let shrunk = fs::read_to_string(trellis.path("features/a-shrunk.feature")).unwrap();

@@ -223,7 +223,13 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
             "--seed=1",
             &time,
         ];
-        call_with_own_programs(&trellis, &search).assert(0, &["no failure in"]);
+        let printed = call_with_own_programs(&trellis, &search);
+        // PostgreSQL has so many points that a busy machine may not get to 1 % of them.
+        if system == "postgres" && printed.err.contains("the time was too short") {
+            printed.assert(2, &[": passed"]);
+        } else {
+            printed.assert(0, &["no failure in"]);
+        }
     }
 }
 

@@ -61,7 +61,13 @@ fn a_deposed_leader_that_serves_reads_is_found_and_shrunk() {
         When I inject random kills and partitions for 1 second
         Then the history is linearizable",
     );
-    let explore = ["explore", "features/a.feature", "--seed", "1"];
+    // A crash of all nodes can show the same bug.
+    let explore = [
+        "explore",
+        "features/a.feature",
+        "--seed=1",
+        "--spare-majority",
+    ];
     let limits = ["--for", "3m", "--shrink-for", "10s", "--confirm", "2"];
     let printed = trellis.call(&[&explore[..], &limits].concat());
     printed.assert(1, &["the history shows a stale read", "isolation of NODE_"]);

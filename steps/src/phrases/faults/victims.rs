@@ -21,7 +21,7 @@ use crate::{
 
 /// The kind of the fact that the cluster took no write with a bare majority, so that the peers of the victim may have refilled it.
 pub const HELPED_BY_PEERS: &str = "helped_by_peers";
-/// The kind of the fact with the words by which a search names each node as a victim.
+/// The kind of the fact that has, for each node, the words by which a search names it as a victim, and its kind if it has no role.
 pub const VICTIMS: &str = "victims";
 
 /// The writes that set a bare majority apart from the other nodes.
@@ -148,9 +148,7 @@ fn note_help(world: &TrellisWorld, reason: &str) {
     world.attempt.journal.observe(|| vec![fact]);
 }
 
-/// Tells a search how to name each node as a victim: by its role, or else as the first of its kind.
-///
-/// A node without a role whose kind has an earlier one is left out, since they share their crash points.
+/// Tells a search how to name each node as a victim: by its role, or else by its name.
 pub(super) fn name_victims(world: &TrellisWorld) -> StepResult {
     if env::var_os(TRIAL).is_none() {
         return Ok(());
@@ -162,19 +160,17 @@ pub(super) fn name_victims(world: &TrellisWorld) -> StepResult {
     let leader = kv.and_then(|kv| kv.latest().leader);
     let mut others = kv.into_iter().flat_map(KvSession::running);
     let follower = others.find(|it| leader.as_ref().is_some_and(|leader| leader != it.name()));
-    let (mut victims, mut kinds) = (BTreeMap::new(), Vec::new());
+    let mut victims = BTreeMap::new();
     for node in &nodes {
-        let words = if leader.as_ref() == Some(node.name()) {
-            NodeRef::Leader.to_string()
+        let victim = if leader.as_ref() == Some(node.name()) {
+            (NodeRef::Leader.to_string(), None)
         } else if follower.as_ref().is_some_and(|it| it.kind == node.kind) {
-            NodeRef::Follower.to_string()
-        } else if kinds.contains(&&node.kind) {
-            continue;
+            (NodeRef::Follower.to_string(), None)
         } else {
-            kinds.push(&node.kind);
-            node.name().to_string()
+            let kind = node.kind.as_ref().map(ToString::to_string);
+            (node.name().to_string(), Some(kind.unwrap_or_default()))
         };
-        victims.insert(node.name().to_string(), words);
+        victims.insert(node.name().to_string(), victim);
     }
     let fact = Fact::new(VICTIMS, None, victims);
     world.attempt.journal.observe(|| vec![fact]);
