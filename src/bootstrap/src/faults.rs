@@ -25,6 +25,8 @@ pub struct FaultSupport {
     pub damage: bool,
     /// They can lose power, and their syncs can be delayed or fail.
     pub syncs: bool,
+    /// With `syncs`: no node will lose power after all. Nodes then run faster, and a power loss fails.
+    pub keeps_power: bool,
     /// Their wall clocks can be set.
     pub clocks: bool,
 }

@@ -44,6 +44,8 @@ pub(crate) struct Disk {
     /// Set under the strict rules.
     folders: Option<Folders>,
     is_failing: bool,
+    /// If set, the log has only the names of files.
+    keeps_power: bool,
     next_writeback: Instant,
     writes: u64,
     /// Why the log may lack a sync.
@@ -51,12 +53,13 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    pub(crate) fn new(data: PathBuf) -> Self {
+    pub(crate) fn new(data: PathBuf, keeps_power: bool) -> Self {
         Self {
             folder: Folder::new(data),
             log: Log::default(),
             folders: None,
             is_failing: false,
+            keeps_power,
             next_writeback: Instant::now(),
             writes: 0,
             doubt: None,
@@ -124,6 +127,10 @@ impl Disk {
 
     /// Restores the files. All processes of the node must have ended.
     pub(crate) fn undo(&mut self, cut: Instant, loss: Loss) -> Result<Undone, SupervisorError> {
+        if self.keeps_power {
+            let error = io::Error::other("it was started for a node that keeps its power");
+            return Err(error).during("undo unsynced writes");
+        }
         self.log.drop_changed();
         self.age(cut);
         let log = mem::take(&mut self.log);

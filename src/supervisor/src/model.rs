@@ -12,12 +12,18 @@ pub struct Scope {
     pub data: Option<PathBuf>,
     /// Whether the wall clock can be set.
     pub clock: bool,
+    /// Whether no power loss will follow. The contents of files are then not followed, which is faster.
+    pub keeps_power: bool,
 }
 
 impl Scope {
     /// Intercepts writes and syncs if there is a `data` folder, and wall clocks if `clock` is set.
     pub fn new(data: Option<PathBuf>, clock: bool) -> Self {
-        Self { data, clock }
+        Self {
+            data,
+            clock,
+            keeps_power: false,
+        }
     }
 }
 

@@ -82,7 +82,7 @@ impl Tracer {
         let clock = scope.clock.then(Clock::new).transpose();
         Ok(Self {
             threads: HashMap::new(),
-            disk: scope.data.map(Disk::new),
+            disk: scope.data.map(|data| Disk::new(data, scope.keeps_power)),
             clock: clock.during("prepare a clock")?,
             syncs: SyncQueue::default(),
             points: Points::default(),

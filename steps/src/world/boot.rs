@@ -92,7 +92,7 @@ impl TrellisWorld {
                 cluster.keep_log_files();
             }
         }
-        // The trials of a search get no report.
+        // Most trials of a search pass, and the copies would slow them down.
         if std::env::var_os(TRIAL).is_none_or(|it| it.is_empty()) {
             owned.all().for_each(keep_crash_data);
         }
@@ -125,6 +125,8 @@ impl TrellisWorld {
         let mut faults = self.attempt.plan.faults.clone();
         faults.disk_bytes = std::mem::take(&mut self.draft.disk_bytes);
         faults.disks |= !faults.disk_bytes.is_empty();
+        // Elsewhere, a step in Rust may cut the power without having declared it.
+        faults.keeps_power = std::env::var_os(TRIAL).is_some() && !self.attempt.plan.loses_writes;
         let peers = &self.draft.chain.initial_peers;
         faults
             .set_outside_peers(peers)

@@ -39,6 +39,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) operations: Vec<PlannedOperation>,
     /// What the backend must prepare for its faults.
     pub(crate) faults: FaultSupport,
+    /// Whether a step may cut the power, or disturb syncs.
+    pub(crate) loses_writes: bool,
     /// The clusters that files describe, by the text that names the files.
     pub(crate) described: BTreeMap<String, DescribedCluster>,
     /// The programs that it would run and this machine does not have.

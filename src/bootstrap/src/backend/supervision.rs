@@ -16,18 +16,24 @@ const SHOWN_MAX: usize = 3;
 pub struct Supervision {
     syncs: bool,
     clocks: bool,
+    keeps_power: bool,
 }
 
 impl Supervision {
     /// `None` if nodes need no supervisor, and so run untraced.
     pub fn of(support: &FaultSupport) -> Option<Self> {
-        let (syncs, clocks) = (support.syncs, support.clocks);
-        (syncs || clocks).then_some(Self { syncs, clocks })
+        (support.syncs || support.clocks).then_some(Self {
+            syncs: support.syncs,
+            clocks: support.clocks,
+            keeps_power: support.keeps_power,
+        })
     }
 
     /// The scope of the supervisor of a node with this `data` folder.
     pub fn scope(self, data: PathBuf) -> Scope {
-        Scope::new(self.syncs.then_some(data), self.clocks)
+        let mut scope = Scope::new(self.syncs.then_some(data), self.clocks);
+        scope.keeps_power = self.keeps_power;
+        scope
     }
 }
 

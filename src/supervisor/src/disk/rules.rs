@@ -60,6 +60,9 @@ impl Disk {
         }
         let is_inside = call.point.is_some();
         let exit = match call.action {
+            Action::Write(..) | Action::Map(_) | Action::MapReadOnly(_) if self.keeps_power => {
+                Ok(None)
+            }
             Action::Write(inode, effect) => {
                 self.writes += u64::from(is_inside);
                 self.write(inode, effect)

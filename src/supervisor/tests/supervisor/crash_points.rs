@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use trellis_supervisor::{CrashPoint, FileCall, PointAction, Syncs};
+use trellis_supervisor::{CrashPoint, FileCall, PointAction, Scope, Supervisor, Syncs};
 
 use crate::{
     child::{Action, Use},
@@ -148,4 +148,20 @@ fn a_disk_fails_from_its_point_on() {
         assert_eq!(node.attempt(&fsync(name)), Err(libc::EIO));
     }
     assert_eq!(rig.supervisor.set_syncs(Syncs::Normal), Ok(2));
+}
+
+#[test]
+fn a_node_that_keeps_its_power_has_points_and_cannot_lose_it() {
+    let mut rig = Rig::new();
+    let mut scope = Scope::new(Some(rig.path("")), false);
+    scope.keeps_power = true;
+    rig.supervisor = Supervisor::start(scope).unwrap();
+    let mut node = rig.start();
+    arm(&rig, FileCall::Writes, "log", |it| it.is_after = true);
+
+    reach(&rig, &mut node, append("log", "x"));
+
+    let error = rig.cut_power(node).unwrap_err().to_string();
+    assert!(error.contains("keeps its power"), "{error}");
+    assert_eq!(rig.text("log"), "x");
 }

@@ -11,7 +11,7 @@ use crate::{phrase::NodeRef, phrases::faults::network::Groups, world::SuiteApp};
 impl Planner<'_> {
     /// Notes what `operation` needs of the backend. Returns whether that is all: `node` gets its disk before the cluster starts.
     pub(super) fn plan_fault(&mut self, operation: Operation, node: &NodeRef, step: &Step) -> bool {
-        self.plan.faults.add(operation);
+        self.prepare_for(operation);
         self.follow_damage(operation, node.name(), step);
         let Some(name) = node.name().filter(|name| !self.knows(name)) else {
             return false;
@@ -21,6 +21,12 @@ impl Planner<'_> {
             self.configured.push((name.clone(), step.clone()));
         }
         is_early
+    }
+
+    pub(super) fn prepare_for(&mut self, operation: Operation) {
+        self.plan.faults.add(operation);
+        self.plan.loses_writes |=
+            matches!(operation, Operation::CutPower | Operation::DisturbSyncs);
     }
 
     /// Notes damage, and the starts that read it. Without a name, `operation` may apply to any node.

@@ -71,7 +71,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn operate_on_all(&mut self, operation: Operation, step: &Step) {
-        self.plan.faults.add(operation);
+        self.prepare_for(operation);
         self.follow_damage(operation, None, step);
         self.require_managed(operation, step);
         if let Some(message) = self.incapable(operation, "the managed nodes") {
