@@ -81,7 +81,7 @@ pub mod __private {
         },
         ports::takes_request,
         replica::implied::ImpliedKeys,
-        starts::releases_of,
+        starts::{has_release, releases_of},
     };
     pub use crate::request::{
         condition::{advice_for, existence_of},

@@ -22,7 +22,7 @@ mod store;
 pub(crate) mod trial;
 mod view;
 mod voters;
-mod writer;
+pub(crate) mod writer;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -49,6 +49,7 @@ pub mod __private {
         probe::spread_probe,
         progress::{is_unused, try_writes},
         trial::{LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
+        writer::start_overwriting,
     };
     pub use crate::waiter::failed_wait;
 }

@@ -11,11 +11,13 @@ use std::{
     fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 use readable::__private::joined;
+use regex::Regex;
 use trellis_report::{Fact, FailureReport};
-use trellis_sessions::__private::TRIAL;
+use trellis_sessions::__private::{SHRINKING, TRIAL};
 use trellis_settings::Dialect;
 
 pub(super) use self::circumstances::Circumstances;
@@ -24,6 +26,7 @@ use super::{hooks::quoted, options::HarnessOptions};
 use crate::world::{ScenarioKey, TrellisWorld};
 
 const COMMAND: &str = "trellis test";
+const POWER_LOSSES: &str = "## Crashes\n\nPower losses are simulated: the node is killed, and its writes that no sync had made durable are undone, as far as Linux may lose them.";
 /// Trackers limit the size of a report.
 const BLOCK_BYTES_MAX: usize = 8_000;
 
@@ -54,6 +57,8 @@ pub(super) struct Bundle {
     command_lines: Vec<(String, String)>,
     /// The copies of the feature and the application files.
     shown: Vec<PathBuf>,
+    /// Those of the files that they name.
+    others: Vec<PathBuf>,
     left_out: Vec<String>,
 }
 
@@ -77,7 +82,7 @@ impl Bundler {
         }
     }
 
-    /// Copies what a failed scenario needs into its folder. The trials of a search get no bundle.
+    /// Copies what a failed scenario needs into its folder. The runs that shrink a failure get no bundle.
     pub(super) async fn pack(
         &self,
         world: &TrellisWorld,
@@ -85,12 +90,11 @@ impl Bundler {
         has_passed_steps: bool,
         mut circumstances: Circumstances,
     ) -> Option<io::Result<Bundle>> {
-        let is_trial = env::var_os(TRIAL).is_some_and(|it| !it.is_empty());
         if self.command.is_empty() {
             return None;
         }
-        if is_trial {
-            // The search keeps the first failure of each symptom, and prints its folder.
+        if env::var_os(TRIAL).is_some_and(|it| it == SHRINKING) {
+            // The options of the search may keep its folder.
             let folder = world.attempt.folder.clone();
             let masked = tokio::task::spawn_blocking(move || logs::mask_below(&folder, &[]));
             return masked
@@ -179,6 +183,7 @@ impl Bundler {
                         .iter()
                         .map(|it| project.current.join(it))
                         .collect(),
+                    others: project.others,
                     left_out: project.left_out,
                 })
             },
@@ -205,7 +210,13 @@ impl Bundle {
             &paths.shortened(&(step.unwrap_or_default() + &report.error)),
         );
         let crashes = self.circumstances.describe_crashes(&report.bundle);
-        section("## Crashes", "text", &paths.shortened(&crashes));
+        let has_power_loss = crashes.lines().any(|it| it.starts_with("power loss"));
+        let title = if has_power_loss {
+            POWER_LOSSES
+        } else {
+            "## Crashes"
+        };
+        section(title, "text", &paths.shortened(&crashes));
         for schedule in &self.schedules {
             section("## Random faults", "gherkin", schedule);
         }
@@ -218,6 +229,11 @@ impl Bundle {
             "Steps and applications in Rust need their own crate. There, run:",
             "text",
             if self.is_of_crate { &report.again } else { "" },
+        );
+        section(
+            "Beside the files below, the folder has these, which the scenario uses:",
+            "text",
+            &joined(self.others.iter().map(|it| it.display()), "\n"),
         );
         section(
             "These files are not in the folder:",
@@ -245,23 +261,27 @@ impl Bundle {
         fs::write(report.bundle.join("report.md"), text)
     }
 
-    /// Such as `etcd: a lost write, after the kill of NODE_1`.
+    /// Such as `etcd: a lost write, following the kill of NODE_1`.
     fn title(&self, report: &FailureReport) -> String {
         const FAILURE_BYTES_MAX: usize = 100;
+        static INSTANCE_AND_TIME: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r" \([^)]*\) ended by itself at \S+:").expect("the pattern is valid")
+        });
         let Circumstances { anomaly, fault, .. } = &self.circumstances;
         let headline = readable::masked(report.error.lines().next().unwrap_or_default());
+        let headline = INSTANCE_AND_TIME.replace(&headline, " ended by itself:");
         let failure = anomaly.as_deref().unwrap_or(&headline);
         let Some(fault) = fault else {
             return format!("{}: {failure}", self.name);
         };
         // What follows the first clause of a long headline are details.
         let clause = failure.split([':', ';']).next().unwrap_or_default();
-        let shown = if failure.len() > FAILURE_BYTES_MAX {
+        let shown = if failure.len() > FAILURE_BYTES_MAX || failure.contains("; last seen") {
             clause
         } else {
             failure
         };
-        format!("{}: {shown}, after the {fault}", self.name)
+        format!("{}: {shown}, following the {fault}", self.name)
     }
 }
 

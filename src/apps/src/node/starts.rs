@@ -11,7 +11,7 @@ use crate::{
         template::Variables,
         text::{as_text, conceal_keys, shortened},
     },
-    file::{ready::Ready, results_in},
+    file::{AppFile, ready::Ready, results_in},
     node::{
         client::{NodeClient, Purpose},
         cluster::ClusterState,
@@ -25,6 +25,11 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const CHECKS_HOLD_WITHIN: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 const RELEASE_CHARS_MAX: usize = 200;
+
+/// Whether `file` says how to ask for the version of its system.
+pub fn has_release(file: &AppFile) -> bool {
+    file.release.is_some()
+}
 
 /// What `release` has given for `node`.
 pub fn releases_of(node: &NodeHandle) -> Vec<String> {

@@ -147,9 +147,10 @@ impl KvSession {
         let seen = || {
             let error = self.state().last_error.clone();
             let error = error.map(|text| format!("; the last failed write: {text}"));
-            format!("{}{}", self.latest(), error.unwrap_or_default())
+            self.store.describe(&self.latest()) + &error.unwrap_or_default()
         };
         let began = Instant::now();
+        let (acknowledged, failed) = (self.acknowledgements(), self.state().failed_writes);
         let work = timeout(within, work);
         let waiter = &self.store.waiter;
         let done = waiter.watched(Needs::AnyNode, goal, within, seen, work);
@@ -157,7 +158,14 @@ impl KvSession {
             // The writes of a broken driver say nothing about the nodes.
             let cause = self.state().last_error.as_ref().and_then(StepError::kind);
             let within = readable::rounded(within);
-            let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
+            let mut text = format!("waited {within:?} for {goal}; last seen: {}", seen());
+            // With leaders, the view names the trouble.
+            if !self.has(KvFeature::Leader)
+                && self.acknowledgements() == acknowledged
+                && self.state().failed_writes > failed
+            {
+                text.insert_str(0, "writes keep failing: ");
+            }
             match cause {
                 Some(VerdictKind::Mistake) => StepError::mistake(text),
                 _ => too_few_successes(self, began, text),
@@ -257,11 +265,15 @@ impl KvSession {
     /// # Errors
     /// A writer that runs already.
     pub fn start_writing(&self) -> StepResult {
+        self.start_writer(false)
+    }
+
+    pub(super) fn start_writer(&self, overwrites: bool) -> StepResult {
         let mut state = self.state();
         if state.writer.is_some() {
             return Err(StepError::mistake("a background writer is running already"));
         }
-        state.writer = Some(Writer::start(self));
+        state.writer = Some(Writer::start(self, overwrites));
         Ok(())
     }
 

@@ -12,6 +12,7 @@ use std::{
 
 use futures::future::join_all;
 use opaque::Opaque;
+use readable::__private::counted;
 use trellis_consistency::{Action, ClientKind, History};
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
@@ -84,6 +85,23 @@ impl Store {
         latest.map_or_else(ReplicaView::default, |seen| seen.snapshot.clone())
     }
 
+    /// Says nothing about leaders if the application has none.
+    pub(super) fn describe(&self, view: &ReplicaView) -> String {
+        if self.has(KvFeature::Leader) || self.has(KvFeature::Progress) {
+            return view.to_string();
+        }
+        let failing = view.members.iter().filter(|(_, it)| !it.answers);
+        let failing: Vec<String> = failing
+            .map(|(name, it)| format!("\n  {name} fails: {}", it.role))
+            .collect();
+        let working = view.members.len() - failing.len();
+        format!(
+            "{working} of {} working{}",
+            counted(view.members.len(), "node"),
+            failing.concat()
+        )
+    }
+
     /// The members that hold keys, in the order in which they joined.
     pub(super) fn members(&self) -> Vec<NodeName> {
         let view = self.cluster.timeline().view();
@@ -138,13 +156,13 @@ impl Store {
             counts.count(view.answering().map(NodeName::as_str));
             predicate(view)
         });
-        let seen = || self.latest().to_string();
+        let seen = || self.describe(&self.latest());
         let waited = self.waiter.watched(needs.clone(), goal, within, seen, wait);
         let view = match waited.await? {
             Ok(seen) => seen.snapshot.clone(),
             Err(error) => {
                 let is_complete = |view: &_| needs.have_answered(&self.cluster, asked(view));
-                return Err(failed_wait(&error, ToString::to_string, is_complete));
+                return Err(failed_wait(&error, |view| self.describe(view), is_complete));
             }
         };
         let evidence = tally.evidence(asked(&view));

@@ -29,12 +29,12 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Starts writing through `session`, until it is stopped or the cluster is released.
-    pub(super) fn start(session: &KvSession) -> Self {
+    pub(super) fn start(session: &KvSession, overwrites: bool) -> Self {
         let stop = session.cluster().tasks().token().child_token();
         let (progress, counts) = watch::channel(WriteCounts::default());
         let (writer, stopped) = (session.clone(), stop.clone());
         session.cluster().tasks().spawn("writer", async move {
-            writer.write_until(&stopped, &progress).await;
+            writer.keep_writing(&stopped, &progress, overwrites).await;
         });
         Self { stop, counts }
     }
@@ -46,6 +46,14 @@ impl Writer {
         while self.counts.changed().await.is_ok() {}
         *self.counts.borrow()
     }
+}
+
+/// Like [`KvSession::start_writing`], but the writer also overwrites every second key, once.
+///
+/// # Errors
+/// A writer that runs already.
+pub fn start_overwriting(kv: &KvSession) -> StepResult {
+    kv.start_writer(true)
 }
 
 impl KvSession {
@@ -104,22 +112,36 @@ impl KvSession {
         let (sender, acknowledged) = mpsc::channel(1);
         let session = self.clone();
         self.cluster().tasks().spawn("one more write", async move {
-            if session.write_new_key().await {
+            if session.write_new_key(false).await {
                 let _ = sender.try_send(());
             }
         });
         acknowledged
     }
 
-    async fn write_new_key(&self) -> bool {
+    async fn write_new_key(&self, twice: bool) -> bool {
         let key = self.next_key();
+        if twice && self.put(&key, &format!("first of {key}")).await.is_err() {
+            return false;
+        }
         self.put(&key, &format!("value of {key}")).await.is_ok()
     }
 
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
+        self.keep_writing(stop, counts, false).await;
+    }
+
+    async fn keep_writing(
+        &self,
+        stop: &CancellationToken,
+        counts: &watch::Sender<WriteCounts>,
+        overwrites: bool,
+    ) {
+        let mut twice = false;
         while !stop.is_cancelled() {
-            if self.write_new_key().await {
+            twice = overwrites && !twice;
+            if self.write_new_key(twice).await {
                 counts.send_modify(|counts| counts.acknowledged += 1);
                 continue;
             }

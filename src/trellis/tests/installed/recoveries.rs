@@ -31,18 +31,56 @@ fn check(fields: &str, steps: &[&str], code: i32, parts: &[&str]) {
 }
 
 #[test]
-fn a_key_that_cannot_be_read_is_a_violation_only_if_others_can() {
+fn a_key_that_cannot_be_read_is_a_violation_unless_the_read_may_be_wrong() {
     let write = "When I write 2 keys";
     let parts = ["an acknowledged write cannot be read", "violation"];
     for bad in ["touch key-00001.bad", "touch key-00001.bad key-00002.bad"] {
         check(FILES, &[write, &in_data(bad), KEPT], 1, &parts);
     }
-    check(
-        FILES,
-        &[write, &in_data("touch all.bad"), KEPT],
-        1,
-        &["inconclusive"],
+    let broken = in_data("touch all.bad");
+    check(FILES, &[write, &broken, KEPT], 1, &["inconclusive"]);
+    check(FILES, &[write, KEPT, &broken, KEPT], 1, &parts);
+    let sealed = in_data("touch all.bad sealed");
+    check(FILES, &[write, &sealed, KEPT], 1, &parts);
+}
+
+#[test]
+fn a_store_without_leaders_is_not_said_to_lack_one() {
+    let trellis = with_file(&format!("{SLEEPER}{FILES}"));
+    trellis.write_scenario(&format!(
+        "{STARTS}\nWhen I keep writing\n{}\nAnd I restart NODE_1
+        Then 5 more writes are acknowledged within 1 second",
+        in_data("touch sealed")
+    ));
+    let folder = bundle(&trellis, &trellis.call(&["test"]));
+    let report = texts_below(&folder.join("report.md"));
+    let title = "# `mine: writes keep failing, following the ";
+    assert!(
+        report.starts_with(title) && !report.contains("leader"),
+        "{report}"
     );
+}
+
+#[test]
+fn a_store_that_keeps_only_the_first_value_of_a_key_loses_an_overwrite() {
+    let forgetful = FILES.replace("printf %s", "test -e $0/$1 || printf %s");
+    let steps = |writer| {
+        [
+            writer,
+            "And 4 more writes are acknowledged within 30 seconds",
+            "And I stop writing",
+            KEPT,
+        ]
+    };
+    let overwrites = steps("When I keep writing, and overwrite every second key");
+    check(
+        &forgetful,
+        &overwrites,
+        1,
+        &["a lost write", "first of key-"],
+    );
+    check(&forgetful, &steps("When I keep writing"), 0, &[]);
+    check(FILES, &overwrites, 0, &[]);
 }
 
 #[test]
@@ -145,7 +183,7 @@ fn a_report_has_the_crash_with_its_files_and_no_local_path() {
     let trellis = crashed("plain");
     let folder = bundle(&trellis, &trellis.call(&["test"]));
     let report = texts_below(&folder.join("report.md"));
-    let title = "# `mine: NODE_1 is running, not paused, after the kill of NODE_1 after it resizes part-7/state`";
+    let title = "# `mine: NODE_1 is running, not paused, following the kill of NODE_1 after it resizes part-7/state`";
     for part in [
         title,
         "NODE_1: 4.7.11",
@@ -183,7 +221,7 @@ fn a_report_has_the_random_faults_and_the_history_has_each_refusal() {
     let folder = bundle(&trellis, &trellis.call(&["test"]));
     let report = texts_below(&folder.join("report.md"));
     for part in [
-        "# `mine: a lost write, after the pause of NODE_1`",
+        "# `mine: a lost write, following the pause of NODE_1`",
         "And I pause \"NODE_1\"",
     ] {
         assert!(report.contains(part), "{part}: {report}");

@@ -24,6 +24,8 @@ pub(super) struct Project {
     pub(super) current: PathBuf,
     /// The feature and the application files, relative to that.
     pub(super) given: Vec<PathBuf>,
+    /// The other copies, relative to the bundle.
+    pub(super) others: Vec<PathBuf>,
     /// Each with the reason.
     pub(super) left_out: Vec<String>,
 }
@@ -97,6 +99,11 @@ impl Project {
         Ok(Self {
             current: place(&current),
             given: given.iter().map(|it| relative(it, &current)).collect(),
+            others: files
+                .keys()
+                .filter(|it| !given.contains(it))
+                .map(|it| place(it))
+                .collect(),
             left_out,
         })
     }

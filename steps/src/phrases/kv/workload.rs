@@ -6,13 +6,14 @@ use cucumber::{given, when};
 use trellis_apps::__private::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
 use trellis_sessions::{
-    __private::{is_unused, try_writes},
+    __private::{is_unused, start_overwriting, try_writes},
     StepError, StepResult,
     kv::KvFeature,
 };
 
 use crate::{
     phrase::{Count, Effect, StepArguments, Topic, Within, declare},
+    phrases::values::load::LOAD,
     world::TrellisWorld,
 };
 
@@ -26,6 +27,7 @@ declare! {
     Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
     "the written values have {count} KiB" => effects(sized),
     "the written values have up to {count} KiB" => effects(sized),
+    "I keep writing, and overwrite every second key" => counts_as(&[LOAD]),
     "I write {count} time(s), for at most {duration}" => needs_kv(&[KvFeature::Clients]),
 }
 
@@ -77,6 +79,19 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
         Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
         _ => error,
     })
+}
+
+/// Like `I keep writing`, but every second key gets another value right after its first one.
+/// No later write touches that key, so a store that falls back to the first value has lost a write.
+///
+/// ```gherkin
+/// When I keep writing, and overwrite every second key
+/// And I kill the leader
+/// Then no acknowledged write is lost
+/// ```
+#[when(expr = "I keep writing, and overwrite every second key")]
+fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
+    start_overwriting(world.kv()?)
 }
 
 /// Writes until this many writes are acknowledged, or the time is over, and prints how many were.

@@ -76,7 +76,7 @@ impl Padding {
             .count();
         let shown = &value[..value.floor_char_boundary(SHOWN_BYTES_MAX)];
         format!(
-            "{shown} (damaged: {} bytes in place of {}, which differ from byte {equal} on)",
+            "{shown} (damaged: its {} bytes differ from the {} written ones from byte {equal} on)",
             text.len(),
             expected.len()
         )

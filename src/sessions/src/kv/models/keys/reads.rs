@@ -102,9 +102,19 @@ impl<'a> KeyReads<'a> {
         self.explained(read.await).await
     }
 
-    /// Replaces the error of reads that have failed by a violation, if a key is the cause.
+    /// Replaces the error of reads that have failed by a violation, if the store is the cause.
     async fn explained(&self, result: StepResult<Evidence>) -> StepResult<Evidence> {
         let unread = locked(&self.unread).take();
+        // If all reads fail, the wait for equal replicas ends before any key is read.
+        let unread = unread.or_else(|| {
+            Some(Unread {
+                node: self.reads.nodes().into_iter().next()?,
+                key: self.keys.first()?.clone(),
+                read: Read::Linearizable,
+                readable: None,
+            })
+            .filter(|_| self.reads.time_left().is_zero())
+        });
         match (result, unread) {
             (Err(error), Some(unread)) if error.kind() == Some(VerdictKind::Inconclusive) => {
                 Err(Box::pin(unread.violation(self.reads))
@@ -219,6 +229,9 @@ impl<'a> KeyReads<'a> {
                 match answer {
                     Ok(found) => {
                         retry.reset();
+                        if found.is_some() {
+                            store.note_working_read(node, read);
+                        }
                         let value = found.map(Into::into);
                         let action = Action::Read { value };
                         let begun = Operation::new(node.name().as_str(), &key, action, self.due_us);
