@@ -48,10 +48,14 @@ pub(crate) async fn shrink(
         }
     };
     let stands = text.is_some();
-    table.add(match text {
-        Some(text) => Entry::Finding { symptom, text },
-        None => Entry::Withdrawal { symptom },
-    })?;
+    match text {
+        // It may be neither shrunk nor confirmed, which is left to the next search with this table.
+        Some(text) if trials.interrupt.is_cancelled() => {
+            table.add_unsaved(Entry::Finding { symptom, text });
+        }
+        Some(text) => table.add(Entry::Finding { symptom, text })?,
+        None => table.add(Entry::Withdrawal { symptom })?,
+    }
     Ok(stands)
 }
 
@@ -82,7 +86,7 @@ fn unshrunk(trials: &Trials, symptom: &str, row: &Row) -> String {
     let folder = row.folder.as_ref();
     let run = folder.map(|folder| format!("\nits failed run: {}", folder.display()));
     format!(
-        "{}\nNot shrunk, because its search has ended before: {}{}",
+        "{}\nNot shrunk, because its search has ended early. Its trial: {}{}",
         trials.template.headline(row.seed, symptom),
         name(&row.trial),
         run.unwrap_or_default()

@@ -20,10 +20,7 @@ mod table;
 mod trial;
 mod verdict;
 
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, time::Instant};
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +33,7 @@ use self::{
     scenario::Template,
     search::{Search, Strategy, without_result},
     seeds::Seeds,
+    series::Totals,
     table::{Outcome, Row, Subject, Table},
     trial::{Trials, unique_name},
 };
@@ -85,7 +83,7 @@ pub async fn explore(
             }
             let template = Template::load(selected)?;
             let trials = Trials::new(template, folder, arguments, &surroundings).await?;
-            return explore_scenario(&trials, arguments, &mut Duration::default()).await;
+            return explore_scenario(&trials, arguments, &mut Totals::default()).await;
         }
         None => {
             let text = series::standard_feature(arguments, &surroundings).await?;
@@ -104,11 +102,11 @@ pub async fn explore(
     .await
 }
 
-/// Adds the time of its trials, without that of shrinking, to `spent`.
+/// Adds its work to the `totals`.
 async fn explore_scenario(
     trials: &Trials,
     arguments: &Arguments,
-    spent: &mut Duration,
+    totals: &mut Totals,
 ) -> Result<Ending, SearchError> {
     let actions = arguments
         .crash_points
@@ -125,7 +123,10 @@ async fn explore_scenario(
         let mut search = Search::new(trials, arguments, &mut table, &mut *strategy);
         let began = Instant::now();
         let mut searched = search.run().await;
-        *spent += began.elapsed();
+        totals.spent += began.elapsed();
+        if searched.is_ok() {
+            searched = search.recall().await;
+        }
         let mut has_withdrawn = false;
         for found in search.found {
             match findings::shrink(trials, arguments, &mut table, found).await {
@@ -134,7 +135,7 @@ async fn explore_scenario(
             }
         }
         if !has_withdrawn || searched.is_err() || trials.interrupt.is_cancelled() {
-            return end(trials, &table, &*strategy, searched);
+            return end(trials, &table, &*strategy, searched, totals);
         }
         trials.say("these writes were late, not lost; searching again with the full waits");
     }
@@ -142,7 +143,7 @@ async fn explore_scenario(
 
 fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchError> {
     let subject = Subject::of(&trials.template, &trials.system, arguments)?;
-    let seed = arguments.seed.unwrap_or_else(|| fastrand::u32(..).into());
+    let seed = first_seed(arguments.seed, arguments.resume.iter().cloned());
     let others = arguments.resume.get(1..).unwrap_or_default();
     let table = Table::open(&trials.folder, others, &subject, seed)?;
     let earlier = table.rows().iter().filter(|row| !row.is_profile());
@@ -154,12 +155,20 @@ fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchErr
     Ok(table)
 }
 
+/// The `given` one, or else that of the first of the `resumed` tables, or else a random one.
+fn first_seed(given: Option<u64>, mut resumed: impl Iterator<Item = PathBuf>) -> u64 {
+    given
+        .or_else(|| resumed.find_map(|folder| table::first_seed_in(&folder)))
+        .unwrap_or_else(|| fastrand::u32(..).into())
+}
+
 /// Lists the failures, and ends with what the table covers. Failures count even if the search could not go on.
 fn end(
     trials: &Trials,
     table: &Table,
     strategy: &dyn Strategy,
     searched: Result<(), SearchError>,
+    totals: &mut Totals,
 ) -> Result<Ending, SearchError> {
     let failures = findings::list(trials, table);
     let obstacle = match searched {
@@ -169,6 +178,8 @@ fn end(
     };
     let rows = table.rows();
     let conclusion = strategy.conclude(rows)?;
+    totals.trials += rows.iter().filter(|row| !row.is_profile()).count();
+    totals.points += conclusion.points;
     if let Some((count, reason)) = without_result(rows) {
         trials.say(format_args!(
             "{count} without a result, most often because {reason}"

@@ -7,6 +7,7 @@ mod paths;
 mod plan;
 mod queue;
 mod share;
+mod turns;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -19,6 +20,7 @@ use trellis_runtime::Listing;
 
 pub(crate) use self::{
     choice::Choice,
+    coverage::Covered,
     plan::{Actions, Crashes},
 };
 use self::{coverage::Coverage, plan::Plan, queue::Queue};
@@ -82,26 +84,6 @@ impl<'a> Points<'a> {
         Ok(points)
     }
 
-    fn planned(&self, trial: Trial, seed: u64) -> Planned {
-        let (crashes, system) = (crashes_of(&trial), &self.trials.system);
-        let peers = crashes.filter(|_| system.nodes.len() > 1).map(|crashes| {
-            let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
-            if can_lag && !self.arguments.spare_majority {
-                Peers::Lagging
-            } else {
-                Peers::Healthy
-            }
-        });
-        let window = self.actions.window;
-        let plan = Plan::new(self.trials, self.arguments, window, crashes.cloned(), peers);
-        Planned {
-            feature: Some(self.trials.template.with(&plan, "")),
-            trial,
-            seed,
-            peers,
-        }
-    }
-
     /// Makes the queue, if all profiles have ended.
     fn begin(&mut self, rows: &[Row]) -> Result<(), SearchError> {
         let profiles: Vec<&Row> = rows.iter().filter(|row| row.is_profile()).collect();
@@ -136,12 +118,15 @@ impl<'a> Points<'a> {
             }
         }
         let count = queue.first_round();
+        if count == 0 {
+            return Ok(());
+        }
         // A trial adds a stall and a start.
         let each = Duration::from_millis(profiles[0].took_ms).saturating_sub(self.actions.window)
             + Duration::from_secs(2);
         let seconds = each.as_secs() * count.div_ceil(self.trials.jobs) as u64;
         self.trials.say(format_args!(
-            "{} so far; the first round has {}, {} at a time, and takes about {}",
+            "{} so far; the first round has {}, {} at a time, and takes about {}; the recoveries will add more of both",
             counted(points, "point"),
             counted(count, "trial"),
             self.trials.jobs,
@@ -154,13 +139,33 @@ impl<'a> Points<'a> {
 impl Strategy for Points<'_> {
     fn next(&mut self) -> Option<Planned> {
         if let Some(number) = self.profiles.pop() {
-            return Some(self.planned(Trial::Profile(number), self.seed));
+            return Some(self.plan(Trial::Profile(number), self.seed));
         }
         let crashes = self.queue.as_ref()?.next(&self.running)?.clone();
         self.running.insert(crashes.clone());
         // Seeds of 32 bits are easier to read.
         let seed = stable_hash(&format!("{} {crashes} {}", self.seed, crashes.is_again)) >> 32;
-        Some(self.planned(Trial::Crashes(crashes), seed))
+        Some(self.plan(Trial::Crashes(crashes), seed))
+    }
+
+    fn plan(&self, trial: Trial, seed: u64) -> Planned {
+        let (crashes, system) = (crashes_of(&trial), &self.trials.system);
+        let peers = crashes.filter(|_| system.nodes.len() > 1).map(|crashes| {
+            let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
+            if can_lag && !self.arguments.spare_majority {
+                Peers::Lagging
+            } else {
+                Peers::Healthy
+            }
+        });
+        let window = self.actions.window;
+        let plan = Plan::new(self.trials, self.arguments, window, crashes.cloned(), peers);
+        Planned {
+            feature: Some(self.trials.template.with(&plan, "")),
+            trial,
+            seed,
+            peers,
+        }
     }
 
     fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
@@ -192,6 +197,7 @@ impl Strategy for Points<'_> {
         let Some(queue) = &self.queue else {
             return Ok(Conclusion {
                 covered: trials,
+                points: Covered::default(),
                 futility: None,
             });
         };
@@ -217,7 +223,8 @@ impl Strategy for Points<'_> {
             left => format!(", and --resume can run {left} more"),
         };
         Ok(Conclusion {
-            covered: format!("{trials}; {}{rest}", coverage.share()),
+            covered: format!("{trials}; they cover {}{rest}", coverage.covered()),
+            points: coverage.covered(),
             futility: coverage.futility().map(str::to_owned),
         })
     }
@@ -293,12 +300,9 @@ pub(crate) async fn shrink(
     let actions = Actions::of(&trials.template, arguments)?;
     let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
-    let shrinker = Shrinker::new(
-        trials,
-        found,
-        Plan::new(trials, arguments, actions.window, Some(crashes), peers).without_lists(),
-        progress,
-    )?;
+    let plan = Plan::new(trials, arguments, actions.window, Some(crashes), peers);
+    let plan = plan.for_finding(found.record.has_restart);
+    let shrinker = Shrinker::new(trials, found, plan, progress)?;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
         while it
             .take_first(it.best.simpler(&names), SHORTENING, stop)

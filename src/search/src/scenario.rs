@@ -16,6 +16,7 @@ use trellis_steps::Within;
 use crate::SearchError;
 
 const RANDOM: &str = "I inject random ";
+pub(crate) const RESTART: &str = "I restart ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
 const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
@@ -62,9 +63,11 @@ pub(crate) struct Template {
 
 struct Step {
     text: String,
-    /// With its keyword, and its table or doc string.
+    /// The text with its table or doc string.
     written: String,
-    is_claim: bool,
+    step_type: StepType,
+    /// Whether its keyword is `And` or `But`. Another `When` would move the window of a later claim.
+    continues: bool,
 }
 
 impl RandomStep {
@@ -170,7 +173,8 @@ impl Template {
     pub(crate) fn allows_restart(&self) -> bool {
         let writes =
             |step: &Step| step.text.starts_with("I write ") || step.text == "I stop writing";
-        self.last_steps().all(|step| step.is_claim || writes(step))
+        self.last_steps()
+            .all(|step| step.is_claim() || writes(step))
     }
 
     /// Those after its last random step.
@@ -189,7 +193,7 @@ impl Template {
 
     /// Whether `text` is one of its claims.
     pub(crate) fn has_claim(&self, text: &str) -> bool {
-        self.steps.iter().any(|it| it.is_claim && it.text == text)
+        self.steps.iter().any(|it| it.is_claim() && it.text == text)
     }
 
     /// What follows `I inject random ` in each of its random steps.
@@ -217,7 +221,7 @@ impl Template {
 
     /// All steps, without what surrounds them in the file.
     pub(crate) fn steps(&self) -> String {
-        joined(self.steps.iter().map(|step| &step.written), "\n")
+        joined(self.steps.iter().map(|step| step.after(None)), "\n")
     }
 
     /// A feature with this scenario alone. `comment` is its first lines.
@@ -239,16 +243,22 @@ impl Template {
         let is_outline = self.steps.iter().any(|step| step.text.contains('\n'));
         let outline = if is_outline { " Outline" } else { "" };
         add("  ", &format!("Scenario{outline}: {}", self.name));
+        let mut previous = None;
         for step in &self.steps {
             if !step.text.starts_with(RANDOM) {
-                add("    ", &step.written);
+                add("    ", &step.after(previous.replace(step.step_type)));
                 continue;
             }
-            match faults.steps(sources.next().expect("there is no last one")) {
+            let mut steps = faults.steps(sources.next().expect("there is no last one"));
+            if steps.is_empty() {
                 // Some failures need only time.
-                steps if steps.is_empty() => add("    ", "When the cluster runs for 3 s"),
-                steps => add("    ", &steps),
+                "When the cluster runs for 3 s".clone_into(&mut steps);
             }
+            if step.continues && previous == Some(StepType::Action) {
+                steps = steps.replacen("When ", "And ", 1);
+            }
+            add("    ", &steps);
+            previous = Some(StepType::Action);
         }
         if let Some(node) = faults.restarted() {
             add("    ", &self.second_start(&node));
@@ -270,9 +280,9 @@ impl Template {
             .iter()
             .rfind(|it| it.text.contains(" clients keep "));
         let clients = clients.filter(|_| needs_clients);
-        let mut steps = Vec::from_iter(clients.map(|it| it.written.clone()));
-        steps.push(format!("When I restart {node}"));
-        steps.extend(claims.iter().map(|it| it.written.clone()));
+        let mut steps = Vec::from_iter(clients.map(|it| it.after(None)));
+        steps.push(format!("When {RESTART}{node}"));
+        steps.extend(claims.iter().map(|it| it.after(None)));
         steps.join("\n")
     }
 }
@@ -283,14 +293,7 @@ fn is_retry(tag: &str) -> bool {
 
 impl Step {
     fn of(step: &PickleStep<'_>) -> Self {
-        let keyword = match step.step_type {
-            StepType::Context => "Given",
-            StepType::Action => "When",
-            StepType::Outcome => "Then",
-            StepType::Unknown => "*",
-        };
-        let text = step.text().replace('\n', LINE_BREAK);
-        let mut lines = vec![format!("{keyword} {text}")];
+        let mut lines = vec![step.text().replace('\n', LINE_BREAK)];
         for row in step.table() {
             let cell = |it: &str| {
                 it.replace('\\', r"\\")
@@ -309,8 +312,25 @@ impl Step {
         Self {
             text: step.text().into_owned(),
             written: lines.join("\n"),
-            is_claim: step.step_type == StepType::Outcome,
+            step_type: step.step_type,
+            continues: step.step.step_type.is_none(),
         }
+    }
+
+    fn is_claim(&self) -> bool {
+        self.step_type == StepType::Outcome
+    }
+
+    /// With its keyword after a step of the `previous` type.
+    fn after(&self, previous: Option<StepType>) -> String {
+        let keyword = match self.step_type {
+            own if self.continues && previous == Some(own) => "And",
+            StepType::Context => "Given",
+            StepType::Action => "When",
+            StepType::Outcome => "Then",
+            StepType::Unknown => "*",
+        };
+        format!("{keyword} {}", self.written)
     }
 }
 
@@ -369,6 +389,25 @@ Feature: F
         let expected = feature.replace("I inject random kills for 9", "the cluster runs for 3");
         assert_eq!(steps(&written), steps(&expected), "{written}");
         assert!(written.contains(": 5 6 nodes\n"), "{written}");
+    }
+
+    #[test]
+    fn no_keyword_moves_the_window_of_a_claim() {
+        let random = "I inject random kills for 1 s";
+        for (steps, expected) in [
+            ("When a\nAnd RANDOM\nAnd b\nWhen c", "When And And When"),
+            ("Then a\nAnd RANDOM\nAnd b\nAnd c", "Then When Then And"),
+        ] {
+            let text = format!(
+                "Feature: F\nScenario: S\n{}",
+                steps.replace("RANDOM", random)
+            );
+            let template = Template::parse("a".as_ref(), &text, None).unwrap();
+            let written = template.with(&Schedule::default(), "");
+            let steps = written.lines().filter(|it| it.starts_with("    "));
+            let keywords = steps.filter_map(|it| it.split_whitespace().next());
+            assert_eq!(joined(keywords, " "), expected);
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use trellis_sessions::__private::SEARCHING;
 
 use crate::{
     Arguments, SearchError,
-    points::calls_of,
+    points::{Covered, calls_of},
     table::{Entry, Outcome, Peers, Row, Table, Trial},
     trial::{Ended, Trials},
     verdict::{Record, Verdict, is_same_symptom},
@@ -23,6 +23,9 @@ const WITHOUT_RESULT_MIN: usize = 3;
 pub(crate) trait Strategy {
     /// The next trial. The result of a running one may bring more.
     fn next(&mut self) -> Option<Planned>;
+
+    /// How any `trial` of this strategy runs with this `seed`.
+    fn plan(&self, trial: Trial, seed: u64) -> Planned;
 
     /// Takes note of the last of the `rows`, and reports it with the prefix `time`.
     fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError>;
@@ -41,6 +44,7 @@ pub(crate) struct Planned {
 
 pub(crate) struct Conclusion {
     pub(crate) covered: String,
+    pub(crate) points: Covered,
     /// Why the search says nothing about the system, if it has found no failure.
     pub(crate) futility: Option<String>,
 }
@@ -111,6 +115,31 @@ impl<'a> Search<'a> {
                 }
             }
         }
+    }
+
+    /// Repeats the first failure of each symptom that an earlier search has left unshrunk, so that it is found again.
+    pub(crate) async fn recall(&mut self) -> Result<(), SearchError> {
+        let (trials, stop) = (self.trials, &self.trials.interrupt);
+        for (symptom, rows) in self.table.failures() {
+            let is_found = self.found.iter().any(|it| it.symptom == symptom);
+            let is_over = self.arguments.search_for.is_zero() || stop.is_cancelled();
+            if is_found || is_over || self.table.finding(symptom).is_some() {
+                continue;
+            }
+            trials.say(format_args!("repeating an earlier failure: {symptom}"));
+            let planned = self.strategy.plan(rows[0].trial.clone(), rows[0].seed);
+            let (_, mut ended) = attempt(trials, &planned, stop).await?;
+            if ended.record.verdict.fails_as(symptom) {
+                ended.keep();
+                self.found.push(Found {
+                    trial: planned.trial,
+                    peers: planned.peers,
+                    symptom: symptom.to_owned(),
+                    ended,
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Even the shortest new search begins its first trials.

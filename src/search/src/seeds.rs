@@ -12,6 +12,7 @@ use crate::{
     Arguments, SearchError,
     arguments::Shard,
     outages::Outage,
+    points::Covered,
     scenario::{Faults, RandomStep},
     search::{Conclusion, Planned, Strategy},
     shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
@@ -43,6 +44,8 @@ impl<'a> Seeds<'a> {
         );
         trials.say(if trials.template.is_directed() {
             format!("running it up to {DIRECTED_RUNS} times in {time}, {jobs} at a time")
+        } else if arguments.search_for.is_zero() {
+            format!("trying seeds from {first} on, with no time for more than the first")
         } else {
             format!("trying seeds from {first} on for {time}, {jobs} at a time")
         });
@@ -77,25 +80,28 @@ impl<'a> Seeds<'a> {
 impl Strategy for Seeds<'_> {
     fn next(&mut self) -> Option<Planned> {
         if let Some(outage) = self.outages.pop() {
-            return Some(Planned {
-                feature: Some(self.trials.template.with(&outage, "")),
-                trial: Trial::Outage(outage),
-                seed: self.next,
-                peers: None,
-            });
+            return Some(self.plan(Trial::Outage(outage), self.next));
         }
         self.runs_left = self.runs_left.checked_sub(1)?;
         loop {
             let seed = self.next;
             self.next = seed.wrapping_add(1);
             if self.shard.has(seed) && !self.tried.contains(&seed) {
-                return Some(Planned {
-                    trial: Trial::Seed(seed),
-                    seed,
-                    feature: None,
-                    peers: None,
-                });
+                return Some(self.plan(Trial::Seed(seed), seed));
             }
+        }
+    }
+
+    fn plan(&self, trial: Trial, seed: u64) -> Planned {
+        let feature = match &trial {
+            Trial::Outage(outage) => Some(self.trials.template.with(outage, "")),
+            _ => None,
+        };
+        Planned {
+            trial,
+            seed,
+            feature,
+            peers: None,
         }
     }
 
@@ -137,6 +143,7 @@ impl Strategy for Seeds<'_> {
         };
         Ok(Conclusion {
             covered: format!("{}{faults}{rest}", counted(runs, "run")),
+            points: Covered::default(),
             futility: (2 * runs < rows.len()).then(|| "most runs have had no result".to_owned()),
         })
     }

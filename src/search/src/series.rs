@@ -1,7 +1,7 @@
 //! Searches all scenarios of a feature, one after the other, each with a table and a share of the time.
 
 use std::{
-    fs,
+    fmt, fs,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -11,7 +11,8 @@ use readable::__private::counted;
 use crate::{
     Arguments, Ending, SearchError, Surroundings,
     error::cannot_write,
-    explore_scenario,
+    explore_scenario, first_seed,
+    points::Covered,
     scenario::Template,
     standard::{self, CRASH_POINTS, SPARE_MAJORITY},
     subject::System,
@@ -20,6 +21,30 @@ use crate::{
 
 /// A scenario with a random step gets this many times the share of one without, which runs only a few times.
 const WEIGHT_OF_SEARCH: u32 = 5;
+
+/// What the searches of a series have done so far.
+#[derive(Default)]
+pub(crate) struct Totals {
+    /// The time of their trials, without that of shrinking.
+    pub(crate) spent: Duration,
+    pub(crate) trials: usize,
+    pub(crate) points: Covered,
+    /// The scenarios that were left out.
+    unsearched: usize,
+}
+
+impl fmt::Display for Totals {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.unsearched > 0 {
+            write!(f, ", {} not searched", self.unsearched)?;
+        }
+        write!(f, "; {}", counted(self.trials, "trial"))?;
+        if self.points.all > 0 {
+            write!(f, ", covering {}", self.points)?;
+        }
+        Ok(())
+    }
+}
 
 /// The standard feature of the application that the `arguments` name.
 pub(crate) async fn standard_feature(
@@ -70,18 +95,22 @@ pub(crate) async fn explore_all(
         }
     };
     let mut weights: u32 = templates.iter().map(weight).sum();
-    let (count, mut spent) = (templates.len(), Duration::ZERO);
+    let count = templates.len();
+    let mut totals = Totals::default();
+    let first_tables = arguments.resume.iter().map(|it| it.join("scenario-1"));
+    let seed = first_seed(arguments.seed, first_tables);
     let (mut findings, mut obstacles, mut lines) = (Vec::new(), Vec::new(), Vec::new());
     for (number, template) in (1..).zip(templates) {
         let name = readable::line(&template.name);
         let is_over = !findings.is_empty() && !arguments.keep_going;
         if is_over || surroundings.interrupt.is_cancelled() {
             lines.push(format!("{name}: not searched"));
+            totals.unsearched += 1;
             continue;
         }
         (surroundings.progress)(&format!("\nscenario {number} of {count}: {name}"));
         // The time that one leaves goes to the later ones.
-        let share = arguments.search_for.saturating_sub(spent) / weights * weight(&template);
+        let share = arguments.search_for.saturating_sub(totals.spent) / weights * weight(&template);
         weights -= weight(&template);
         let own = |folder: &Path| folder.join(format!("scenario-{number}"));
         // A search that is merged may have ended before this scenario.
@@ -93,11 +122,12 @@ pub(crate) async fn explore_all(
             spare_majority: arguments.spare_majority || template.has_tag(SPARE_MAJORITY),
             search_for: Duration::from_secs(share.as_secs()),
             resume: resumed.map(|it| own(it)).collect(),
+            seed: Some(seed),
             ..arguments.clone()
         };
         let trials = Trials::new(template, own(folder), &arguments, surroundings).await;
         let ending = match trials {
-            Ok(trials) => Box::pin(explore_scenario(&trials, &arguments, &mut spent)).await,
+            Ok(trials) => Box::pin(explore_scenario(&trials, &arguments, &mut totals)).await,
             Err(error) => Err(error),
         };
         let last_line = |text: &str| text.lines().last().unwrap_or_default().to_owned();
@@ -121,9 +151,11 @@ pub(crate) async fn explore_all(
         findings.concat(),
         lines.join("\n")
     );
-    let scenarios = counted(count, "scenario");
+    let scenarios = format!("{}{totals}", counted(count, "scenario"));
     match (findings.len(), obstacles.len()) {
-        (0, 0) if surroundings.interrupt.is_cancelled() => Ok(Ending::Clean(text + "interrupted")),
+        (0, 0) if surroundings.interrupt.is_cancelled() => Ok(Ending::Clean(format!(
+            "{text}interrupted, with no failure so far in {scenarios}"
+        ))),
         (0, 0) => Ok(Ending::Clean(format!("\n{text}no failure in {scenarios}"))),
         (0, others) => Err(SearchError::new(format!(
             "{text}no verdict on {others} of {scenarios}"

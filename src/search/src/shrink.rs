@@ -3,8 +3,9 @@
 use std::{
     cell::Cell,
     collections::HashSet,
+    fmt::Write as _,
     fs::{self, File},
-    io,
+    io::{self, Write as _},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -64,7 +65,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             unreachable!("the search returns failures");
         };
         Ok(Self {
-            output: create_beside(&trials.template.path)?,
+            output: create_output(trials)?,
             tried: HashSet::new(),
             best: faults,
             example: None,
@@ -83,7 +84,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         arguments: &Arguments,
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), SearchError>,
     ) -> Result<Option<String>, SearchError> {
-        self.save("not measured")?;
+        self.save(&self.summary())?;
         if !self.trials.template.is_directed() {
             self.trials.say(format_args!(
                 "shrinking for up to {}: {}; it came after {}",
@@ -100,16 +101,33 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         if stop.is_cancelled() && !self.trials.interrupt.is_cancelled() {
             self.trials.say("the time for shrinking is over");
         }
-        let rate = self.measure(arguments.confirm.get()).await?;
+        let (rate, mut hit) = self.measure(arguments.confirm.get()).await?;
         if self.found.was_hasty && self.trials.has_late_writes.get() && !self.is_confirmed.get() {
             fs::remove_file(&self.output).map_err(cannot_write(&self.output))?;
             return Ok(None);
         }
-        let comment = self.save(&rate)?;
-        let example = self.example.as_mut().map(Ended::keep);
-        let example = example.map(|it| format!("\na failed run of it: {}", it.display()));
-        let (output, example) = (self.output.display(), example.unwrap_or_default());
-        Ok(Some(format!("{comment}\nwritten to {output}{example}")))
+        let comment = format!(
+            "{}\n{} Hit rate: {rate}.\nRun it with: {}",
+            self.trials
+                .template
+                .headline(self.found.seed, &self.symptom),
+            self.summary(),
+            self.replay(),
+        );
+        self.save(&comment)?;
+        let mut text = format!("{comment}\nwritten to {}", self.output.display());
+        // Writing to a string cannot fail.
+        if let Some(hit) = &mut hit {
+            let _ = write!(text, "\na failed run of it: {}", hit.keep().display());
+        }
+        if let Some(report) = hit.as_ref().unwrap_or(&self.found).report() {
+            add_hit_rate(&report, &rate).map_err(cannot_write(&report))?;
+            let _ = write!(text, "\nits report: {}", report.display());
+            if !self.trials.system.has_release {
+                text.push_str("\nto name the version of the system in reports, add `release` to the application file");
+            }
+        }
+        Ok(Some(text))
     }
 
     /// Makes the first of the `candidates` that passes `test` the best. Returns whether there is one.
@@ -134,27 +152,27 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             }
             if hits.len() >= test.hits {
                 (self.best, self.example) = (candidate, hits.pop());
-                self.save("not measured")?;
+                self.save(&self.summary())?;
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// By new runs, because those that selected the schedule would overstate it.
-    async fn measure(&mut self, runs: usize) -> Result<String, SearchError> {
+    /// The hit rate, by new runs, because those that selected the schedule would overstate it. Also the first failure, which alone has a report.
+    async fn measure(&self, runs: usize) -> Result<(String, Option<Ended>), SearchError> {
         let stop = &self.trials.interrupt;
         if !stop.is_cancelled() {
+            let runs = counted(runs, "run");
             self.trials
-                .say(format_args!("measuring the hit rate with {runs} runs"));
+                .say(format_args!("measuring the hit rate with {runs}"));
         }
-        let (mut hits, runs) = self.repeat(None, runs, stop).await?;
+        let (hits, runs) = self.repeat(None, runs, stop).await?;
         let rate = match runs {
             0 => "not measured".to_owned(),
             _ => format!("{} of {runs} runs", hits.len()),
         };
-        self.example = hits.pop().or(self.example.take());
-        Ok(rate)
+        Ok((rate, hits.into_iter().next()))
     }
 
     /// The runs that fail in the same way, and the number of all that ended. The test of a candidate ends when it is decided.
@@ -212,21 +230,25 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         self.trials.call(&self.output, self.found.seed)
     }
 
-    /// Replaces the feature with the best so far, and returns its comment.
-    fn save(&self, rate: &str) -> Result<String, SearchError> {
-        let template = &self.trials.template;
-        let comment = format!(
-            "{}\n{}. Hit rate: {rate}.\nRun it with: {}",
-            template.headline(self.found.seed, &self.symptom),
-            (self.progress)(self),
-            self.replay(),
-        );
-        let fresh = self.output.with_extension("new");
-        let text = template.with(&self.best, &readable::text(&comment));
-        let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &self.output));
-        written.map_err(cannot_write(&self.output))?;
-        Ok(comment)
+    fn summary(&self) -> String {
+        format!("{}.", (self.progress)(self))
     }
+
+    /// Replaces the feature with the best so far.
+    fn save(&self, comment: &str) -> Result<(), SearchError> {
+        let (template, fresh) = (&self.trials.template, self.output.with_extension("new"));
+        let text = template.with(&self.best, &readable::text(comment));
+        let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &self.output));
+        written.map_err(cannot_write(&self.output))
+    }
+}
+
+fn add_hit_rate(report: &Path, rate: &str) -> io::Result<()> {
+    let mut file = File::options().append(true).open(report)?;
+    write!(
+        file,
+        "\n## Hit rate\n\nThe same failure in further runs: {rate}.\n"
+    )
 }
 
 /// Never ends, so that the runs beside it can release their nodes.
@@ -234,6 +256,16 @@ pub(crate) async fn cancel_after(limit: Duration, stop: &CancellationToken) {
     tokio::time::sleep(limit).await;
     stop.cancel();
     std::future::pending::<()>().await;
+}
+
+/// The standard feature is in the folder of its search, where nobody would keep a finding.
+fn create_output(trials: &Trials) -> Result<PathBuf, SearchError> {
+    let name = format!("{}.feature", trials.system.application);
+    let own = trials
+        .is_standard
+        .then(|| create_beside(name.as_ref()).ok());
+    own.flatten()
+        .map_or_else(|| create_beside(&trials.template.path), Ok)
 }
 
 /// Creates `NAME-shrunk.feature`, or the first free name with a number after that.

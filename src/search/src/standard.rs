@@ -16,6 +16,7 @@ pub(crate) const CRASH_POINTS: &str = "@crash-points";
 /// The tag of one to which a search adds no crash of most or all nodes.
 pub(crate) const SPARE_MAJORITY: &str = "@spare-majority";
 
+const KEEP_WRITING: &str = "I keep writing, and overwrite every second key";
 /// A recovery may do its harm only with the next writes.
 const WRITE_AGAIN: &str = "And I write 10 times, for at most 30 seconds";
 /// Enough for a snapshot in most systems that are set up for tests.
@@ -128,7 +129,7 @@ impl Workload {
                 "{clients} clients keep enqueuing to and dequeuing from 2 queues"
             )),
         });
-        steps.extend((shared == "keys").then(|| "I keep writing".to_owned()));
+        steps.extend((shared == "keys").then(|| KEEP_WRITING.to_owned()));
         steps.push("I write 10 times, for at most 30 seconds".to_owned());
         let claims = [NOTHING_LOST.to_owned()].into_iter().chain(claim).collect();
         Ok(Self { steps, claims })

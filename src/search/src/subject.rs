@@ -20,6 +20,8 @@ pub(crate) struct System {
     /// The managed nodes of the scenario.
     pub(crate) nodes: Vec<String>,
     pub(crate) has_leader: bool,
+    /// Whether its file says how to ask for its version.
+    pub(crate) has_release: bool,
     /// What its clients can share: `keys`, `lists`, `logs` or `queues`.
     pub(crate) clients: Vec<String>,
     pub(crate) promises: Option<Promises>,

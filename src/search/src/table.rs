@@ -5,7 +5,7 @@
 use std::{
     collections::HashSet,
     fs::{self, File, OpenOptions, TryLockError},
-    io::{Read as _, Write as _},
+    io::{BufRead as _, BufReader, Read as _, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -213,6 +213,11 @@ impl Table {
         Ok(())
     }
 
+    /// Adds what only this search is to know.
+    pub(crate) fn add_unsaved(&mut self, entry: Entry) {
+        self.entries.add(entry);
+    }
+
     fn lock(folder: &Path, first_seed: u64) -> Result<Self, SearchError> {
         let path = folder.join(FILE);
         fs::create_dir_all(folder).map_err(cannot_write(folder))?;
@@ -316,6 +321,13 @@ impl Subject {
             .or_else(|| differs("application", &self.application, &stored.application))
             .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
     }
+}
+
+/// The first seed of the table in `folder`, if there is a readable one.
+pub(crate) fn first_seed_in(folder: &Path) -> Option<u64> {
+    let file = BufReader::new(File::open(folder.join(FILE)).ok()?);
+    let header: Header = serde_json::from_str(&file.lines().next()?.ok()?).ok()?;
+    Some(header.first_seed)
 }
 
 /// Leaves out a last line that a kill or a full disk has cut short.

@@ -4,6 +4,7 @@ use std::{
     cell::Cell,
     env, fmt,
     fs::{self, File},
+    io,
     num::NonZeroUsize,
     path::{Path, PathBuf},
     process::Stdio,
@@ -28,6 +29,8 @@ use crate::{
 pub(crate) struct Trials {
     pub(crate) template: Template,
     pub(crate) system: System,
+    /// Whether the scenario is one of those for the promises.
+    pub(crate) is_standard: bool,
     pub(crate) jobs: usize,
     pub(crate) interrupt: CancellationToken,
     progress: fn(&str),
@@ -69,6 +72,7 @@ impl Trials {
         let mut trials = Self {
             template,
             system: System::default(),
+            is_standard: arguments.feature.is_none(),
             options: Options::resolve(surroundings, arguments)?,
             jobs: arguments.jobs.map_or(cores.min(8), NonZeroUsize::get),
             folder,
@@ -170,7 +174,8 @@ impl Trials {
             .arg(&path)
             .stdout(output.try_clone()?)
             .stderr(output)
-            .spawn()?;
+            .spawn()
+            .map_err(cannot_run)?;
         let status = if let Some(status) = stop.run_until_cancelled(child.wait()).await {
             status?
         } else {
@@ -232,6 +237,12 @@ impl Trials {
     }
 }
 
+fn cannot_run(error: io::Error) -> SearchError {
+    SearchError::new(format!(
+        "cannot start the next trial: {error}; if `trellis` was replaced meanwhile, continue with --resume"
+    ))
+}
+
 /// The time and the process, which keep the folders of different searches apart.
 pub(crate) fn unique_name() -> String {
     let now = humantime::format_rfc3339_seconds(SystemTime::now());
@@ -245,6 +256,18 @@ impl Ended {
         self.removal.0 = None;
         self.folder.join("latest")
     }
+
+    /// The `report.md` of its failure.
+    pub(crate) fn report(&self) -> Option<PathBuf> {
+        report_below(&self.folder.join("latest"))
+    }
+}
+
+fn report_below(folder: &Path) -> Option<PathBuf> {
+    let own = Some(folder.join("report.md")).filter(|it| it.is_file());
+    let entries = fs::read_dir(folder).ok()?.flatten();
+    let mut folders = entries.filter(|it| it.file_type().is_ok_and(|it| it.is_dir()));
+    own.or_else(|| folders.find_map(|it| report_below(&it.path())))
 }
 
 impl Drop for Temporary {

@@ -14,7 +14,7 @@ use trellis_steps::__private::{
 };
 
 use crate::SearchError;
-use crate::scenario::Template;
+use crate::scenario::{RESTART, Template};
 
 const ENDS: &str = "a node ends by itself";
 /// The kind of the fact for each fault of a timeline.
@@ -58,6 +58,8 @@ pub(crate) struct Record {
     pub(crate) calls: Vec<(String, FileCalls)>,
     /// Whether one of the faults in place of the random ones could not be injected.
     pub(crate) has_failed_fault: bool,
+    /// Whether it has got to a step that restarts a node.
+    pub(crate) has_restart: bool,
     /// Whether writes have looked lost before the time of their claim was over.
     pub(crate) has_likely_loss: bool,
     /// Its failure report, for a feature that cannot be run again.
@@ -186,6 +188,7 @@ impl Record {
         let mut record = Self::default();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
+            record.has_restart |= is_restart(&recorded.event);
             match recorded.event {
                 Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
                     rounds.push((at_us, fact.value));
@@ -273,6 +276,10 @@ impl Record {
             ..record
         }))
     }
+}
+
+fn is_restart(event: &Event) -> bool {
+    matches!(event, Event::StepFinished(step) if step.status != Status::Skipped && step.text.starts_with(RESTART))
 }
 
 /// The `rounds` of random faults, each with its time, that began by `until_us`.

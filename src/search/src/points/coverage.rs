@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     fmt, fs,
+    ops::AddAssign,
     path::{Path, PathBuf},
 };
 
@@ -24,6 +25,13 @@ const MISSED_PER_PASSED_MAX: usize = 3;
 
 /// Sorted by node and phase.
 pub(super) struct Coverage(Vec<Point>);
+
+/// How many points have a result.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Covered {
+    tried: usize,
+    pub(crate) all: usize,
+}
 
 #[derive(Serialize)]
 struct Point {
@@ -87,14 +95,11 @@ impl Coverage {
         self.0.len()
     }
 
-    /// Such as `they cover 5 of 20 points (25 %)`.
-    pub(super) fn share(&self) -> String {
-        let covered = with_state(&self.0, State::Passed) + with_state(&self.0, State::Failed);
-        let percent = 100 * covered / self.count().max(1);
-        format!(
-            "they cover {covered} of {} ({percent} %)",
-            counted(self.count(), "point")
-        )
+    pub(super) fn covered(&self) -> Covered {
+        Covered {
+            tried: with_state(&self.0, State::Passed) + with_state(&self.0, State::Failed),
+            all: self.count(),
+        }
     }
 
     /// Why it says nothing about the system, if it covers almost nothing.
@@ -118,6 +123,22 @@ impl Coverage {
         let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &path));
         written.map_err(cannot_write(&path))?;
         Ok(path)
+    }
+}
+
+impl AddAssign for Covered {
+    fn add_assign(&mut self, other: Self) {
+        self.tried += other.tried;
+        self.all += other.all;
+    }
+}
+
+/// Such as `5 of 20 points (25 %)`.
+impl fmt::Display for Covered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let percent = 100 * self.tried / self.all.max(1);
+        let all = counted(self.all, "point");
+        write!(f, "{} of {all} ({percent} %)", self.tried)
     }
 }
 

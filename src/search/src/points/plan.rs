@@ -116,6 +116,16 @@ impl Crash {
         self.stalls || self.action >= Action::DiskFailure
     }
 
+    /// Whether it is a kill or a power loss, without torn writes or a failing disk.
+    pub(super) fn is_plain(&self) -> bool {
+        self.action <= Action::PowerLoss
+    }
+
+    /// Whether it follows a later call than the next.
+    pub(super) fn is_late(&self) -> bool {
+        self.is_after && self.nth > 1
+    }
+
     fn armed_words(&self, node: &str) -> String {
         let words = self.words("", false);
         let ending = match words.strip_prefix(" is ") {
@@ -226,10 +236,11 @@ impl Plan {
         }
     }
 
-    /// For a feature that people read.
-    pub(super) fn without_lists(self) -> Self {
+    /// For a feature that people read: without lists, and without a second start that the failure has come before.
+    pub(super) fn for_finding(self, has_restarted: bool) -> Self {
         Self {
             lists_recovery: false,
+            restarts: self.restarts && has_restarted,
             ..self
         }
     }

@@ -9,6 +9,7 @@ use super::{
     paths::Folder,
     plan::{Action, Actions, Crash, Crashes},
     share::Share,
+    turns::Turns,
 };
 use crate::{
     Arguments,
@@ -16,7 +17,7 @@ use crate::{
     table::{Outcome, Phase, Row, Trial},
 };
 
-/// A late call of a name is one of the first so many.
+/// A repeated fault comes at one of the first so many calls.
 const NTH_MAX: u64 = 30;
 /// A name with so many calls in one run has two in any run.
 const REPEATED_MIN: u64 = 4;
@@ -26,9 +27,9 @@ const RUNS_MAX: usize = 2;
 /// Within each, and for each kind of fault, rare calls come before frequent ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
-    /// A crash after each call, a stall before it, and the faults of its disk.
+    /// A crash after the next call of each name and after a late one, a stall before it, and the faults of its disk.
     First,
-    /// A crash after each call of a start, which follows a crash in steady work.
+    /// A crash after each call of a start, which follows a crash in steady work. It takes turns with the first.
     Recovery,
     /// A power loss in the start after a kill.
     Mixed,
@@ -86,35 +87,40 @@ impl<'a> Queue<'a> {
             *self = std::mem::replace(self, empty).replay(rows);
         } else {
             self.add_row(row);
+            self.ensure_work();
         }
     }
 
     /// The best trial that is not `running`.
     pub(super) fn next(&self, running: &HashSet<Crashes>) -> Option<&Crashes> {
-        // Each kind of fault finds other bugs, so they take turns.
-        let kind = |crashes: &Crashes| (crashes.last().0.action, crashes.last().0.stalls);
-        let mut turns = HashMap::<_, usize>::new();
-        for crashes in self.ended.keys().chain(running) {
-            *turns.entry(kind(crashes)).or_default() += 1;
-        }
+        let turns = Turns::after(self.ended.keys().chain(running));
         let rank = |waiting: &&Waiting| {
             let facts = self.names.get(&waiting.name).expect("its name was learnt");
-            let round = if self.ended.contains_key(&waiting.crashes) {
-                Round::Repeats
-            } else {
-                waiting.round
+            let (crash, _) = waiting.crashes.last();
+            let is_new = turns.has_new_point(&waiting.crashes);
+            let round = match waiting.round {
+                _ if self.ended.contains_key(&waiting.crashes) => Round::Repeats,
+                Round::Recovery => Round::First,
+                Round::Before if is_new => Round::First,
+                round => round,
             };
-            let turn = turns.get(&kind(&waiting.crashes)).copied().unwrap_or(0);
-            let waits = waiting.crashes.last().0.waits();
-            // A fault that waits takes longer, and gets every other turn.
-            let turn = if waits { (2 * turn + 2, 1) } else { (turn, 0) };
+            // A fault of the disk matters most at the file that is synced most, which is the log.
+            let is_of_disk = !crash.is_plain();
+            let rarity = if is_of_disk {
+                u64::MAX - facts.count
+            } else {
+                facts.count
+            };
+            // A late crash matters most at rare calls of any kind, such as those of a snapshot.
+            let call = (crash.is_plain() && !crash.is_late()).then_some(waiting.name.call);
             // The path of a single run may never come again.
             (
                 !facts.is_confirmed,
                 round,
-                turn,
-                waiting.name.call,
-                facts.count,
+                turns.due_at(&waiting.crashes),
+                !is_new && !is_of_disk,
+                (crash.waits(), crash.is_late(), is_of_disk, waiting.round),
+                (call, rarity),
             )
         };
         let free = self
@@ -198,8 +204,12 @@ impl<'a> Queue<'a> {
         for row in rows {
             queue.add_row(row);
         }
-        queue.share.ensure_work(&queue.points);
+        queue.ensure_work();
         queue
+    }
+
+    fn ensure_work(&mut self) {
+        while self.left() == 0 && self.share.borrow(&self.points) {}
     }
 
     fn add_row(&mut self, row: &Row) {
@@ -235,6 +245,9 @@ impl<'a> Queue<'a> {
         let count = self.names.count(name);
         let at = |is_after, action| crash_at(name, is_after, action);
         let mut repeated = Vec::new();
+        let mut random = fastrand::Rng::with_seed(stable_hash(&name.path));
+        // The first call may find little data to harm. Half of the calls of one run are reached in any run.
+        let late = (count > 1).then(|| random.u64((count / 4).max(2)..=count / 2 + 1));
         for action in self.actions.crashes() {
             // The second call finds the state that the first has left, such as that after a compaction.
             let stall = Crash {
@@ -245,16 +258,15 @@ impl<'a> Queue<'a> {
             self.add(Round::First, name, at(true, action), None);
             self.add(Round::First, name, stall.clone(), None);
             self.add(Round::Before, name, at(false, action), None);
-            for nth in (2..=3).filter(|nth| u64::from(*nth) <= count) {
-                self.add(
-                    Round::Later,
-                    name,
-                    Crash {
-                        nth,
-                        ..at(true, action)
-                    },
-                    None,
-                );
+            let early = (2..=count.min(3)).filter(|nth| Some(*nth) != late);
+            let early = early.map(|nth| (Round::Later, nth));
+            for (round, nth) in late.map(|nth| (Round::First, nth)).into_iter().chain(early) {
+                let nth = u32::try_from(nth).unwrap_or(1);
+                let crash = Crash {
+                    nth,
+                    ..at(true, action)
+                };
+                self.add(round, name, crash, None);
             }
             repeated.push(stall);
         }
@@ -262,8 +274,6 @@ impl<'a> Queue<'a> {
             repeated.extend(Some(crash.clone()).filter(|it| it.action != Action::DiskFailure));
             self.add(round, name, crash, None);
         }
-        // Half of the calls of one run are reached in any run.
-        let mut random = fastrand::Rng::with_seed(stable_hash(&name.path));
         for crash in repeated {
             let nth = random.u64(1..=(count / 2).clamp(1, NTH_MAX));
             let nth = u32::try_from(nth).unwrap_or(1);
@@ -336,7 +346,6 @@ impl<'a> Queue<'a> {
         let is_replaced = |waiting: &Waiting| {
             waiting.round == Round::Recovery
                 && waiting.name == *name
-                && !self.ended.contains_key(&waiting.crashes)
                 && count(first) > count(&waiting.crashes.first)
         };
         if let Some(index) = self.waiting.iter().position(is_replaced)
@@ -409,3 +418,6 @@ fn crash_at(name: &Name, is_after: bool, action: Action) -> Crash {
         stalls: false,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -15,8 +15,8 @@ pub(super) struct Share {
     /// The number of whole recoveries of each node, and of those with each name.
     recoveries: HashMap<String, usize>,
     recoveries_with: HashMap<Name, usize>,
-    /// A point of another shard, if this one has none in the workload.
-    borrowed: Option<(Name, bool)>,
+    /// Points of other shards, by which this one gets to see a recovery.
+    borrowed: Vec<(Name, bool)>,
 }
 
 impl Share {
@@ -25,7 +25,7 @@ impl Share {
             shard,
             recoveries: HashMap::new(),
             recoveries_with: HashMap::new(),
-            borrowed: None,
+            borrowed: Vec::new(),
         }
     }
 
@@ -41,7 +41,7 @@ impl Share {
         let of_file = stable_hash(&format!("{node} {phase:?} {path}")) >> 1;
         self.shard.is_whole()
             || self.is_rare(name)
-            || self.borrowed.as_ref().is_some_and(is_borrowed)
+            || self.borrowed.iter().any(is_borrowed)
             || self.shard.has(of_file + *call as u64 + u64::from(is_after))
     }
 
@@ -52,17 +52,17 @@ impl Share {
         }
     }
 
-    /// Without a crash in the workload, it would never see its points of the recovery.
-    pub(super) fn ensure_work(&mut self, points: &BTreeSet<(Name, bool)>) {
-        let mut workload = points
-            .iter()
-            .filter(|(name, _)| name.phase == Phase::Workload);
-        if !workload
-            .clone()
-            .any(|(name, is_after)| self.has(name, *is_after))
-        {
-            self.borrowed = workload.next().cloned();
-        }
+    /// Takes a point of the workload from another shard, unless it has seen a recovery. Returns whether it has taken one.
+    ///
+    /// If it has no such point, or none that the node survives, it would never learn its points of the recovery.
+    pub(super) fn borrow(&mut self, points: &BTreeSet<(Name, bool)>) -> bool {
+        let is_wanted = |(name, is_after): &&(Name, bool)| {
+            name.phase == Phase::Workload
+                && !self.recoveries.contains_key(&name.node)
+                && !self.has(name, *is_after)
+        };
+        let point = points.iter().find(is_wanted).cloned();
+        point.map(|it| self.borrowed.push(it)).is_some()
     }
 
     /// Whether only some recoveries make this call, so that the other shards may not know it.

@@ -203,7 +203,6 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
     // A search writes beside its feature.
     fs::create_dir(trellis.path("explore")).unwrap();
     fs::set_permissions(trellis.path("explore"), fs::Permissions::from_mode(0o777)).unwrap();
-    let time = format!("--for={}s", 20 * rounds());
     for (system, line) in [
         ("etcd", ""),
         ("nats", ""),
@@ -216,6 +215,9 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
         let feature = format!("explore/{system}.feature");
         copy(&trellis, &format!("apps/{system}.toml"));
         copy(&trellis, &feature);
+        // A verdict needs 1 % of the points, of which PostgreSQL has ten times as many as the others.
+        let seconds = if system == "postgres" { 60 } else { 20 };
+        let time = format!("--for={}s", seconds * rounds());
         let search = [
             "explore",
             &(feature + line),
@@ -223,13 +225,7 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
             "--seed=1",
             &time,
         ];
-        let printed = call_with_own_programs(&trellis, &search);
-        // PostgreSQL has so many points that a busy machine may not get to 1 % of them.
-        if system == "postgres" && printed.err.contains("the time was too short") {
-            printed.assert(2, &[": passed"]);
-        } else {
-            printed.assert(0, &["no failure in"]);
-        }
+        call_with_own_programs(&trellis, &search).assert(0, &["no failure in"]);
     }
 }
 

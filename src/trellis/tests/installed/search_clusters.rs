@@ -92,9 +92,27 @@ fn slowly_the_promises_alone_find_a_bug() {
     let found = [
         "a lost write",
         "Random faults: not searched",
-        "findings in 1 of 5",
+        "findings in 1 of 5 scenarios, 4 not searched; 1 trial",
     ];
     explore(&store("unsynced", promises), &options).assert(1, &found);
+}
+
+#[test]
+fn slowly_a_series_is_resumed_with_its_first_seed_and_ends_with_its_coverage() {
+    if !is_runnable() {
+        return;
+    }
+    let trellis = store(
+        "none",
+        "promises = { cluster = '1 node', survives = ['kills'] }",
+    );
+    let options = "--app mine --for 0s -j1 --resume";
+    let mut first = trellis.start(&["explore", "--app=mine", "--seed=77", "--resume=one"]);
+    first.wait_for(": passed");
+    first.signal("INT");
+    assert_eq!(first.wait().0, Some(130));
+    let expected = ["seed 77: passed", "no failure in 2 scenarios;", "covering"];
+    explore(&trellis, &format!("{options} all --resume one")).assert(0, &expected);
 }
 
 #[test]

@@ -80,6 +80,29 @@ fn a_bug_in_a_folder_with_a_random_name_is_found_and_stays_in_the_table() {
 }
 
 #[test]
+fn a_failure_that_a_killed_search_has_left_is_shrunk_by_the_next_and_gets_a_report() {
+    let trellis = node(NEEDS_STATE, REPLACES);
+    let options = "--crash-points -j1 --only deletes --resume table --shrink-for 0s --confirm 2";
+    explore(&trellis, options).assert(1, &["1 finding in"]);
+    let table = fs::read_to_string(trellis.path("table/trials.ndjson")).unwrap();
+    let (trials, _finding) = table.trim_end().rsplit_once('\n').unwrap();
+    trellis.write("table/trials.ndjson", &format!("{trials}\n"));
+    explore(&trellis, &format!("{options} --for 0s")).assert(1, &["Not shrunk"]);
+
+    let printed = explore(&trellis, &format!("{options} --for 1ms"));
+    printed.assert(1, &["Hit rate: 2 of 2 runs"]);
+    let mut lines = printed.err.lines();
+    let report = lines.find_map(|line| line.strip_prefix("its report: "));
+    let report = fs::read_to_string(trellis.path(report.expect(&printed.err))).unwrap();
+    assert!(
+        report.contains("2 of 2 runs") && !report.contains("not measured"),
+        "{report}"
+    );
+    let title = "# `mine: NODE_1 ended by itself: exit code 3, following the kill of NODE_1 after";
+    assert!(report.starts_with(title), "{report}");
+}
+
+#[test]
 fn a_failure_in_a_run_without_a_crash_is_not_blamed_on_its_point() {
     // After the two profiles, it ends before it makes a call.
     let trellis = node(
