@@ -27,6 +27,7 @@ const BUGS: &[(&str, &[&[&str]])] = &[
         &[
             &["too little evidence"],
             &["cannot read from"],
+            &["cannot be read"],
             &["to read all keys from a leader"],
         ],
     ),
@@ -116,6 +117,21 @@ fn their_loss_is_shrunk_to_its_fault_at_the_first_attempt() {
         assert!(output.contains("Shrunk from 5 faults to 1"), "{output}");
         Ok(())
     });
+}
+
+#[test]
+fn the_promises_alone_find_the_bugs_of_snapshots() {
+    if !is_selected() || !has_namespaces() {
+        return;
+    }
+    for bug in ["cut-after-snapshot", "deposed-commit"] {
+        let trellis = with_feature("");
+        let file = read("apps/snapshots.toml").replacen(CORRECT, bug, 1);
+        trellis.write("apps/snapshots.toml", &file);
+        let search = "explore --app=snapshots --seed=1 --shrink-for=0s --confirm=1";
+        let printed = trellis.call(&search.split(' ').collect::<Vec<_>>());
+        printed.assert(1, &["the history shows", "findings in 1 of"]);
+    }
 }
 
 fn read(file: &str) -> String {
