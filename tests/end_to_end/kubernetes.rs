@@ -1,5 +1,7 @@
 //! Kubernetes as users of the command see it: the harness as a Job, attached pods, and settings. Skipped without a cluster, except in CI.
 
+mod search_job;
+
 use std::{fs, process::Command};
 
 use serde_json::json;
