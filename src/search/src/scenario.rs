@@ -65,7 +65,7 @@ struct Step {
     text: String,
     /// The text with its table or doc string.
     written: String,
-    step_type: StepType,
+    kind: StepType,
     /// Whether its keyword is `And` or `But`. Another `When` would move the window of a later claim.
     continues: bool,
 }
@@ -246,7 +246,7 @@ impl Template {
         let mut previous = None;
         for step in &self.steps {
             if !step.text.starts_with(RANDOM) {
-                add("    ", &step.after(previous.replace(step.step_type)));
+                add("    ", &step.after(previous.replace(step.kind)));
                 continue;
             }
             let mut steps = faults.steps(sources.next().expect("there is no last one"));
@@ -312,18 +312,18 @@ impl Step {
         Self {
             text: step.text().into_owned(),
             written: lines.join("\n"),
-            step_type: step.step_type,
+            kind: step.step_type,
             continues: step.step.step_type.is_none(),
         }
     }
 
     fn is_claim(&self) -> bool {
-        self.step_type == StepType::Outcome
+        self.kind == StepType::Outcome
     }
 
     /// With its keyword after a step of the `previous` type.
     fn after(&self, previous: Option<StepType>) -> String {
-        let keyword = match self.step_type {
+        let keyword = match self.kind {
             own if self.continues && previous == Some(own) => "And",
             StepType::Context => "Given",
             StepType::Action => "When",

@@ -101,7 +101,7 @@ mod tests {
         let zeroed = format!("{}\0{}", &long[..1000], &long[1001..]);
         for damaged in [&long[..1000], &zeroed] {
             let found = padding.removed_from(damaged);
-            assert!(found.contains("differ from byte 1000 on"), "{found}");
+            assert!(found.contains("ones from byte 1000 on"), "{found}");
         }
     }
 }

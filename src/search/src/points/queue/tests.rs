@@ -66,7 +66,7 @@ fn the_first_trials_have_different_points_and_a_late_call_of_a_rare_name() {
     let trials: Vec<Crash> = (0..4).map(next).collect();
 
     let point = |it: &Crash| (it.call, it.path.clone(), it.is_after);
-    assert_eq!(HashSet::<_>::from_iter(trials.iter().map(point)).len(), 4);
+    assert_eq!(trials.iter().map(point).collect::<HashSet<_>>().len(), 4);
     assert_eq!((&*trials[0].path, trials[0].nth), ("journal", 1));
     assert!(
         trials[2].path == "index" && (3..=7).contains(&trials[2].nth),
