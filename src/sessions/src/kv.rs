@@ -20,6 +20,7 @@ mod session;
 mod single;
 mod store;
 pub(crate) mod trial;
+mod unreadable;
 mod view;
 mod voters;
 pub(crate) mod writer;

@@ -2,7 +2,6 @@
 
 mod generator;
 mod reads;
-mod unreadable;
 
 use std::collections::BTreeSet;
 

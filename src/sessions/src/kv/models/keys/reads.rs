@@ -10,7 +10,6 @@ use trellis_clock::timeout;
 use trellis_consistency::{Action, Losses, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle, VerdictKind};
 
-use super::unreadable::Unread;
 use crate::kv::{
     KvError, KvFeature, Read, ReplicaView,
     final_reads::{FinalReads, Purpose, RETURNED_MAX, Round},
@@ -18,6 +17,7 @@ use crate::kv::{
     retry::Retry,
     store::{Store, no_node},
     trial::LikelyLoss,
+    unreadable::Unread,
 };
 use crate::{Needs, StepError, StepResult};
 
