@@ -19,7 +19,7 @@ mod voters;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::{join, join_all};
-use trellis_clock::{Instant, sleep_until};
+use trellis_clock::{Instant, sleep_until, timeout};
 
 pub use self::judge::Conclusion;
 pub use self::verdict::{
@@ -35,6 +35,8 @@ use crate::source::ChainSource;
 
 /// The first report waits this long for the first answers.
 const FIRST_REPORT_WITHIN: Duration = Duration::from_secs(3);
+/// How long the peers have to show a block that came just before the time limit.
+const LAST_LOOK_WITHIN: Duration = Duration::from_secs(4);
 /// A longer time would overflow the clock.
 const WAIT_MAX: Duration = Duration::from_hours(10 * 365 * 24);
 
@@ -125,6 +127,14 @@ impl SyncCheck {
         Judge::new(&self, &facts.lock()).conclusion(report)
     }
 
+    async fn last_look(&self, facts: &SharedFacts) {
+        let is_awaited =
+            || !self.local.is_empty() && Judge::new(self, &facts.lock()).awaits_last_look();
+        while is_awaited() {
+            facts.decisive_news().await;
+        }
+    }
+
     /// One error of a node just before the time limit does not make it unreachable. A pass needs its answer, though.
     fn last_verdict(&self, facts: &mut Facts) -> SyncVerdict {
         let mut toggled = || {
@@ -155,6 +165,7 @@ impl SyncCheck {
             let verdict = if now < deadline {
                 Judge::new(self, &facts.lock()).verdict()
             } else {
+                let _ = timeout(LAST_LOOK_WITHIN, self.last_look(facts)).await;
                 self.last_verdict(&mut facts.lock())
             };
             let is_final = verdict.is_final();

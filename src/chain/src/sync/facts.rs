@@ -68,6 +68,8 @@ pub(super) struct PeerFacts {
     /// Its height when the check began.
     pub(super) initial_height: u64,
     pub(super) first_head: FirstHead,
+    /// Whether it has answered requests that began at the time limit or later.
+    pub(super) has_last_look: bool,
     /// For each local node, until when it counts as merely the faster of the two.
     pub(super) caught_until: Vec<Option<Instant>>,
     /// Its last heads, newest first.
@@ -117,6 +119,7 @@ impl SharedFacts {
             dated: None,
             initial_height: 0,
             first_head: FirstHead::default(),
+            has_last_look: false,
             caught_until: vec![None; locals.len()],
             heads: VecDeque::new(),
             disputes: BTreeMap::new(),

@@ -128,6 +128,18 @@ impl<'a> Judge<'a> {
         last
     }
 
+    /// Whether a pass lacks only a new block, which a peer may have got since it was last asked.
+    pub(super) fn awaits_last_look(&self) -> bool {
+        let verdict = self.verdict();
+        let may_have_block = |(peer, standing): (&usize, &Standing)| {
+            *standing == Standing::Undated && !self.facts.peers[*peer].has_last_look
+        };
+        let mut locals = verdict.locals.iter().zip(&self.standings);
+        !verdict.is_final()
+            && locals
+                .all(|(local, peers)| local.state.is_synced() || peers.iter().any(may_have_block))
+    }
+
     /// How the network of a node differs from that of the peers.
     fn network_difference(&self) -> Option<String> {
         let (_, _, (what, its, theirs)) = self.other_network()?;

@@ -87,12 +87,21 @@ impl<'a> Peer<'a> {
         let interval = self.check.interval;
         let mut backoff = QUICK_INTERVAL.min(interval);
         loop {
+            let elapsed = self.facts.lock().began.elapsed();
+            let left = self.check.within.saturating_sub(elapsed);
             let began = Instant::now();
             let next = match self.look().await {
                 Ok(is_counting) => {
                     self.write(|peer| peer.node.is_failing = false);
                     backoff = QUICK_INTERVAL.min(interval);
-                    began + if is_counting { backoff } else { interval }
+                    let pause = if is_counting { backoff } else { interval };
+                    if left.is_zero() {
+                        self.write(|peer| peer.has_last_look = true);
+                        self.facts.announce();
+                        began + pause
+                    } else {
+                        began + pause.min(left)
+                    }
                 }
                 Err(error) => {
                     self.write(|peer| peer.node.failed(&error, VALID_FOR));

@@ -334,6 +334,29 @@ async fn peers_that_catch_up_do_not_make_a_halted_chain_look_live() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_block_without_a_time_counts_if_it_comes_just_before_the_limit() {
+    let within = Duration::from_secs(20);
+    let access = Access {
+        latency: Duration::from_millis(300),
+        ..Access::default()
+    };
+    for (block_ms, interval_s, is_synced) in
+        [(19_900, 1, true), (19_900, 9, true), (25_000, 1, false)]
+    {
+        let network = Network::plain(Duration::from_millis(block_ms));
+        let local = near_nodes(network)(0, vec![Backend::HEALTHY]);
+        let [a, b, c] =
+            [1, 2, 3].map(|id| SimulatedNode::new(id, network, vec![Backend::HEALTHY], access));
+        let mut check = SyncCheck::new(vec![local], vec![a, b, c], within);
+        check.interval = Duration::from_secs(interval_s);
+
+        let verdict = check.run(|_| {}).await.progress.verdict;
+
+        assert_eq!(verdict.is_synced(), is_synced, "{block_ms} ms: {verdict}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too() {
     let network = Network {
         is_halted: true,
