@@ -16,7 +16,6 @@ pub(crate) const CRASH_POINTS: &str = "@crash-points";
 /// The tag of one to which a search adds no crash of most or all nodes.
 pub(crate) const SPARE_MAJORITY: &str = "@spare-majority";
 
-const KEEP_WRITING: &str = "I keep writing, and overwrite every second key";
 /// A recovery may do its harm only with the next writes.
 const WRITE_AGAIN: &str = "And I write 10 times, for at most 30 seconds";
 /// Enough for a snapshot in most systems that are set up for tests.
@@ -29,6 +28,7 @@ pub(crate) struct Promises {
     survives: Vec<String>,
     consistency: Option<String>,
     largest_value_kib: Option<u32>,
+    write_once: bool,
     needs_majority: bool,
     needs_peers: bool,
 }
@@ -112,6 +112,11 @@ impl Workload {
                 "`promises.largest_value_kib` is for keys, not for {shared}"
             ));
         }
+        if promises.write_once && (shared != "keys" || claim.is_some()) {
+            return Err(
+                "`promises.write_once` is for keys without `consistency`, whose clients overwrite them; remove one of the two".to_owned(),
+            );
+        }
         let clients = (2 * system.nodes.len()).max(3);
         let size = promises.largest_value_kib;
         let mut steps =
@@ -129,7 +134,12 @@ impl Workload {
                 "{clients} clients keep enqueuing to and dequeuing from 2 queues"
             )),
         });
-        steps.extend((shared == "keys").then(|| KEEP_WRITING.to_owned()));
+        let writer = if promises.write_once {
+            "I keep writing"
+        } else {
+            "I keep writing, and overwrite every second key"
+        };
+        steps.extend((shared == "keys").then(|| writer.to_owned()));
         steps.push("I write 10 times, for at most 30 seconds".to_owned());
         let claims = [NOTHING_LOST.to_owned()].into_iter().chain(claim).collect();
         Ok(Self { steps, claims })

@@ -17,6 +17,9 @@ pub struct Promises {
     pub consistency: Option<String>,
     /// The size of the largest value that the search writes, in KiB. Without it, all values are small.
     pub largest_value_kib: Option<u32>,
+    /// Whether a key keeps its first value, so that the search must not overwrite any.
+    #[serde(default)]
+    pub write_once: bool,
     /// Whether it survives those faults only while a majority of its nodes stays up.
     #[serde(default)]
     pub needs_majority: bool,

@@ -133,6 +133,7 @@ fn the_standard_scenarios_follow_the_promises_and_pass_the_check() {
             "up to 20 KiB",
             "linearizable",
         ),
+        (CLIENT, "write_once = true", "keep writing", "overwrite"),
         (
             CLIENT,
             "needs_majority = true",
