@@ -149,7 +149,8 @@ impl Strategy for Points<'_> {
     }
 
     fn plan(&self, trial: Trial, seed: u64) -> Planned {
-        let (crashes, system) = (crashes_of(&trial), &self.trials.system);
+        let crashes = crashes_of(&trial);
+        let system = &self.trials.system;
         let peers = crashes.filter(|_| system.nodes.len() > 1).map(|crashes| {
             let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
             if can_lag && !self.arguments.spare_majority {

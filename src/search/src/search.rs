@@ -119,7 +119,8 @@ impl<'a> Search<'a> {
 
     /// Repeats the first failure of each symptom that an earlier search has left unshrunk, so that it is found again.
     pub(crate) async fn recall(&mut self) -> Result<(), SearchError> {
-        let (trials, stop) = (self.trials, &self.trials.interrupt);
+        let trials = self.trials;
+        let stop = &trials.interrupt;
         for (symptom, rows) in self.table.failures() {
             let is_found = self.found.iter().any(|it| it.symptom == symptom);
             let is_over = self.arguments.search_for.is_zero() || stop.is_cancelled();

@@ -150,7 +150,8 @@ impl KvSession {
             self.store.describe(&self.latest()) + &error.unwrap_or_default()
         };
         let began = Instant::now();
-        let (acknowledged, failed) = (self.acknowledgements(), self.state().failed_writes);
+        let acknowledged = self.acknowledgements();
+        let failed = self.state().failed_writes;
         let work = timeout(within, work);
         let waiter = &self.store.waiter;
         let done = waiter.watched(Needs::AnyNode, goal, within, seen, work);
