@@ -76,7 +76,7 @@ pub mod __private {
         },
         keys::{
             answerers::with_answerers,
-            doubts::{doubt_of_write, unknown_since},
+            doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
             padding::{LARGEST_VALUE, pad_values},
         },
         ports::takes_request,

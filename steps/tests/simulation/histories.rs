@@ -95,13 +95,8 @@ fn a_node_that_fails_its_final_reads_is_stored_as_silent() {
             Response::ok(json!({"value": result})).after(Duration::from_millis(50))
         });
         let case = format!("{work}: {}", outcome.message);
-        // The history lacks the further reads which show that the node refuses a key.
-        let expected = if work.ends_with("keys") {
-            Verdict::Violation
-        } else {
-            Verdict::Inconclusive
-        };
-        assert_eq!(outcome.verdict, expected, "{case}");
+        assert_eq!(outcome.verdict, Verdict::Violation, "{case}");
+        // The history lacks the further reads which show that the node refuses its data.
         let stored = outcome.stored.unwrap();
         assert_eq!(stored.verdict, Verdict::Inconclusive, "{case}");
         assert_eq!(stored.header["silent"], json!(["NODE_1"]), "{case}");

@@ -12,6 +12,7 @@ mod runtime;
 mod spelling;
 mod stores;
 mod system;
+mod unreadable;
 mod web;
 mod windows;
 mod worlds;

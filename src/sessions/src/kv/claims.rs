@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::{
     __private::{Claim, Found, Judgement, anomalies, judge},
     Anomaly, ClientKind, Isolation, Operation,
 };
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_runtime::__private::{Excuses, Symptom};
 
 use super::{
     KvSession,
     final_reads::{FinalReads, Purpose, RETURNED_MAX},
     models::{ClientModel, KeyReads, Keys},
+    unreadable::explained,
 };
 use crate::{StepError, StepResult};
 
@@ -147,7 +149,16 @@ impl KvSession {
         let confirmed = self.confirm_all_writes(Purpose::Losses, within).await;
         match self.judge(Claim::NothingLost, completed) {
             Judgement::Refuted(_) => self.require_connected_writer().and(confirmed),
-            Judgement::Gap(error) => Err(error),
+            // A store that refuses its data also fails the last operations of the clients.
+            Judgement::Gap(error) => Err(match confirmed {
+                Err(unread)
+                    if unread.kind() == Some(VerdictKind::Violation)
+                        && error.kind() == Some(VerdictKind::Inconclusive) =>
+                {
+                    unread
+                }
+                _ => error,
+            }),
             Judgement::Pass(()) => confirmed,
         }
     }
@@ -158,8 +169,7 @@ impl KvSession {
     /// The lost writes; replicas that are not equal in time; or no acknowledged write at all.
     pub async fn verify_everywhere(&self, within: Duration) -> StepResult<usize> {
         let reads = KeyReads::new(FinalReads::new(&self.store, Purpose::Copies, within))?;
-        let read = Box::pin(reads.everywhere());
-        drop(self.store.waiter.interruptible(read).await??);
+        drop(self.read_keys(&reads, Box::pin(reads.everywhere())).await?);
         self.verdict(Claim::NothingLost, Ok(reads.keys.len()))
     }
 
@@ -186,7 +196,7 @@ impl KvSession {
     pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
         let reads = KeyReads::new(FinalReads::new(&self.store, Purpose::Losses, within))?;
         let read = Box::pin(reads.linearizably());
-        let evidence = self.store.waiter.interruptible(read).await??;
+        let evidence = self.read_keys(&reads, read).await?;
         self.verdict(Claim::NothingLost, Ok(evidence))
     }
 
@@ -209,12 +219,13 @@ impl KvSession {
     async fn confirm_all_writes(&self, purpose: Purpose, within: Duration) -> StepResult<Evidence> {
         let began = Instant::now();
         let model = self.model();
-        let read = self.read_back(&*model, purpose, within).await;
-        let mut evidence = self.verdict(Claim::NothingLost, read)?;
+        let claim = Claim::NothingLost;
+        let read = self.read_back(&*model, claim, purpose, within).await;
+        let mut evidence = self.verdict(claim, read)?;
         if !model.reads_keys() && self.store.history().changed_keys().next().is_some() {
             let left = within.saturating_sub(began.elapsed()).max(RETURNED_MAX);
-            let read = self.read_back(&Keys::default(), purpose, left).await;
-            evidence = self.verdict(Claim::NothingLost, read)?.and(evidence);
+            let read = self.read_back(&Keys::default(), claim, purpose, left).await;
+            evidence = self.verdict(claim, read)?.and(evidence);
         }
         Ok(self.cluster().with_left_out(evidence))
     }
@@ -229,7 +240,7 @@ impl KvSession {
         if claim != Claim::Linearizable {
             self.stop_clients().await;
             let model = self.model();
-            let read = self.read_back(&*model, Purpose::Order, COUNTED_WITHIN);
+            let read = self.read_back(&*model, claim, Purpose::Order, COUNTED_WITHIN);
             drop(timeout(COUNTED_WITHIN, read).await);
             found.splice(..0, claim.losses(&self.store.history()));
         } else if !first.first().faults.is_empty() {
@@ -243,7 +254,10 @@ impl KvSession {
     async fn read_for(&self, claim: Claim, within: Duration) -> StepResult<Option<Evidence>> {
         let model = self.model();
         match model.purpose_for(claim) {
-            Some(purpose) => self.read_back(&*model, purpose, within).await.map(Some),
+            Some(purpose) => self
+                .read_back(&*model, claim, purpose, within)
+                .await
+                .map(Some),
             None => Ok(None),
         }
     }
@@ -251,16 +265,37 @@ impl KvSession {
     async fn read_back(
         &self,
         model: &dyn ClientModel,
+        claim: Claim,
         purpose: Purpose,
         within: Duration,
     ) -> StepResult<Evidence> {
         if model.reads_remove() {
             self.stop_clients().await;
         }
-        let read = model.read_back(FinalReads::new(&self.store, purpose, within));
-        let ended = self.store.waiter.interruptible(read).await;
+        let reads = FinalReads::new(&self.store, purpose, within);
+        let ended = self
+            .store
+            .waiter
+            .interruptible(model.read_back(reads))
+            .await;
         // Interrupted reads have not waited for late writes, so they show no loss.
-        ended.inspect_err(|_| self.store.history().clear_final_reads())?
+        let result = ended.inspect_err(|_| self.store.history().clear_final_reads())?;
+        // Data that cannot be read refutes no other claim.
+        if claim != Claim::NothingLost {
+            return result;
+        }
+        explained(reads, model.first_query(&self.store), result).await
+    }
+
+    /// Awaits `read`, which belongs to `keys`.
+    async fn read_keys(
+        &self,
+        keys: &KeyReads<'_>,
+        read: BoxFuture<'_, StepResult<Evidence>>,
+    ) -> StepResult<Evidence> {
+        let result = self.store.waiter.interruptible(read).await?;
+        let first = Keys::default().first_query(&self.store);
+        explained(keys.reads, first, result).await
     }
 
     fn judge<E>(&self, claim: Claim, evidence: StepResult<E>) -> Judgement<E, StepError> {

@@ -19,6 +19,7 @@ use super::{
     final_reads::{FinalReads, Purpose},
     preflight::Problem,
     store::Store,
+    unreadable::Query,
 };
 use crate::StepResult;
 
@@ -63,6 +64,9 @@ pub(super) trait ClientModel: Send + Sync {
 
     /// Replaces its final reads in the history, by [`FinalReads::round`]. A missing write is no error, but is left to the judge.
     async fn read_back(&self, reads: FinalReads<'_>) -> StepResult<Evidence>;
+
+    /// The request with which those begin.
+    fn first_query(&self, store: &Store) -> Option<Query>;
 
     /// Whether its final reads include the keys that steps have written.
     fn reads_keys(&self) -> bool {

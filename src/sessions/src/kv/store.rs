@@ -23,7 +23,7 @@ use trellis_runtime::{
 
 use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
-    recorder::Recorder, trial::TRIAL,
+    recorder::Recorder, trial::TRIAL, unreadable::Attempts,
 };
 use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
 
@@ -43,6 +43,7 @@ pub(super) struct Store {
     pub(super) trial: Option<String>,
     /// The reads that have given a value on each node.
     pub(super) working_reads: Mutex<Vec<(NodeName, Read)>>,
+    pub(super) attempts: Mutex<Attempts>,
     keys_used: AtomicU64,
     values_used: AtomicU64,
 }
@@ -61,6 +62,7 @@ impl Store {
             had_leader,
             trial: env::var(TRIAL).ok(),
             working_reads: Mutex::default(),
+            attempts: Mutex::default(),
             keys_used: AtomicU64::default(),
             values_used: AtomicU64::default(),
         }

@@ -1,64 +1,203 @@
-//! Tells a store that refuses acknowledged data from one that is asked in the wrong way.
+//! Tells a store that refuses acknowledged data from one that is busy, or that is asked in the wrong way.
 //!
-//! A read that fails shows nothing by itself, since it may be misspelt. It needs a control: a request that works now, or one that has stopped working.
+//! A read that fails shows nothing by itself. Either another read works beside it, or it fails for long and cannot be misspelt.
 
-use trellis_apps::__private::unknown_since;
-use trellis_consistency::{Operation, Outcome};
-use trellis_domain::NodeHandle;
+use std::{collections::BTreeMap, time::Duration};
 
-use crate::{
-    StepError,
-    kv::{KvError, Read, final_reads::FinalReads, locked, store::Store},
+use trellis_apps::__private::{has_asked_to_wait, unknown_since};
+use trellis_clock::{Instant, sleep};
+use trellis_consistency::{Action, Operation, Outcome};
+use trellis_domain::{NodeHandle, NodeName, VerdictKind};
+
+use super::{
+    KvError, Read,
+    final_reads::{FinalReads, Purpose},
+    locked,
+    port::perform,
+    store::Store,
 };
+use crate::{StepError, StepResult};
 
-/// How often the key must fail beside its control.
+/// How often a read must fail again.
 const ROUNDS: usize = 3;
+/// Before each round. It is no multiple of the interval of the observer, whose polls could take all that a rate limit allows.
+const PAUSE: Duration = Duration::from_millis(270);
+/// For how long a node must fail all reads, however short the time of the claim is.
+const FAILS_FOR: Duration = Duration::from_secs(10);
+/// The same for refusals, which is how a node sheds load. It outlasts a limit of requests per minute.
+const REFUSES_FOR: Duration = Duration::from_secs(70);
 const CONTROL_VALUE: &str = "readable";
 
-/// An acknowledged key whose final reads from a node kept failing.
-pub(super) struct Unread {
-    pub(super) node: NodeHandle,
-    pub(super) key: String,
-    pub(super) read: Read,
-    /// A key whose value that node has given meanwhile.
-    pub(super) readable: Option<String>,
+/// One request of the final reads.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Query {
+    key: String,
+    action: Action,
+    read: Read,
 }
 
-impl Unread {
-    /// `None` unless every node answers the key with an error, and only the store explains that.
-    pub(super) async fn violation(self, reads: FinalReads<'_>) -> Option<StepError> {
-        let store = reads.store;
-        let has_fault = store.cluster.timeline().view().open().next().is_some();
-        if has_fault {
-            return None;
+/// How the requests of the current final reads have ended.
+#[derive(Default)]
+pub(super) struct Attempts {
+    /// The last one, if it has failed.
+    failed: Option<(NodeHandle, Query)>,
+    served_at: Option<Instant>,
+    /// The last one that each node has served.
+    served: BTreeMap<NodeName, Query>,
+}
+
+/// A query that has kept failing on a node.
+struct Unread<'a> {
+    reads: FinalReads<'a>,
+    node: NodeHandle,
+    query: Query,
+}
+
+impl Query {
+    pub(super) fn new(key: &str, action: Action) -> Self {
+        Self {
+            key: key.to_owned(),
+            action,
+            read: Read::Linearizable,
         }
-        let Self { node, key, .. } = &self;
-        self.error_of_all(store, self.read).await?;
-        let (control, refuses_writes) = self.control(store).await;
-        let (state, error) = match self.error_beside(store, control).await {
-            Some(error) => ("serves other keys", error),
-            // It may still be loading its files.
-            None if !reads.time_left().is_zero() => return None,
-            None if refuses_writes => ("refuses writes too", self.lasting_error(store).await?),
-            None if has_given_values(store) => ("has no fault", self.lasting_error(store).await?),
-            None => return None,
+    }
+
+    pub(super) fn of_key(key: &str, read: Read) -> Self {
+        let query = Self::new(key, Action::Read { value: None });
+        Self { read, ..query }
+    }
+
+    /// Sends it as one of the final reads, and returns its action with the result.
+    pub(super) async fn attempt(self, store: &Store, node: &NodeHandle) -> Result<Action, KvError> {
+        let result = self.send(store, node).await;
+        let mut attempts = locked(&store.attempts);
+        match &result {
+            Ok(done) => {
+                attempts.failed = None;
+                attempts.served_at = Some(Instant::now());
+                if shows_that_it_works(done) {
+                    attempts.served.insert(node.name().clone(), self);
+                }
+            }
+            Err(_) => attempts.failed = Some((node.clone(), self)),
+        }
+        result
+    }
+
+    async fn send(&self, store: &Store, node: &NodeHandle) -> Result<Action, KvError> {
+        match &self.action {
+            Action::Read { .. } => {
+                let found = store.port.get(node, &self.key, self.read).await?;
+                let value = found.map(Into::into);
+                Ok(Action::Read { value })
+            }
+            // It may take a message, so the history needs it.
+            Action::Dequeue { .. } => store.record(node, &self.key, self.action.clone()).await,
+            action => {
+                let done = perform(&*store.port, node, &self.key, action).await?;
+                Ok(done.expect("only a swap has no result"))
+            }
+        }
+    }
+
+    /// One query for each of its lists, since a store may limit the size of a transaction.
+    fn parts(self) -> Vec<Self> {
+        let Action::Transaction { ops } = &self.action else {
+            return vec![self];
         };
+        let parts = ops.iter().map(|op| {
+            let ops = vec![op.clone()];
+            Self::new(op.key().as_str(), Action::Transaction { ops })
+        });
+        parts.collect()
+    }
+}
+
+impl Attempts {
+    /// The queries that may keep failing, each with its node.
+    fn suspects(
+        &self,
+        mut nodes: Vec<NodeHandle>,
+        first: Option<Query>,
+    ) -> Vec<(NodeHandle, Query)> {
+        if let Some((node, query)) = self.failed.clone() {
+            let parts = query.parts().into_iter();
+            return parts.map(|it| (node.clone(), it)).collect();
+        }
+        nodes.retain(|it| !self.served.contains_key(it.name()));
+        let with_first = |node| Some((node, first.clone()?));
+        nodes.into_iter().filter_map(with_first).collect()
+    }
+}
+
+/// Replaces the `result` of final reads that have failed by a violation, if only the store explains that.
+///
+/// They can fail before they send any query to a node, if nothing else works there either. Then `first` is tried.
+pub(super) async fn explained<T>(
+    reads: FinalReads<'_>,
+    first: Option<Query>,
+    result: StepResult<T>,
+) -> StepResult<T> {
+    let error = match result {
+        Err(error) if error.kind() == Some(VerdictKind::Inconclusive) => error,
+        result => return result,
+    };
+    let store = reads.store;
+    let has_fault = store.cluster.timeline().view().open().next().is_some();
+    if has_fault {
+        return Err(error);
+    }
+    let suspects = locked(&store.attempts).suspects(reads.nodes(), first);
+    let violation = Box::pin(async {
+        for (node, query) in suspects {
+            if query.send(store, &node).await.is_err() {
+                return Unread { reads, node, query }.violation().await;
+            }
+        }
+        None
+    });
+    Err(store
+        .waiter
+        .interruptible(violation)
+        .await?
+        .unwrap_or(error))
+}
+
+impl Unread<'_> {
+    async fn violation(mut self) -> Option<StepError> {
+        let (control, refuses_writes) = self.control().await;
+        let (state, error, advice) = match self.error_beside(control).await {
+            Some(error) => ("serves other data", error, ""),
+            // It may still be loading its files.
+            None if !self.reads.time_left().is_zero() => return None,
+            None if !refuses_writes && !self.has_worked() => return None,
+            None => {
+                let advice = "\nif it is only busy or still starting, give the claim more time";
+                ("has no fault", self.lasting_error().await?, advice)
+            }
+        };
+        let Self { node, query, reads } = &self;
         let text = format!(
-            "an acknowledged write cannot be read: {node} {state}, and keeps failing for {key:?}\n  {error}"
+            "an acknowledged write cannot be read: {node} {state}, and keeps failing for {:?}\n  {error}{advice}",
+            query.key
         );
         let is_guessed = unknown_since(node, reads.began).is_some();
         (!is_guessed).then(|| StepError::violation(text))
     }
 
-    /// A key with a value, and whether the store refuses writes. If the node has given no value, this writes one, which is no part of the history.
-    async fn control(&self, store: &Store) -> (Option<String>, bool) {
-        let Some(writer) = store.leader_or(0).filter(|_| self.readable.is_none()) else {
-            return (self.readable.clone(), false);
+    /// Another query that should work, and whether the store refuses writes. If the node has given no key, this writes one, which is no part of the history.
+    async fn control(&self) -> (Option<Query>, bool) {
+        let store = self.reads.store;
+        let served = locked(&store.attempts).served.remove(self.node.name());
+        let served = served.filter(|it| *it != self.query);
+        let needs_key = served.is_none() && self.is_of_key();
+        let Some(writer) = store.leader_or(0).filter(|_| needs_key) else {
+            return (served, false);
         };
         let key = store.next_key();
         for _ in 0..ROUNDS {
             match store.port.put(&writer, &key, CONTROL_VALUE).await {
-                Ok(()) => return (Some(key), false),
+                Ok(()) => return (Some(Query::of_key(&key, self.query.read)), false),
                 Err(error) if is_answer(&error) => {}
                 Err(_) => return (None, false),
             }
@@ -67,51 +206,107 @@ impl Unread {
         (None, store.members().len() == 1)
     }
 
-    /// The error for the key, if it alternates with values of the `control` key.
-    async fn error_beside(&self, store: &Store, control: Option<String>) -> Option<KvError> {
+    /// The error of the query, if the `control` works right after it.
+    async fn error_beside(&self, control: Option<Query>) -> Option<KvError> {
         let control = control?;
+        let is_enough = self.reads.purpose == Purpose::Copies;
         let mut error = None;
-        for _ in 0..ROUNDS {
-            let value = store.port.get(&self.node, &control, self.read).await;
-            value.ok().flatten()?;
-            error = Some(self.error_of_all(store, self.read).await?);
+        for round in 1..=ROUNDS {
+            sleep(PAUSE).await;
+            // With equal rounds, a node that serves every second request would always serve the control.
+            for _ in 0..round {
+                error = Some(self.error(is_enough).await?);
+            }
+            let done = control.send(self.reads.store, &self.node).await;
+            done.ok().filter(shows_that_it_works)?;
         }
         error
     }
 
-    /// The error for the key, if even the ordinary read keeps getting one.
-    async fn lasting_error(&self, store: &Store) -> Option<KvError> {
-        let mut error = None;
-        for _ in 0..ROUNDS {
-            error = Some(self.error_of_all(store, Read::Linearizable).await?);
+    /// The error of the query, if it lasts and the node has not asked for patience.
+    async fn lasting_error(&mut self) -> Option<KvError> {
+        let began = Instant::now();
+        let served_at = locked(&self.reads.store.attempts).served_at;
+        let failing_since = served_at.unwrap_or(self.reads.began);
+        let is_enough = self.are_peers_a_control().await;
+        if !is_enough {
+            // The read of an own copy may never have worked.
+            self.query.read = Read::Linearizable;
         }
-        error
-    }
-
-    /// The error of the own node, if all nodes answer the key with one.
-    async fn error_of_all(&self, store: &Store, read: Read) -> Option<KvError> {
-        let mut own_error = None;
-        for node in store.running() {
-            let error = store.port.get(&node, &self.key, read).await.err();
-            let error = error.filter(is_answer)?;
-            if node.name() == self.node.name() {
-                own_error = Some(error);
+        let mut patience = FAILS_FOR;
+        let mut rounds = 0;
+        loop {
+            sleep(PAUSE).await;
+            let error = self.error(is_enough).await?;
+            if has_asked_to_wait(&self.node, began) {
+                return None;
+            }
+            if matches!(error, KvError::NotLeader { .. }) {
+                patience = REFUSES_FOR;
+            }
+            rounds += 1;
+            if rounds >= ROUNDS && failing_since.elapsed() >= patience {
+                return Some(error);
             }
         }
-        own_error
     }
+
+    /// The error with which the node responds to the query. Unless that `is_enough`, all other nodes must give one too.
+    async fn error(&self, is_enough: bool) -> Option<KvError> {
+        let error_of = async |node: &NodeHandle| {
+            let result = self.query.send(self.reads.store, node).await;
+            result.err().filter(is_answer)
+        };
+        for peer in self.peers().iter().filter(|_| !is_enough) {
+            error_of(peer).await?;
+        }
+        error_of(&self.node).await
+    }
+
+    /// Whether each node must have the data, and two others like this one serve it. A single one may be the only node that serves reads.
+    async fn are_peers_a_control(&self) -> bool {
+        let store = self.reads.store;
+        if self.reads.purpose != Purpose::Copies {
+            return false;
+        }
+        let group = store.port.request_group(&self.node);
+        let mut serving = 0;
+        for peer in self.peers() {
+            if store.port.request_group(&peer) == group {
+                let done = self.query.send(store, &peer).await;
+                serving += usize::from(done.is_ok_and(|it| shows_that_it_works(&it)));
+            }
+        }
+        serving >= 2
+    }
+
+    fn peers(&self) -> Vec<NodeHandle> {
+        let mut peers = self.reads.store.running();
+        peers.retain(|it| it.name() != self.node.name());
+        peers
+    }
+
+    fn is_of_key(&self) -> bool {
+        matches!(self.query.action, Action::Read { .. })
+    }
+
+    /// Whether a read of its kind has worked in this scenario. Only keys can be written without the preflight of clients.
+    fn has_worked(&self) -> bool {
+        let store = self.reads.store;
+        let has_value = |it: Operation| {
+            it.outcome == Outcome::Ok && matches!(it.action, Action::Read { value: Some(_) })
+        };
+        let has_working_read = !locked(&store.working_reads).is_empty();
+        !self.is_of_key() || has_working_read || store.history().operations().any(has_value)
+    }
+}
+
+/// A misspelt read may find no key at all.
+fn shows_that_it_works(done: &Action) -> bool {
+    !matches!(done, Action::Read { value: None })
 }
 
 /// A node that does not answer may only be overloaded.
 fn is_answer(error: &KvError) -> bool {
     matches!(error, KvError::Other(_) | KvError::NotLeader { .. })
-}
-
-/// Whether any read of this scenario has worked.
-fn has_given_values(store: &Store) -> bool {
-    let has_value = |it: Operation| {
-        it.outcome == Outcome::Ok && it.action.is_read() && it.action.value().is_some()
-    };
-    let has_working_read = !locked(&store.working_reads).is_empty();
-    has_working_read || store.history().operations().any(has_value)
 }

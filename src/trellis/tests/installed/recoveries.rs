@@ -34,12 +34,10 @@ fn check(fields: &str, steps: &[&str], code: i32, parts: &[&str]) {
 fn a_key_that_cannot_be_read_is_a_violation_unless_the_read_may_be_wrong() {
     let write = "When I write 2 keys";
     let parts = ["an acknowledged write cannot be read", "violation"];
-    for bad in ["touch key-00001.bad", "touch key-00001.bad key-00002.bad"] {
-        check(FILES, &[write, &in_data(bad), KEPT], 1, &parts);
-    }
+    let bad = in_data("touch key-00001.bad key-00002.bad");
+    check(FILES, &[write, &bad, KEPT], 1, &parts);
     let broken = in_data("touch all.bad");
     check(FILES, &[write, &broken, KEPT], 1, &["inconclusive"]);
-    check(FILES, &[write, KEPT, &broken, KEPT], 1, &parts);
     let sealed = in_data("touch all.bad sealed");
     check(FILES, &[write, &sealed, KEPT], 1, &parts);
 }

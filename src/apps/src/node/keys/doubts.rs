@@ -20,6 +20,8 @@ pub(crate) struct Doubts {
     forms: BTreeMap<Vec<String>, Form>,
     /// The last response that was unknown because of a guess.
     pub(super) last_unknown: Option<(Instant, String)>,
+    /// The time of the last response whose status says that its error is temporary.
+    pub(super) last_busy: Option<Instant>,
 }
 
 struct Form {
@@ -49,6 +51,12 @@ pub fn unknown_since(node: &NodeHandle, since: Instant) -> Option<String> {
     let cluster = node.context.get::<ClusterState>()?;
     let (time, text) = cluster.doubts().last_unknown.clone()?;
     (time >= since).then_some(text)
+}
+
+/// Whether a node in the cluster of `node` has responded with 429 or 503 `since` this time.
+pub fn has_asked_to_wait(node: &NodeHandle, since: Instant) -> bool {
+    let cluster = node.context.get::<ClusterState>();
+    cluster.is_some_and(|it| it.doubts().last_busy >= Some(since))
 }
 
 impl Doubts {

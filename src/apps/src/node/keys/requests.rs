@@ -22,6 +22,9 @@ use crate::{
     },
 };
 
+/// The statuses with which HTTP asks a client to try again later.
+const BUSY: [i32; 2] = [429, 503];
+
 /// What one request has given.
 pub(super) enum Outcome {
     /// As [`Class::Value`] has it; `null` for a missing key.
@@ -95,6 +98,9 @@ impl NodeClient {
         let Exchange {
             request, received, ..
         } = &exchange;
+        if BUSY.contains(&received.answer.status) {
+            self.cluster.doubts().last_busy = Some(Instant::now());
+        }
         let (content, problem) = match content(request, received).await {
             Ok(content) => (content, String::new()),
             Err(problem) => (Content::Nothing, format!("; its filter failed: {problem}")),

@@ -10,7 +10,7 @@ use trellis_consistency::{__private::Claim, Action, Anomaly};
 use trellis_domain::{Evidence, NodeHandle};
 
 pub(in crate::kv) use self::reads::KeyReads;
-use super::{ClientModel, FinalReads, Generator, Problem, Purpose, Store};
+use super::{ClientModel, FinalReads, Generator, Problem, Purpose, Query, Store};
 use crate::StepResult;
 use crate::kv::{
     KvError, Read,
@@ -91,6 +91,12 @@ impl ClientModel for Keys {
             store.cluster.journal().note(note);
         }
         Ok(evidence)
+    }
+
+    fn first_query(&self, store: &Store) -> Option<Query> {
+        let history = store.history();
+        let key = history.changed_keys().next()?;
+        Some(Query::of_key(key, Read::Linearizable))
     }
 
     fn reads_keys(&self) -> bool {

@@ -11,7 +11,9 @@ use trellis_consistency::{__private::Claim, Action, Offset};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::markers::{self, Marked, Marker};
-use super::{ClientModel, EMPTY_POLLS_MAX, FinalReads, Generator, Purpose, Store, usual_purpose};
+use super::{
+    ClientModel, EMPTY_POLLS_MAX, FinalReads, Generator, Purpose, Query, Store, usual_purpose,
+};
 use crate::StepResult;
 use crate::kv::{KvError, retry::Retry};
 
@@ -108,6 +110,10 @@ impl ClientModel for Logs {
     async fn read_back(&self, reads: FinalReads<'_>) -> StepResult<Evidence> {
         markers::read_back(self, reads).await
     }
+
+    fn first_query(&self, _: &Store) -> Option<Query> {
+        Some(poll(&self.names[0], None))
+    }
 }
 
 #[async_trait]
@@ -155,9 +161,8 @@ async fn poll_up_to(
                 .is_ok_and(|number: u64| later.contains(&number))
     };
     loop {
-        let poll = store.port.poll_messages(node, &marker.key, after.as_ref());
-        let answer = poll.await;
-        match answer {
+        let answer = poll(&marker.key, after.clone()).attempt(store, node).await;
+        match answer.map(messages_of) {
             Ok(polled) if polled.last().map(|(offset, _)| offset) > after.as_ref() => {
                 retry.reset();
                 empty_polls = 0;
@@ -177,6 +182,19 @@ async fn poll_up_to(
             Err(error) => retry.back_off(store, error).await?,
         }
     }
+}
+
+fn poll(log: &str, after: Option<Offset>) -> Query {
+    let messages = Vec::new();
+    Query::new(log, Action::Poll { after, messages })
+}
+
+fn messages_of(done: Action) -> Vec<(Offset, String)> {
+    let Action::Poll { messages, .. } = done else {
+        unreachable!("a result has the kind of its action")
+    };
+    let texts = messages.into_iter().map(|(at, value)| (at, value.into()));
+    texts.collect()
 }
 
 fn send(value: &str) -> Action {

@@ -9,7 +9,7 @@ use quick_async_trait::async_trait;
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NodeHandle};
 
-use super::{ClientModel, FinalReads, Generator, Store};
+use super::{ClientModel, FinalReads, Generator, Query, Store};
 use crate::{StepResult, kv::KvError};
 
 /// The dequeues in which the preflight must get its message, and then an empty queue.
@@ -68,6 +68,11 @@ impl ClientModel for Queues {
         drain::drain(reads).await
     }
 
+    fn first_query(&self, _: &Store) -> Option<Query> {
+        let (queue, _) = &self.0[0];
+        Some(query(queue))
+    }
+
     fn reads_remove(&self) -> bool {
         true
     }
@@ -85,6 +90,10 @@ async fn enqueue_new(store: &Store, node: &NodeHandle, queue: &str) -> Result<St
 }
 
 async fn dequeue(store: &Store, node: &NodeHandle, queue: &str) -> Result<Option<String>, KvError> {
-    let done = store.record(node, queue, Action::Dequeue { value: None });
-    Ok(done.await?.value().map(str::to_owned))
+    let done = query(queue).attempt(store, node).await?;
+    Ok(done.value().map(str::to_owned))
+}
+
+fn query(queue: &str) -> Query {
+    Query::new(queue, Action::Dequeue { value: None })
 }

@@ -9,9 +9,9 @@ use trellis_consistency::{Action, ListAction};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::markers::{self, Marked, Marker};
-use super::{ClientModel, FinalReads, Generator, Store};
+use super::{ClientModel, FinalReads, Generator, Query, Store};
 use crate::StepResult;
-use crate::kv::{KvError, locked, port::perform, preflight::retry_refused, retry::Retry};
+use crate::kv::{KvError, locked, preflight::retry_refused, retry::Retry};
 
 /// How often the preflight repeats a read that lacks an earlier write. Not every correct system shows one at once.
 const READS_MAX: usize = 15;
@@ -86,6 +86,11 @@ impl ClientModel for Lists {
     async fn read_back(&self, reads: FinalReads<'_>) -> StepResult<Evidence> {
         markers::read_back(self, reads).await
     }
+
+    fn first_query(&self, store: &Store) -> Option<Query> {
+        let list = store.history().lists().next().map(ListAction::read)?;
+        Some(query(&[list]))
+    }
 }
 
 #[async_trait]
@@ -103,8 +108,8 @@ impl Marked for Lists {
     ) -> Result<Vec<(String, Action)>, KvError> {
         let of_marker = [ListAction::read(&marker.key)];
         loop {
-            match store.port.transact(node, &of_marker).await {
-                Ok(lists) if lists.concat().contains(&marker.value) => break,
+            match query(&of_marker).attempt(store, node).await {
+                Ok(done) if has_value(&done, &marker.value) => break,
                 Ok(_) if marker.is_overdue(store, node, retry).await? => break,
                 Ok(_) => {}
                 Err(error) => retry.back_off(store, error).await?,
@@ -113,10 +118,9 @@ impl Marked for Lists {
         let all: Vec<_> = store.history().lists().map(ListAction::read).collect();
         let mut reads = Vec::new();
         for ops in all.chunks(LISTS_MAX) {
-            let action = Action::Transaction { ops: ops.to_vec() };
             loop {
-                match perform(&*store.port, node, "", &action).await {
-                    Ok(done) => break reads.extend(done.map(|it| (String::new(), it))),
+                match query(ops).attempt(store, node).await {
+                    Ok(done) => break reads.push((String::new(), done)),
                     Err(error) => retry.back_off(store, error).await?,
                 }
             }
@@ -124,4 +128,14 @@ impl Marked for Lists {
         }
         Ok(reads)
     }
+}
+
+fn query(reads: &[ListAction]) -> Query {
+    let ops = reads.to_vec();
+    Query::new("", Action::Transaction { ops })
+}
+
+fn has_value(done: &Action, wanted: &str) -> bool {
+    let has_it = |op: &ListAction| matches!(op, ListAction::Read { value, .. } if value.iter().any(|it| it == wanted));
+    matches!(done, Action::Transaction { ops } if ops.iter().any(has_it))
 }

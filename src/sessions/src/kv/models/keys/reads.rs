@@ -3,21 +3,20 @@
 //! After a restart, all replicas can lack the last entries for a moment, until a leader knows that these are committed. Equal replicas are therefore no proof.
 //! The leader is read first, linearizably, and only then are the others compared with it.
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use trellis_clock::timeout;
-use trellis_consistency::{Action, Losses, Operation, Outcome};
-use trellis_domain::{Evidence, NodeHandle, VerdictKind};
+use trellis_consistency::{Losses, Operation, Outcome};
+use trellis_domain::{Evidence, NodeHandle};
 
 use crate::kv::{
     KvError, KvFeature, Read, ReplicaView,
     final_reads::{FinalReads, Purpose, RETURNED_MAX, Round},
-    locked,
     retry::Retry,
     store::{Store, no_node},
     trial::LikelyLoss,
-    unreadable::Unread,
+    unreadable::Query,
 };
 use crate::{Needs, StepError, StepResult};
 
@@ -25,12 +24,10 @@ use crate::{Needs, StepError, StepResult};
 const CONCURRENT_READS_MAX: usize = 16;
 
 pub(in crate::kv) struct KeyReads<'a> {
-    reads: FinalReads<'a>,
+    pub(in crate::kv) reads: FinalReads<'a>,
     /// The keys with a write that was acknowledged by `due_us`. Later writes may not be everywhere yet.
     pub(in crate::kv) keys: Vec<String>,
     due_us: u64,
-    /// The last key whose reads were given up.
-    unread: Mutex<Option<Unread>>,
 }
 
 impl<'a> KeyReads<'a> {
@@ -46,16 +43,11 @@ impl<'a> KeyReads<'a> {
             reads,
             keys,
             due_us: reads.store.recorder.now_us(),
-            unread: Mutex::default(),
         })
     }
 
     /// Reads the leader, and then the copy of each node for as long as what it lacks may be merely late.
     pub(in crate::kv) async fn everywhere(&self) -> StepResult<Evidence> {
-        self.explained(self.read_everywhere().await).await
-    }
-
-    async fn read_everywhere(&self) -> StepResult<Evidence> {
         let store = self.reads.store;
         if store.has(KvFeature::Leader) {
             let round = self.read_leader().await?;
@@ -91,38 +83,12 @@ impl<'a> KeyReads<'a> {
 
     /// Reads the leader, or each node if the application has no leaders.
     pub(in crate::kv) async fn linearizably(&self) -> StepResult<Evidence> {
-        let read = async {
-            let round = if self.reads.store.has(KvFeature::Leader) {
-                self.read_leader().await?
-            } else {
-                self.read_nodes(Read::Linearizable).await?
-            };
-            self.evidence(round, Read::Linearizable).await
+        let round = if self.reads.store.has(KvFeature::Leader) {
+            self.read_leader().await?
+        } else {
+            self.read_nodes(Read::Linearizable).await?
         };
-        self.explained(read.await).await
-    }
-
-    /// Replaces the error of reads that have failed by a violation, if the store is the cause.
-    async fn explained(&self, result: StepResult<Evidence>) -> StepResult<Evidence> {
-        let unread = locked(&self.unread).take();
-        // If all reads fail, the wait for equal replicas ends before any key is read.
-        let unread = unread.or_else(|| {
-            Some(Unread {
-                node: self.reads.nodes().into_iter().next()?,
-                key: self.keys.first()?.clone(),
-                read: Read::Linearizable,
-                readable: None,
-            })
-            .filter(|_| self.reads.time_left().is_zero())
-        });
-        match (result, unread) {
-            (Err(error), Some(unread)) if error.kind() == Some(VerdictKind::Inconclusive) => {
-                Err(Box::pin(unread.violation(self.reads))
-                    .await
-                    .unwrap_or(error))
-            }
-            (result, _) => result,
-        }
+        self.evidence(round, Read::Linearizable).await
     }
 
     /// What one round of reads lacks, for the report of another violation. A search has no use for it.
@@ -221,34 +187,23 @@ impl<'a> KeyReads<'a> {
         let mut done: Vec<Operation> = Vec::new();
         loop {
             let requests = stream::iter(std::mem::take(&mut unread)).map(|key| async move {
-                let value = store.port.get(node, &key, read).await;
-                (key, value)
+                let answer = Query::of_key(&key, read).attempt(store, node).await;
+                (key, answer)
             });
             let mut answers = requests.buffer_unordered(CONCURRENT_READS_MAX);
             while let Some((key, answer)) = answers.next().await {
                 match answer {
-                    Ok(found) => {
+                    Ok(action) => {
                         retry.reset();
-                        if found.is_some() {
+                        if action.value().is_some() {
                             store.note_working_read(node, read);
                         }
-                        let value = found.map(Into::into);
-                        let action = Action::Read { value };
                         let begun = Operation::new(node.name().as_str(), &key, action, self.due_us);
                         done.push(begun.ended(Outcome::Ok, store.recorder.now_us()));
                     }
                     Err(error) if is_replaced() || !is_running() => return Err(error),
                     Err(error) => {
-                        if let Err(error) = retry.count_failure(error) {
-                            let readable = done.iter().find(|it| it.action.value().is_some());
-                            *locked(&self.unread) = Some(Unread {
-                                readable: readable.map(|it| it.key.to_string()),
-                                node: node.clone(),
-                                key,
-                                read,
-                            });
-                            return Err(error);
-                        }
+                        retry.count_failure(error)?;
                         unread.push(key);
                     }
                 }

@@ -1,0 +1,201 @@
+//! Stores that stop serving their data, beside those that only shed load.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::{
+    play::{
+        Verdict::{self, Inconclusive, Violation},
+        play,
+    },
+    system::{Request, Response},
+};
+
+const CLIENT: &str = r#"
+[client]
+write = "POST /write/{{ key }}/{{ value }}"
+read = "GET /read/{{ key }} | .value"
+refused = ["shedding"]
+queue = { enqueue = "POST /push/{{ queue }}/{{ value }}", dequeue = "POST /pop/{{ queue }} | .value" }
+log = { send = "POST /push/{{ log }}/{{ value }} | .value", poll = "GET /poll/{{ log }}/{{ after or 0 }} | .value" }
+transaction = { request = "POST /transact | .value", body = "{{ ops | tojson }}" }
+"#;
+const KEYS: &str = "reading and writing 2 keys";
+const WORKS: [&str; 4] = [
+    KEYS,
+    "running transactions on 2 keys",
+    "sending to and polling 2 logs",
+    "enqueuing to and dequeuing from 2 queues",
+];
+const EVERYWHERE: &str = "every node has every acknowledged write within 1 second";
+const FOR_EVER: u64 = u64::MAX;
+
+/// All nodes share its data.
+#[derive(Default)]
+struct Store {
+    data: BTreeMap<String, VecDeque<String>>,
+}
+
+impl Store {
+    fn respond(&mut self, request: &Request) -> Response {
+        let mut parts = request.path.split('/').skip(1);
+        let [operation, key, value] = [(); 3].map(|()| parts.next().unwrap_or_default());
+        let values = self.data.entry(key.to_owned()).or_default();
+        let result = match operation {
+            "transact" => self.transact(&request.body),
+            "read" => json!(values.back()),
+            "pop" => json!(values.pop_front()),
+            "poll" => {
+                let messages = (1..).zip(values).skip(value.parse().unwrap());
+                messages.map(|it| json!(it)).collect()
+            }
+            _ => {
+                values.push_back(value.to_owned());
+                json!(values.len())
+            }
+        };
+        Response::ok(json!({"value": result})).after(Duration::from_millis(50))
+    }
+
+    fn transact(&mut self, body: &str) -> Value {
+        let ops: Vec<Value> = serde_json::from_str(body).unwrap();
+        let results = ops.iter().map(|op| {
+            let key = op["key"].as_str().unwrap().to_owned();
+            let list = self.data.entry(key).or_default();
+            list.extend(op["value"].as_str().map(str::to_owned));
+            json!((op["op"] == "read").then_some(list))
+        });
+        results.collect()
+    }
+}
+
+/// After clients have done their `work`, `fails` may respond in place of the store. It gets the seconds since then.
+#[track_caller]
+fn check(
+    cluster: &str,
+    work: &str,
+    claim: &str,
+    expected: Verdict,
+    mut fails: impl FnMut(&Request, u64) -> Option<Response> + Send + 'static,
+) {
+    let steps = format!(
+        "Given a cluster of {cluster}
+        And 3 clients keep {work}
+        Then no acknowledged write is lost
+        When I send POST /break to NODE_1
+        Then {claim}"
+    );
+    let mut store = Store::default();
+    let mut broken_at = None;
+    let outcome = play(&steps, CLIENT, move |request| {
+        let failure = broken_at.and_then(|it: Instant| fails(request, it.elapsed().as_secs()));
+        if request.path == "/break" {
+            broken_at = Some(Instant::now());
+        }
+        failure.unwrap_or_else(|| store.respond(request))
+    });
+    let case = format!("{work}, {claim}: {}", outcome.message);
+    assert_eq!(outcome.steps.len(), 5, "{case}");
+    assert_eq!(outcome.verdict, expected, "{case}");
+    let is_blamed = outcome.message.contains("write cannot be read");
+    assert_eq!(is_blamed, expected == Violation, "{case}");
+}
+
+fn error_if(fails: bool) -> Option<Response> {
+    fails.then(|| Response::new(500, "broken"))
+}
+
+#[test]
+fn a_store_that_fails_all_requests_is_blamed_unless_it_may_be_busy() {
+    for (status, body, seconds, expected) in [
+        (500, "broken", FOR_EVER, Violation),
+        (500, "broken", 9, Inconclusive),
+        (500, "shedding", FOR_EVER, Violation),
+        (500, "shedding", 61, Inconclusive),
+        (429, "", FOR_EVER, Inconclusive),
+        (503, "", FOR_EVER, Inconclusive),
+    ] {
+        for work in WORKS {
+            check("1 node", work, EVERYWHERE, expected, move |_, elapsed| {
+                (elapsed < seconds).then(|| Response::new(status, body))
+            });
+        }
+    }
+}
+
+#[test]
+fn a_store_that_serves_other_data_is_blamed_whatever_its_error_is() {
+    for (work, broken) in
+        WORKS
+            .into_iter()
+            .zip(["key-00001", "key-00001", "poll/log-2", "pop/queue-2"])
+    {
+        check("1 node", work, EVERYWHERE, Violation, move |request, _| {
+            let is_hit = request.path.contains(broken) || request.body.contains(broken);
+            is_hit.then(|| Response::new(503, "checksum"))
+        });
+    }
+}
+
+#[test]
+fn a_store_that_serves_every_second_read_is_not_blamed() {
+    let mut reads = None;
+    check(
+        "1 node",
+        KEYS,
+        EVERYWHERE,
+        Inconclusive,
+        move |request, _| {
+            // It serves none until the control is written.
+            if request.path.ends_with("/readable") {
+                reads = Some(0);
+            }
+            let is_read = request.path.starts_with("/read/key");
+            reads = reads.map(|it| it + usize::from(is_read));
+            error_if(is_read && reads.is_none_or(|it| it % 2 == 1))
+        },
+    );
+}
+
+#[test]
+fn a_limit_on_the_size_of_transactions_is_not_blamed() {
+    check(
+        "1 node",
+        WORKS[1],
+        EVERYWHERE,
+        Inconclusive,
+        |request, _| error_if(request.body.matches("read").count() > 1),
+    );
+}
+
+#[test]
+fn one_of_three_nodes_is_blamed_only_if_it_must_have_the_data() {
+    let second = |request: &Request, _| error_if(request.node == 1);
+    let one_key =
+        |request: &Request, _| error_if(request.node == 1 && request.path.contains("key-00001"));
+    check("3 nodes", KEYS, EVERYWHERE, Violation, second);
+    check("3 nodes", KEYS, EVERYWHERE, Violation, one_key);
+    check("3 nodes", WORKS[2], EVERYWHERE, Violation, second);
+    let nothing_lost = "no acknowledged write is lost";
+    check("3 nodes", KEYS, nothing_lost, Inconclusive, one_key);
+    // The only node that serves reads may be a leader.
+    check("3 nodes", KEYS, EVERYWHERE, Inconclusive, |request, _| {
+        error_if(request.node != 0)
+    });
+}
+
+#[test]
+fn data_that_cannot_be_read_refutes_only_claims_about_lost_writes() {
+    let fails = |_: &Request, _| error_if(true);
+    for work in WORKS {
+        let claim = "no acknowledged write is lost";
+        check("1 node", work, claim, Violation, fails);
+    }
+    let claim = "no message is doubled";
+    check("1 node", WORKS[2], claim, Inconclusive, fails);
+}
