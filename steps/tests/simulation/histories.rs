@@ -119,7 +119,7 @@ fn a_few_slow_errors_after_the_deadline_do_not_decide() {
             let is_probe = request.path.contains("trellis");
             if request.path.starts_with(failing) && !is_probe && errors > 0 {
                 errors -= 1;
-                return Response::new(503, "busy").after(Duration::from_millis(2_500));
+                return Response::new(500, "failed").after(Duration::from_millis(2_500));
             }
             Response::ok(json!({"value": value}))
         });

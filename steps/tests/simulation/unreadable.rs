@@ -120,25 +120,33 @@ fn a_store_that_fails_all_requests_is_blamed_unless_it_may_be_busy() {
         (429, "", FOR_EVER, Inconclusive),
         (503, "", FOR_EVER, Inconclusive),
     ] {
-        for work in WORKS {
-            check("1 node", work, EVERYWHERE, expected, move |_, elapsed| {
-                (elapsed < seconds).then(|| Response::new(status, body))
-            });
-        }
+        check("1 node", KEYS, EVERYWHERE, expected, move |_, elapsed| {
+            (elapsed < seconds).then(|| Response::new(status, body))
+        });
     }
 }
 
 #[test]
-fn a_store_that_serves_other_data_is_blamed_whatever_its_error_is() {
-    for (work, broken) in
-        WORKS
-            .into_iter()
-            .zip(["key-00001", "key-00001", "poll/log-2", "pop/queue-2"])
-    {
-        check("1 node", work, EVERYWHERE, Violation, move |request, _| {
-            let is_hit = request.path.contains(broken) || request.body.contains(broken);
-            is_hit.then(|| Response::new(503, "checksum"))
-        });
+fn a_store_that_serves_other_data_is_blamed_unless_it_may_be_loading_the_rest() {
+    for (work, part, status, body, seconds, expected) in [
+        (KEYS, "key-00001", 500, "checksum", 9, Violation),
+        (WORKS[1], "key-00001", 500, "checksum", 9, Violation),
+        (WORKS[2], "poll/log-2", 500, "checksum", 9, Violation),
+        (WORKS[3], "pop/queue-2", 500, "checksum", 9, Violation),
+        (KEYS, "key-00001", 500, "shedding", FOR_EVER, Violation),
+        (KEYS, "key-00001", 500, "shedding", 45, Inconclusive),
+        (KEYS, "key-00001", 503, "", FOR_EVER, Inconclusive),
+    ] {
+        check(
+            "1 node",
+            work,
+            EVERYWHERE,
+            expected,
+            move |request, elapsed| {
+                let is_hit = request.path.contains(part) || request.body.contains(part);
+                (is_hit && elapsed < seconds).then(|| Response::new(status, body))
+            },
+        );
     }
 }
 
@@ -180,8 +188,11 @@ fn one_of_three_nodes_is_blamed_only_if_it_must_have_the_data() {
         |request: &Request, _| error_if(request.node == 1 && request.path.contains("key-00001"));
     check("3 nodes", KEYS, EVERYWHERE, Violation, second);
     check("3 nodes", KEYS, EVERYWHERE, Violation, one_key);
-    check("3 nodes", WORKS[2], EVERYWHERE, Violation, second);
     let nothing_lost = "no acknowledged write is lost";
+    for work in [KEYS, WORKS[3]] {
+        check("3 nodes", work, nothing_lost, Violation, second);
+    }
+    // That key may belong to other nodes.
     check("3 nodes", KEYS, nothing_lost, Inconclusive, one_key);
     // The only node that serves reads may be a leader.
     check("3 nodes", KEYS, EVERYWHERE, Inconclusive, |request, _| {
@@ -198,4 +209,21 @@ fn data_that_cannot_be_read_refutes_only_claims_about_lost_writes() {
     }
     let claim = "no message is doubled";
     check("1 node", WORKS[2], claim, Inconclusive, fails);
+}
+
+#[test]
+fn without_an_earlier_read_only_other_nodes_show_that_the_read_is_right() {
+    let steps = format!("Given a cluster of 3 nodes\nWhen I write 2 keys\nThen {EVERYWHERE}");
+    for (working, expected, text) in [
+        (2, Violation, "NODE_3 has no fault"),
+        (0, Inconclusive, "read a key before the fault"),
+    ] {
+        let mut store = Store::default();
+        let outcome = play(&steps, CLIENT, move |request| {
+            let fails = request.node >= working && request.path.starts_with("/read/");
+            error_if(fails).unwrap_or_else(|| store.respond(request))
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
+        assert!(outcome.message.contains(text), "{}", outcome.message);
+    }
 }

@@ -20,12 +20,16 @@ use crate::{StepError, StepResult};
 
 /// How often a read must fail again.
 const ROUNDS: usize = 3;
-/// Before each round. It is no multiple of the interval of the observer, whose polls could take all that a rate limit allows.
+/// The pause before each round with a control.
 const PAUSE: Duration = Duration::from_millis(270);
+/// How often a node without one is asked. With long pauses, the polls of the observer would take all that a rate limit allows.
+const REQUESTS: u32 = 300;
 /// For how long a node must fail all reads, however short the time of the claim is.
 const FAILS_FOR: Duration = Duration::from_secs(10);
 /// The same for refusals, which is how a node sheds load. It outlasts a limit of requests per minute.
 const REFUSES_FOR: Duration = Duration::from_secs(70);
+const IF_BUSY: &str = "if it is only busy, list that response in `refused`; if it is still starting, let `ready` wait for that";
+const NEVER_WORKED: &str = "no read has given a value in this scenario, so `read` may be wrong; to rule that out, read a key before the fault";
 const CONTROL_VALUE: &str = "readable";
 
 /// One request of the final reads.
@@ -125,6 +129,7 @@ impl Attempts {
             return parts.map(|it| (node.clone(), it)).collect();
         }
         nodes.retain(|it| !self.served.contains_key(it.name()));
+        let first = first.and_then(|it| it.parts().pop());
         let with_first = |node| Some((node, first.clone()?));
         nodes.into_iter().filter_map(with_first).collect()
     }
@@ -148,41 +153,52 @@ pub(super) async fn explained<T>(
         return Err(error);
     }
     let suspects = locked(&store.attempts).suspects(reads.nodes(), first);
-    let violation = Box::pin(async {
+    let explanation = Box::pin(async {
         for (node, query) in suspects {
             if query.send(store, &node).await.is_err() {
-                return Unread { reads, node, query }.violation().await;
+                return Unread { reads, node, query }.explain(&error).await;
             }
         }
         None
     });
-    Err(store
-        .waiter
-        .interruptible(violation)
-        .await?
-        .unwrap_or(error))
+    let explanation = store.waiter.interruptible(explanation).await?;
+    Err(explanation.unwrap_or(error))
 }
 
 impl Unread<'_> {
-    async fn violation(mut self) -> Option<StepError> {
+    /// A violation, or the `inconclusive` error with what would decide it.
+    async fn explain(mut self, inconclusive: &StepError) -> Option<StepError> {
+        let began = Instant::now();
+        let is_outvoted = self.is_outvoted().await;
         let (control, refuses_writes) = self.control().await;
-        let (state, error, advice) = match self.error_beside(control).await {
-            Some(error) => ("serves other data", error, ""),
+        let beside = self.error_beside(control).await;
+        let (state, error) = match beside {
+            Some(error @ KvError::Other(_)) => ("serves other data", error),
+            Some(_) => {
+                let is_enough = self.reads.purpose == Purpose::Copies;
+                ("serves other data", self.lasting_error(is_enough).await?)
+            }
             // It may still be loading its files.
             None if !self.reads.time_left().is_zero() => return None,
-            None if !refuses_writes && !self.has_worked() => return None,
+            None if is_outvoted => ("has no fault", self.lasting_error(true).await?),
+            None if refuses_writes || self.has_worked() => {
+                // The read of an own copy may never have worked.
+                self.query.read = Read::Linearizable;
+                ("has no fault", self.lasting_error(false).await?)
+            }
             None => {
-                let advice = "\nif it is only busy or still starting, give the claim more time";
-                ("has no fault", self.lasting_error().await?, advice)
+                self.error(false).await?;
+                return Some(inconclusive.with_text(format!("{inconclusive}\n{NEVER_WORKED}")));
             }
         };
         let Self { node, query, reads } = &self;
         let text = format!(
-            "an acknowledged write cannot be read: {node} {state}, and keeps failing for {:?}\n  {error}{advice}",
+            "an acknowledged write cannot be read: {node} {state}, and keeps failing for {:?}\n  {error}\n{IF_BUSY}",
             query.key
         );
-        let is_guessed = unknown_since(node, reads.began).is_some();
-        (!is_guessed).then(|| StepError::violation(text))
+        let is_doubtful =
+            has_asked_to_wait(node, began) || unknown_since(node, reads.began).is_some();
+        (!is_doubtful).then(|| StepError::violation(text))
     }
 
     /// Another query that should work, and whether the store refuses writes. If the node has given no key, this writes one, which is no part of the history.
@@ -224,19 +240,14 @@ impl Unread<'_> {
     }
 
     /// The error of the query, if it lasts and the node has not asked for patience.
-    async fn lasting_error(&mut self) -> Option<KvError> {
+    async fn lasting_error(&self, is_enough: bool) -> Option<KvError> {
         let began = Instant::now();
         let served_at = locked(&self.reads.store.attempts).served_at;
         let failing_since = served_at.unwrap_or(self.reads.began);
-        let is_enough = self.are_peers_a_control().await;
-        if !is_enough {
-            // The read of an own copy may never have worked.
-            self.query.read = Read::Linearizable;
-        }
         let mut patience = FAILS_FOR;
         let mut rounds = 0;
         loop {
-            sleep(PAUSE).await;
+            sleep(patience / REQUESTS).await;
             let error = self.error(is_enough).await?;
             if has_asked_to_wait(&self.node, began) {
                 return None;
@@ -263,10 +274,10 @@ impl Unread<'_> {
         error_of(&self.node).await
     }
 
-    /// Whether each node must have the data, and two others like this one serve it. A single one may be the only node that serves reads.
-    async fn are_peers_a_control(&self) -> bool {
+    /// Whether the node should serve the query, and two others like it do. A single one may be the only node that serves reads.
+    async fn is_outvoted(&self) -> bool {
         let store = self.reads.store;
-        if self.reads.purpose != Purpose::Copies {
+        if self.reads.purpose != Purpose::Copies && !self.has_stopped_serving() {
             return false;
         }
         let group = store.port.request_group(&self.node);
@@ -278,6 +289,16 @@ impl Unread<'_> {
             }
         }
         serving >= 2
+    }
+
+    /// Whether the node has served clients, and none of the final reads. One that serves some may hold only a part of the data.
+    fn has_stopped_serving(&self) -> bool {
+        let store = self.reads.store;
+        let name = self.node.name();
+        let serves = locked(&store.attempts).served.contains_key(name);
+        let is_its_success =
+            |it: Operation| it.outcome == Outcome::Ok && it.answerer() == name.as_str();
+        !serves && store.history().operations().any(is_its_success)
     }
 
     fn peers(&self) -> Vec<NodeHandle> {

@@ -47,7 +47,7 @@ fn a_store_without_leaders_is_not_said_to_lack_one() {
     let trellis = with_file(&format!("{SLEEPER}{FILES}"));
     trellis.write_scenario(&format!(
         "{STARTS}\nWhen I keep writing\n{}\nAnd I restart NODE_1
-        Then 5 more writes are acknowledged within 1 second",
+        Then 5 more writes are acknowledged within 5 seconds",
         in_data("touch sealed")
     ));
     let folder = bundle(&trellis, &trellis.call(&["test"]));
@@ -212,7 +212,7 @@ fn a_report_has_the_random_faults_and_the_history_has_each_refusal() {
     let trellis = with_file(&format!("{SLEEPER}{FILES}"));
     trellis.write_scenario(&format!(
         "{STARTS}\nWhen I write 1 key\n{}
-        And I write 1 time, for at most 1 second
+        And I write 1 time, for at most 5 seconds
         And I inject random pauses for 1 second\n{KEPT}",
         in_data("touch sealed; rm key-00001")
     ));
