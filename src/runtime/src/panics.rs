@@ -41,6 +41,14 @@ pub(crate) static HANG_UP: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the expression is valid")
 });
 
+/// Matches the line with which Python joins the traceback of a caught exception to the next one.
+pub(crate) static CHAIN: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(
+        r"(?m)^(?:During handling of the above exception|The above exception was the direct cause)",
+    )
+    .expect("the expression is valid")
+});
+
 /// Matches the last line of any Python traceback.
 static EXCEPTION: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"^[\w.]*[a-z]\w*(?:: |$)").expect("the expression is valid"));

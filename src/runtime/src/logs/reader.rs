@@ -17,7 +17,7 @@ use trellis_bootstrap::{
 use trellis_report::{EventLog, LogExcerpt};
 
 use super::{LogDigest, contains_any, times::LogTimes};
-use crate::panics::{ERROR, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
+use crate::panics::{CHAIN, ERROR, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -45,6 +45,10 @@ pub(super) struct LogReader {
     partial: Vec<u8>,
     /// Whether the next line may belong to the last alarm.
     pub(super) is_open: bool,
+    /// Whether the next traceback continues a chain of exceptions.
+    is_chained: bool,
+    /// The index of the alarm with which the last chain begins.
+    chain_start: usize,
     /// The number of recorded alarms.
     pub(super) recorded: usize,
     /// Alarms with one of these texts do not count towards the maximum.
@@ -195,6 +199,9 @@ impl LogReader {
             self.digest
                 .alarms
                 .retain(|alarm| !contains_any(alarm, &self.allowed));
+            if !std::mem::take(&mut self.is_chained) {
+                self.chain_start = self.digest.alarms.len();
+            }
             if self.digest.alarms.len() < ALARMS_MAX {
                 self.digest.alarms.push(vec![shown(line)]);
                 self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
@@ -251,22 +258,28 @@ impl LogReader {
         rest
     }
 
-    /// Withdraws the latest traceback to which a hang-up may belong. Returns whether there is one.
+    /// Withdraws the latest traceback to which a hang-up may belong, with the caught exceptions that precede it. Returns whether there is one.
     fn withdraw_traceback(&mut self, alarms: &LogAlarms) -> bool {
-        let is_harmless = |alarm: &Vec<String>| {
-            may_be_hang_up(alarm) && !alarm.iter().any(|line| is_declared(line, alarms))
-        };
-        let Some(index) = self.digest.alarms.iter().rposition(is_harmless) else {
+        let is_wanted = |alarm: &Vec<String>| alarm.iter().any(|line| is_declared(line, alarms));
+        let is_harmless = |alarm: &Vec<String>| may_be_hang_up(alarm) && !is_wanted(alarm);
+        let found = &mut self.digest.alarms;
+        let Some(last) = found.iter().rposition(is_harmless) else {
             return false;
         };
-        self.digest.alarms.remove(index);
-        self.recorded -= usize::from(index < self.recorded);
+        for index in (self.chain_start.min(last)..=last).rev() {
+            if !is_wanted(&found[index]) {
+                found.remove(index);
+                self.recorded -= usize::from(index < self.recorded);
+            }
+        }
+        self.chain_start = self.chain_start.min(found.len());
         true
     }
 
     /// Searches the `text` between two alarms.
     fn scan_between(&mut self, text: &str, alarms: &LogAlarms) {
         if !self.digest.alarms.is_empty() {
+            self.is_chained |= CHAIN.is_match(text);
             // Threads mix their lines, which separates a traceback from its last line.
             for _ in HANG_UP.find_iter(text) {
                 self.withdraw_traceback(alarms);

@@ -107,6 +107,22 @@ fn a_client_that_hangs_up_is_no_panic() {
 }
 
 #[test]
+fn a_hang_up_while_an_exception_is_handled_is_no_panic() {
+    let caught = format!(
+        "{TRACEBACK}\n f\nURLError: x\n\nDuring handling of the above exception, another exception occurred:\n\n"
+    );
+    let chain = format!("{caught}{caught}{TRACEBACK}\n f\n{BROKEN_PIPE}\n");
+    check(&chain, &[]);
+    let uncaught = format!("{TRACEBACK}\n f\nKeyError: 1\n");
+    let alarm: &[&str] = &[TRACEBACK, " f", "KeyError: 1"];
+    check(&format!("{uncaught}{chain}{uncaught}"), &[alarm, alarm]);
+    check(
+        &format!("{caught}{uncaught}"),
+        &[&[TRACEBACK, " f", "URLError: x"], alarm],
+    );
+}
+
+#[test]
 fn an_application_can_declare_any_traceback_an_alarm() {
     for (pattern, indent) in [("Traceback", "\t"), ("Traceback", ""), ("BrokenPipe", "")] {
         let log = TestLog::new(LogAlarms {
