@@ -8,7 +8,7 @@ use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
 use trellis_runtime::{FileCalls, Listing};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
-use trellis_sessions::__private::LIKELY_LOSS;
+use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS};
 use trellis_steps::__private::{
     FAILED_INNER_STEP, FAILED_START, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };
@@ -62,6 +62,8 @@ pub(crate) struct Record {
     pub(crate) has_restart: bool,
     /// Whether writes have looked lost before the time of their claim was over.
     pub(crate) has_likely_loss: bool,
+    /// The words of the error that the store kept giving, in brackets after a space.
+    lasting_error: String,
     /// Its failure report, for a feature that cannot be run again.
     pub(crate) report_without_command: String,
 }
@@ -168,6 +170,7 @@ impl Record {
             VICTIMS => self.victims = serde_json::from_value(fact.value)?,
             TRIAL_REPORT => self.report_without_command = serde_json::from_value(fact.value)?,
             HELPED_BY_PEERS => self.was_helped = true,
+            LASTING_ERROR => self.lasting_error = wording(fact.value.as_str().unwrap_or_default()),
             FAULT => self.has_fault = true,
             LIKELY_LOSS => self.has_likely_loss = true,
             _ => {}
@@ -224,7 +227,12 @@ impl Record {
                         if template.has_step(&step.text) && !(is_action && has_failed_start) {
                             // An own phrase begins all of its errors with its words, so its failed step tells them apart.
                             let reason = inner_step.take().or(step.error).unwrap_or_default();
-                            format!("`{}` fails: {}", step.text, beginning(&reason))
+                            format!(
+                                "`{}` fails: {}{}",
+                                step.text,
+                                beginning(&reason),
+                                record.lasting_error
+                            )
                         } else if has_failed_start {
                             "a node does not start again".to_owned()
                         } else {
@@ -309,4 +317,16 @@ fn beginning(message: &str) -> String {
         if varies { ".." } else { word }
     });
     words.collect::<Vec<_>>().join(" ")
+}
+
+/// The words of an error, without its keys, ids, numbers and paths.
+fn wording(error: &str) -> String {
+    const WORDS_MAX: usize = 30;
+    let parts = error.split(|it: char| it.is_whitespace() || "\"'`,:;()[]{}".contains(it));
+    let words = parts.map(|it| it.trim_end_matches('.'));
+    let words = words.filter(|it| !it.is_empty() && it.chars().all(char::is_alphabetic));
+    let words: Vec<_> = words.collect();
+    // The cause is usually at the end.
+    let last = &words[words.len().saturating_sub(WORDS_MAX)..];
+    format!(" ({})", last.join(" "))
 }

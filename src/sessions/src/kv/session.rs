@@ -166,6 +166,9 @@ impl KvSession {
                 && self.state().failed_writes > failed
             {
                 text.insert_str(0, "writes keep failing: ");
+                if let Some(error) = self.state().last_error.clone() {
+                    self.store.note_lasting_error(&error);
+                }
             }
             match cause {
                 Some(VerdictKind::Mistake) => StepError::mistake(text),

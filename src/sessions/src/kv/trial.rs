@@ -1,8 +1,8 @@
-//! When a run of a search stops waiting for lost keys.
+//! What a run of a search reports to it, and when it stops waiting for lost keys.
 //!
 //! Lists and logs need no such guess, since a later write takes the place of a lost one. A queue may deliver late by design.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, time::Duration};
 
 use trellis_clock::Instant;
 use trellis_consistency::Outcome;
@@ -18,12 +18,24 @@ pub const SEARCHING: &str = "searching";
 pub const SHRINKING: &str = "shrinking";
 /// The kind of the fact that a trial has seen a likely loss. If it passes all the same, the writes were only late.
 pub const LIKELY_LOSS: &str = "likely_loss";
+/// The kind of the fact with the error that a store kept giving. Different bugs fail the same step, and only this tells them apart.
+pub const LASTING_ERROR: &str = "lasting_error";
 /// For how long the same writes must be lacking.
 const UNCHANGED_FOR: Duration = Duration::from_secs(3);
 
 /// The number of lost writes, and since when it is the same.
 #[derive(Default)]
 pub(super) struct LikelyLoss(Option<(usize, Instant)>);
+
+impl Store {
+    pub(super) fn note_lasting_error(&self, error: &impl Display) {
+        if self.trial.is_some() {
+            let text = readable::masked(&error.to_string()).into_owned();
+            let fact = || vec![Fact::new(LASTING_ERROR, None, text)];
+            self.cluster.journal().observe(fact);
+        }
+    }
+}
 
 impl LikelyLoss {
     /// Whether the only node lacks some writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.

@@ -198,7 +198,11 @@ impl Unread<'_> {
         );
         let is_doubtful =
             has_asked_to_wait(node, began) || unknown_since(node, reads.began).is_some();
-        (!is_doubtful).then(|| StepError::violation(text))
+        if is_doubtful {
+            return None;
+        }
+        reads.store.note_lasting_error(&error);
+        Some(StepError::violation(text))
     }
 
     /// Another query that should work, and whether the store refuses writes. If the node has given no key, this writes one, which is no part of the history.

@@ -237,3 +237,29 @@ fn slowly_the_clients_work_again_during_the_second_start() {
     let options = format!("features/a.feature --crash-points --for 0s {BRIEFLY}");
     explore(&trellis, &options).assert(0, &["no failure in 1 trial"]);
 }
+
+#[test]
+fn slowly_the_error_of_a_store_is_a_part_of_the_symptom() {
+    if !is_selected() {
+        return;
+    }
+    let trellis = with_file(
+        r#"program = 'sh'
+        args = ['-c', 'cd $0; [ ! -e used ] || touch broken; touch used; echo up; exec sleep 1000', '{{ node.data }}']
+        ready = ['log up']
+        client.write = "run sh -c 'test ! -e $0/broken || { echo index $$ of $0 is torn; exit 1; }; echo $2 >$0/$1' {{ node.data }} {{ key }} {{ value }}"
+        client.read = "run sh -c 'cat $0/$1 2>&- || true' {{ node.data }} {{ key }}""#,
+    );
+    trellis.write_scenario(
+        "Given a cluster of 1 node
+        And I keep writing
+        When I inject random kills for 1 second
+        Then 3 more writes are acknowledged within 5 seconds",
+    );
+    let found = [
+        "writes keep failing (",
+        "index of is torn)",
+        "Hit rate: 1 of 1",
+    ];
+    explore(&trellis, &format!("features/a.feature {BRIEFLY}")).assert(1, &found);
+}
