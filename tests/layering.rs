@@ -133,12 +133,13 @@ fn a_library_with_examples_has_documentation_tests() {
 fn steps_do_not_sleep_or_poll() {
     let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
     // The harness prints progress, and a client of a history has time limits and pauses after errors. A queue cannot be observed without taking from it.
-    // A node that limits the rate asks for a pause.
+    // A node that limits the rate asks for a pause. A read that follows each poll of the observer would always find that limit used up.
     let has_timers = [
         "src/sessions/src/chain/resending.rs",
         "steps/src/harness",
         "src/sessions/src/kv/client.rs",
         "src/sessions/src/kv/models/queues/drain.rs",
+        "src/sessions/src/kv/unreadable.rs",
     ];
     for file in
         rust_files(&folders).filter(|file| !has_timers.iter().any(|it| file.starts_with(it)))
