@@ -134,10 +134,16 @@ fn victim(world: &TrellisWorld) -> StepResult<&Victim> {
     victim.ok_or_else(|| StepError::mistake("no earlier step is `I choose {node} as the victim`"))
 }
 
-/// Whether a write is acknowledged within the time of a failover.
+/// Whether writes are acknowledged within the time of a failover.
 async fn takes_writes(world: &TrellisWorld) -> StepResult<bool> {
     let within = Excuses(&world.cluster()?.timeline().view()).failover();
-    Ok(try_writes(world.kv()?, WRITES, within).await? > 0)
+    let kv = world.kv()?;
+    // Writes through another node would add concurrency that a scenario with one writer does not have.
+    if let Some(of_writer) = kv.later_writes(WRITES as u64) {
+        let waited = world.interruptible(timeout(within, of_writer)).await?;
+        return Ok(waited.is_ok());
+    }
+    Ok(try_writes(kv, WRITES, within).await? > 0)
 }
 
 fn note_help(world: &TrellisWorld, reason: &str) {
