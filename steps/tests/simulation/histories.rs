@@ -1,11 +1,6 @@
 //! The history that a scenario has stored, and the final reads of each kind of client.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    fs,
-    path::Path,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use serde_json::{Value, json};
 use trellis_sessions::{
@@ -15,16 +10,9 @@ use trellis_sessions::{
 
 use crate::{
     play::{Verdict, play},
+    shared_store::{CLIENT, Store},
     system::Response,
 };
-
-const CLIENT: &str = r#"
-[client]
-write = "POST /write/{{ key }}/{{ value }}"
-read = "GET /read/{{ key }} | .value"
-queue = { enqueue = "POST /push/{{ queue }}/{{ value }}", dequeue = "POST /pop/{{ queue }} | .value" }
-log = { send = "POST /push/{{ log }}/{{ value }} | .value", poll = "GET /poll/{{ log }}/{{ after or 0 }} | .value" }
-"#;
 
 /// What the file of a history says without its scenario.
 #[derive(Debug)]
@@ -68,31 +56,17 @@ fn a_node_that_fails_its_final_reads_is_stored_as_silent() {
             When I send POST /break to NODE_1
             Then every node has every acknowledged write within 5 seconds"
         );
-        let mut data = BTreeMap::<String, VecDeque<String>>::new();
+        let mut store = Store::default();
         let mut is_broken = false;
         let outcome = play(&steps, CLIENT, move |request| {
-            let mut parts = request.path.split('/').skip(1);
-            let [operation, key, value] = [(); 3].map(|()| parts.next().unwrap_or_default());
-            let values = data.entry(key.to_owned()).or_default();
-            is_broken |= operation == "break";
-            let result = match operation {
-                // The node still answers for other keys, so its replica can be observed.
-                "read" | "poll" | "pop" if is_broken && !key.contains("trellis") => {
-                    return Response::new(500, "broken");
-                }
-                "read" => json!(values.back()),
-                "pop" => json!(values.pop_front()),
-                "poll" => (1..)
-                    .zip(values)
-                    .skip(value.parse().unwrap())
-                    .map(|message| json!(message))
-                    .collect(),
-                _ => {
-                    values.push_back(value.to_owned());
-                    json!(values.len())
-                }
-            };
-            Response::ok(json!({"value": result})).after(Duration::from_millis(50))
+            is_broken |= request.path == "/break";
+            let reads = ["/read/", "/poll/", "/pop/"];
+            let is_read = reads.iter().any(|it| request.path.starts_with(it));
+            // The node still answers for other keys, so its replica can be observed.
+            if is_broken && is_read && !request.path.contains("trellis") {
+                return Response::new(500, "broken");
+            }
+            store.respond(request)
         });
         let case = format!("{work}: {}", outcome.message);
         assert_eq!(outcome.verdict, Verdict::Violation, "{case}");
@@ -133,13 +107,8 @@ fn a_fault_after_the_claim_does_not_change_the_stored_verdict() {
         And 2 clients keep reading and writing 2 keys
         Then the history is linearizable
         When I pause NODE_1";
-    let mut data = BTreeMap::new();
-    let outcome = play(steps, CLIENT, move |request| {
-        let mut parts = request.path.split('/').skip(2).map(str::to_owned);
-        let key = parts.next().unwrap_or_default();
-        data.extend(parts.next().map(|value| (key.clone(), value)));
-        Response::ok(json!({"value": data.get(&key)})).after(Duration::from_millis(50))
-    });
+    let mut store = Store::default();
+    let outcome = play(steps, CLIENT, move |request| store.respond(request));
     assert_eq!(outcome.verdict, Verdict::Pass, "{}", outcome.message);
     assert_eq!(outcome.stored.unwrap().verdict, Verdict::Pass);
 }

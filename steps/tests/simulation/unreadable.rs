@@ -1,30 +1,19 @@
 //! Stores that stop serving their data, beside those that only shed load.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
     play::{
+        Scenario,
         Verdict::{self, Inconclusive, Violation},
         play,
     },
+    shared_store::{CLIENT, Store},
     system::{Request, Response},
 };
 
-const CLIENT: &str = r#"
-[client]
-write = "POST /write/{{ key }}/{{ value }}"
-read = "GET /read/{{ key }} | .value"
-refused = ["shedding"]
-queue = { enqueue = "POST /push/{{ queue }}/{{ value }}", dequeue = "POST /pop/{{ queue }} | .value" }
-log = { send = "POST /push/{{ log }}/{{ value }} | .value", poll = "GET /poll/{{ log }}/{{ after or 0 }} | .value" }
-transaction = { request = "POST /transact | .value", body = "{{ ops | tojson }}" }
-"#;
 const KEYS: &str = "reading and writing 2 keys";
 const WORKS: [&str; 4] = [
     KEYS,
@@ -34,45 +23,6 @@ const WORKS: [&str; 4] = [
 ];
 const EVERYWHERE: &str = "every node has every acknowledged write within 1 second";
 const FOR_EVER: u64 = u64::MAX;
-
-/// All nodes share its data.
-#[derive(Default)]
-struct Store {
-    data: BTreeMap<String, VecDeque<String>>,
-}
-
-impl Store {
-    fn respond(&mut self, request: &Request) -> Response {
-        let mut parts = request.path.split('/').skip(1);
-        let [operation, key, value] = [(); 3].map(|()| parts.next().unwrap_or_default());
-        let values = self.data.entry(key.to_owned()).or_default();
-        let result = match operation {
-            "transact" => self.transact(&request.body),
-            "read" => json!(values.back()),
-            "pop" => json!(values.pop_front()),
-            "poll" => {
-                let messages = (1..).zip(values).skip(value.parse().unwrap());
-                messages.map(|it| json!(it)).collect()
-            }
-            _ => {
-                values.push_back(value.to_owned());
-                json!(values.len())
-            }
-        };
-        Response::ok(json!({"value": result})).after(Duration::from_millis(50))
-    }
-
-    fn transact(&mut self, body: &str) -> Value {
-        let ops: Vec<Value> = serde_json::from_str(body).unwrap();
-        let results = ops.iter().map(|op| {
-            let key = op["key"].as_str().unwrap().to_owned();
-            let list = self.data.entry(key).or_default();
-            list.extend(op["value"].as_str().map(str::to_owned));
-            json!((op["op"] == "read").then_some(list))
-        });
-        results.collect()
-    }
-}
 
 /// After clients have done their `work`, `fails` may respond in place of the store. It gets the seconds since then.
 #[track_caller]
@@ -129,10 +79,18 @@ fn a_store_that_fails_all_requests_is_blamed_unless_it_may_be_busy() {
 #[test]
 fn a_store_that_serves_other_data_is_blamed_unless_it_may_be_loading_the_rest() {
     for (work, part, status, body, seconds, expected) in [
-        (KEYS, "key-00001", 500, "checksum", 9, Violation),
-        (WORKS[1], "key-00001", 500, "checksum", 9, Violation),
-        (WORKS[2], "poll/log-2", 500, "checksum", 9, Violation),
-        (WORKS[3], "pop/queue-2", 500, "checksum", 9, Violation),
+        (KEYS, "key-00001", 500, "checksum", FOR_EVER, Violation),
+        (WORKS[1], "key-00001", 500, "checksum", FOR_EVER, Violation),
+        (WORKS[2], "poll/log-2", 500, "checksum", FOR_EVER, Violation),
+        (
+            WORKS[3],
+            "pop/queue-2",
+            500,
+            "checksum",
+            FOR_EVER,
+            Violation,
+        ),
+        (KEYS, "key-00001", 500, "not loaded", 9, Inconclusive),
         (KEYS, "key-00001", 500, "shedding", FOR_EVER, Violation),
         (KEYS, "key-00001", 500, "shedding", 45, Inconclusive),
         (KEYS, "key-00001", 503, "", FOR_EVER, Inconclusive),
@@ -192,8 +150,7 @@ fn one_of_three_nodes_is_blamed_only_if_it_must_have_the_data() {
     for work in [KEYS, WORKS[3]] {
         check("3 nodes", work, nothing_lost, Violation, second);
     }
-    // That key may belong to other nodes.
-    check("3 nodes", KEYS, nothing_lost, Inconclusive, one_key);
+    check("3 nodes", KEYS, nothing_lost, Violation, one_key);
     // The only node that serves reads may be a leader.
     check("3 nodes", KEYS, EVERYWHERE, Inconclusive, |request, _| {
         error_if(request.node != 0)
@@ -226,4 +183,33 @@ fn without_an_earlier_read_only_other_nodes_show_that_the_read_is_right() {
         assert_eq!(outcome.verdict, expected, "{}", outcome.message);
         assert!(outcome.message.contains(text), "{}", outcome.message);
     }
+}
+
+#[test]
+fn a_node_is_not_blamed_for_a_key_that_only_others_have_ever_served() {
+    let steps = "Given a cluster of 3 nodes
+        And 3 clients keep reading and writing 2 keys
+        Then no acknowledged write is lost";
+    let mut store = Store::default();
+    let outcome = play(steps, CLIENT, move |request| {
+        let is_foreign = request.node == 2 && request.path.contains("key-00002");
+        error_if(is_foreign).unwrap_or_else(|| store.respond(request))
+    });
+    assert_eq!(outcome.verdict, Inconclusive, "{}", outcome.message);
+}
+
+#[test]
+fn a_stall_is_no_time_in_which_a_read_has_failed() {
+    let steps = format!("Given a cluster of 1 node\nWhen I write 2 keys\nThen {EVERYWHERE}");
+    let [after, stall, loading] = [4, 20, 28].map(Duration::from_secs);
+    let scenario = Scenario::new(&steps, CLIENT).with_stall(3, after, stall);
+    let mut store = Store::default();
+    let mut first_read = None;
+    let outcome = scenario.play(move |request| {
+        let is_hit = request.path.starts_with("/read/key-00001");
+        let fails = is_hit && first_read.get_or_insert_with(Instant::now).elapsed() < loading;
+        error_if(fails).unwrap_or_else(|| store.respond(request))
+    });
+    assert!(outcome.stall.is_some());
+    assert_eq!(outcome.verdict, Inconclusive, "{}", outcome.message);
 }

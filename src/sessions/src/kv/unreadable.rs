@@ -1,6 +1,6 @@
 //! Tells a store that refuses acknowledged data from one that is busy, or that is asked in the wrong way.
 //!
-//! A read that fails shows nothing by itself. Either another read works beside it, or it fails for long and cannot be misspelt.
+//! A read that fails shows nothing by itself. It must fail for long, and something must show that it is not misspelt.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,13 +18,11 @@ use super::{
 };
 use crate::{StepError, StepResult};
 
-/// How often a read must fail again.
+/// How often a request must fail again, even if each one is slow.
 const ROUNDS: usize = 3;
-/// The pause before each round with a control.
-const PAUSE: Duration = Duration::from_millis(270);
-/// How often a node without one is asked. With long pauses, the polls of the observer would take all that a rate limit allows.
+/// How often a failing node is asked. With long pauses, the polls of the observer would take all that a rate limit allows.
 const REQUESTS: u32 = 300;
-/// For how long a node must fail all reads, however short the time of the claim is.
+/// For how long a read must fail, however short the time of the claim is. The node may be loading its files.
 const FAILS_FOR: Duration = Duration::from_secs(10);
 /// The same for refusals, which is how a node sheds load. It outlasts a limit of requests per minute.
 const REFUSES_FOR: Duration = Duration::from_secs(70);
@@ -171,25 +169,24 @@ impl Unread<'_> {
         let began = Instant::now();
         let is_outvoted = self.is_outvoted().await;
         let (control, refuses_writes) = self.control().await;
-        let beside = self.error_beside(control).await;
-        let (state, error) = match beside {
-            Some(error @ KvError::Other(_)) => ("serves other data", error),
-            Some(_) => {
-                let is_enough = self.reads.purpose == Purpose::Copies;
-                ("serves other data", self.lasting_error(is_enough).await?)
-            }
-            // It may still be loading its files.
-            None if !self.reads.time_left().is_zero() => return None,
-            None if is_outvoted => ("has no fault", self.lasting_error(true).await?),
-            None if refuses_writes || self.has_worked() => {
-                // The read of an own copy may never have worked.
-                self.query.read = Read::Linearizable;
-                ("has no fault", self.lasting_error(false).await?)
-            }
-            None => {
+        let serves_other_data = self.serves(control).await;
+        if !serves_other_data && !self.reads.time_left().is_zero() {
+            return None;
+        }
+        if !serves_other_data && !is_outvoted {
+            if !refuses_writes && !self.has_worked() {
                 self.error(false).await?;
                 return Some(inconclusive.with_text(format!("{inconclusive}\n{NEVER_WORKED}")));
             }
+            // The read of an own copy may never have worked.
+            self.query.read = Read::Linearizable;
+        }
+        let is_enough = is_outvoted || serves_other_data && self.reads.purpose == Purpose::Copies;
+        let error = self.lasting_error(is_enough).await?;
+        let state = if serves_other_data {
+            "serves other data"
+        } else {
+            "has no fault"
         };
         let Self { node, query, reads } = &self;
         let text = format!(
@@ -226,21 +223,12 @@ impl Unread<'_> {
         (None, store.members().len() == 1)
     }
 
-    /// The error of the query, if the `control` works right after it.
-    async fn error_beside(&self, control: Option<Query>) -> Option<KvError> {
-        let control = control?;
-        let is_enough = self.reads.purpose == Purpose::Copies;
-        let mut error = None;
-        for round in 1..=ROUNDS {
-            sleep(PAUSE).await;
-            // With equal rounds, a node that serves every second request would always serve the control.
-            for _ in 0..round {
-                error = Some(self.error(is_enough).await?);
-            }
-            let done = control.send(self.reads.store, &self.node).await;
-            done.ok().filter(shows_that_it_works)?;
-        }
-        error
+    async fn serves(&self, control: Option<Query>) -> bool {
+        let Some(control) = control else {
+            return false;
+        };
+        let done = control.send(self.reads.store, &self.node).await;
+        done.is_ok_and(|it| shows_that_it_works(&it))
     }
 
     /// The error of the query, if it lasts and the node has not asked for patience.
@@ -260,7 +248,8 @@ impl Unread<'_> {
                 patience = REFUSES_FOR;
             }
             rounds += 1;
-            if rounds >= ROUNDS && failing_since.elapsed() >= patience {
+            let has_lasted = failing_since.elapsed() >= patience && rounds >= ROUNDS;
+            if has_lasted && self.reads.time_left().is_zero() {
                 return Some(error);
             }
         }
@@ -281,7 +270,7 @@ impl Unread<'_> {
     /// Whether the node should serve the query, and two others like it do. A single one may be the only node that serves reads.
     async fn is_outvoted(&self) -> bool {
         let store = self.reads.store;
-        if self.reads.purpose != Purpose::Copies && !self.has_stopped_serving() {
+        if self.reads.purpose != Purpose::Copies && !self.has_served_before() {
             return false;
         }
         let group = store.port.request_group(&self.node);
@@ -295,14 +284,16 @@ impl Unread<'_> {
         serving >= 2
     }
 
-    /// Whether the node has served clients, and none of the final reads. One that serves some may hold only a part of the data.
-    fn has_stopped_serving(&self) -> bool {
+    /// Whether the node has served clients. One that still serves some data may hold only a part, so it must have served this key.
+    fn has_served_before(&self) -> bool {
         let store = self.reads.store;
         let name = self.node.name();
-        let serves = locked(&store.attempts).served.contains_key(name);
-        let is_its_success =
-            |it: Operation| it.outcome == Outcome::Ok && it.answerer() == name.as_str();
-        !serves && store.history().operations().any(is_its_success)
+        let serves_some = locked(&store.attempts).served.contains_key(name);
+        let counts = |it: Operation| {
+            let has_key = it.action.is_read() && it.key.as_str() == self.query.key;
+            it.outcome == Outcome::Ok && it.answerer() == name.as_str() && (has_key || !serves_some)
+        };
+        store.history().operations().any(counts)
     }
 
     fn peers(&self) -> Vec<NodeHandle> {

@@ -193,6 +193,10 @@ fn promises_that_cannot_be_searched_are_refused() {
             "cluster = '1 node', survives = ['kills'], consistency = 'serializable'",
             "for lists",
         ),
+        (
+            "cluster = '1 node', survives = ['kills'], consistency = 'linearizable', write_once = true",
+            "remove one of the two",
+        ),
     ] {
         let table = Some(promises).filter(|it| !it.is_empty());
         let table = table.map(|it| format!("promises = {{ {it} }}"));

@@ -63,7 +63,7 @@ async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Kills as many nodes as a majority can spare, other than the victim and the leader, and then writes three times.
+/// Kills as many nodes as a majority can spare, other than the victim and the leader, and then writes three times, or waits for three writes of `I keep writing`.
 /// The killed nodes lag from then on, and each write must reach the victim.
 /// If the cluster takes no write without them, the step starts them again and says so.
 ///
