@@ -170,6 +170,14 @@ fn nats_stays_unhealthy_after_a_kill_in_its_start() {
 }
 
 #[test]
+fn nats_serves_a_message_that_a_power_loss_takes_back() {
+    if let Some(trellis) = with_nats() {
+        let reasons = [r#"reads "old" on NODE_1, not "new""#];
+        assert_found_and_control_clean(&trellis, "nats-unsynced-read", &reasons);
+    }
+}
+
+#[test]
 fn a_flipped_bit_stops_etcd() {
     if has_etcd() {
         let reasons = ["at And I start NODE_1", LOST];
