@@ -128,16 +128,22 @@ impl<'a> Judge<'a> {
         last
     }
 
-    /// Whether a pass lacks only a new block, which a peer may have got since it was last asked.
+    /// Whether a pass lacks only a new block, which a peer may have got since it was last asked, or could not confirm yet.
     pub(super) fn awaits_last_look(&self) -> bool {
         let verdict = self.verdict();
-        let may_have_block = |(peer, standing): (&usize, &Standing)| {
-            *standing == Standing::Undated && !self.facts.peers[*peer].has_last_look
+        let agrees = |it: &Standing| matches!(it, Standing::Undated | Standing::Confirms(_));
+        let may_confirm = |(peer, standing): (&usize, &Standing)| {
+            let peer = &self.facts.peers[*peer];
+            matches!(standing, Standing::Undated | Standing::Pending)
+                && !peer.freshness.is_dated()
+                && !peer.has_last_look
         };
         let mut locals = verdict.locals.iter().zip(&self.standings);
         !verdict.is_final()
-            && locals
-                .all(|(local, peers)| local.state.is_synced() || peers.iter().any(may_have_block))
+            && locals.all(|(local, peers)| {
+                local.state.is_synced()
+                    || peers.values().any(agrees) && peers.iter().any(may_confirm)
+            })
     }
 
     /// How the network of a node differs from that of the peers.

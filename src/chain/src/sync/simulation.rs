@@ -357,6 +357,32 @@ async fn a_block_without_a_time_counts_if_it_comes_just_before_the_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_last_look_waits_for_peers_that_limit_the_rate_in_the_middle_of_it() {
+    let network = Network::plain(Duration::from_millis(19_900));
+    let open = Access {
+        latency: Duration::from_millis(300),
+        freshness_is_asked: true,
+        ..Access::default()
+    };
+    for from_ms in (19_500..21_000).step_by(100) {
+        let from = Duration::from_millis(from_ms);
+        let limited = Access {
+            outage: Some((from, from + Duration::from_millis(500))),
+            retry_after: Some(1),
+            ..open
+        };
+        let local = near_nodes(network)(0, vec![Backend::HEALTHY]);
+        let [a, b, c] = [(1, open), (2, limited), (3, limited)]
+            .map(|(id, access)| SimulatedNode::new(id, network, vec![Backend::HEALTHY], access));
+        let check = SyncCheck::new(vec![local], vec![a, b, c], Duration::from_secs(20));
+
+        let verdict = check.run(|_| {}).await.progress.verdict;
+
+        assert!(verdict.is_synced(), "from {from_ms} ms: {verdict}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too() {
     let network = Network {
         is_halted: true,

@@ -92,6 +92,8 @@ pub(super) struct Access {
     pub(super) keeps: Option<u64>,
     pub(super) hides_identity: bool,
     pub(super) hides_times: bool,
+    /// Whether it takes another request to learn if its head is current.
+    pub(super) freshness_is_asked: bool,
 }
 
 pub(super) struct SimulatedNode {
@@ -303,6 +305,9 @@ impl ChainSource for SimulatedNode {
     }
 
     async fn freshness(&self, _: &BlockPosition, _: Duration) -> Result<Freshness, SourceError> {
+        if self.access.freshness_is_asked {
+            self.request().await?;
+        }
         Ok(*self.freshness.lock().unwrap())
     }
 

@@ -69,6 +69,7 @@ fn access(rng: &mut Rng) -> Access {
         keeps: Some(one_of(rng, &[128, 10_000])).filter(|_| rng.u8(..3) == 0),
         hides_identity: rng.u8(..8) == 0,
         hides_times: rng.u8(..4) == 0,
+        freshness_is_asked: false,
     }
 }
 
