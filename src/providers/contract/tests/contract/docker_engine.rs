@@ -275,6 +275,7 @@ async fn a_context_without_a_socket_is_reached_through_the_docker_command() {
     assert_eq!(output.next().as_deref(), Some("started"));
     let container = docker(config.path(), &["ps", "--quiet"]);
     docker(config.path(), &["kill", container.trim()]);
-    assert_eq!(output.next().unwrap(), "killed by signal 9 (SIGKILL)");
+    let end = "terminated from outside: another client of Docker sent signal 9 to its container";
+    assert_eq!(output.next().unwrap(), end);
     assert!(harness.wait().unwrap().success(), "everything was removed");
 }
