@@ -19,9 +19,17 @@ use crate::{SupervisorError, error::During as _};
 /// Each holds descriptors. Beyond that, the oldest count as written back.
 const CHANGES_MAX: usize = 1_000;
 
-/// With their numbers, oldest first.
+/// In the order in which their calls began.
 #[derive(Debug, Default)]
-pub(super) struct Folders(VecDeque<(u64, NameChange)>);
+pub(super) struct Folders(VecDeque<Unsynced>);
+
+#[derive(Debug)]
+struct Unsynced {
+    number: u64,
+    folders: [FileId; 2],
+    /// Set once its call has succeeded.
+    change: Option<NameChange>,
+}
 
 #[derive(Debug)]
 pub(super) enum NameChange {
@@ -34,34 +42,53 @@ pub(super) enum NameChange {
 }
 
 impl Folders {
-    pub(super) fn add(&mut self, number: u64, change: NameChange) {
+    /// Another thread can see the new name and sync its folder before the call has ended, so the change takes its place now.
+    pub(super) fn begin(&mut self, number: u64, change: &NameChange) {
+        let places = change.places();
+        if places.iter().all(|it| it.name.is_none()) {
+            return;
+        }
         if self.0.len() == CHANGES_MAX {
             self.0.pop_front();
         }
-        self.0.push_back((number, change));
+        self.0.push_back(Unsynced {
+            number,
+            folders: places.map(|it| it.folder),
+            change: None,
+        });
+    }
+
+    /// Without a `change`, the call has failed.
+    pub(super) fn end(&mut self, number: u64, change: Option<NameChange>) {
+        let Some(index) = self.0.iter().rposition(|it| it.number == number) else {
+            return;
+        };
+        match change {
+            Some(_) => self.0[index].change = change,
+            None => drop(self.0.remove(index)),
+        }
     }
 
     /// A rename is atomic, so it takes the earlier changes of its other folder with it.
     pub(super) fn commit(&mut self, folder: FileId, before: u64) {
         let mut synced = vec![folder];
         for index in (0..self.0.len()).rev() {
-            let (number, change) = &self.0[index];
-            let folders = change.places().map(|it| it.folder);
-            if *number < before && folders.iter().any(|it| synced.contains(it)) {
-                synced.extend(folders);
+            let unsynced = &self.0[index];
+            if unsynced.number < before && unsynced.folders.iter().any(|it| synced.contains(it)) {
+                synced.extend(unsynced.folders);
                 self.0.remove(index);
             }
         }
     }
 
     pub(super) fn commit_all(&mut self, before: u64) {
-        self.0.retain(|(number, _)| *number >= before);
+        self.0.retain(|it| it.number >= before);
     }
 
     /// Returns the names that it has changed back.
     pub(super) fn undo(self) -> Result<Vec<PathBuf>, SupervisorError> {
         let (mut names, mut restorer) = (Vec::new(), Restorer::default());
-        for (_, change) in self.0.iter().rev() {
+        for change in self.0.iter().rev().filter_map(|it| it.change.as_ref()) {
             let name = change.places().into_iter().find_map(|it| it.name.clone());
             let name = name.unwrap_or_default();
             match restorer.undo(change) {
@@ -145,5 +172,36 @@ impl Restorer {
     fn path(&self, place: &Place) -> PathBuf {
         let folder = self.0.get(&place.folder).unwrap_or(&place.handle);
         PathBuf::from(link_to(folder)).join(&place.file_name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sync_covers_a_name_whose_call_has_not_ended_yet() {
+        for is_synced in [false, true] {
+            let data = tempfile::tempdir().unwrap();
+            let handle = files::hold(data.path()).unwrap();
+            let folder = Inode::of(&handle).unwrap().id;
+            let change = NameChange::Added(Place {
+                folder,
+                handle,
+                file_name: "log".into(),
+                name: Some("log".into()),
+            });
+            let mut folders = Folders::default();
+
+            folders.begin(1, &change);
+            fs::write(data.path().join("log"), "").unwrap();
+            if is_synced {
+                folders.commit(folder, 2);
+            }
+            folders.end(1, Some(change));
+            folders.undo().unwrap();
+
+            assert_eq!(data.path().join("log").exists(), is_synced);
+        }
     }
 }

@@ -26,7 +26,7 @@ enum Exit {
     /// With the number of the call.
     Resize(FileId, Resize, u64),
     UnknownOpen(u64),
-    Rename(NameChange, [Option<Inode>; 2]),
+    Rename(NameChange, [Option<Inode>; 2], u64),
 }
 
 /// A sync that has begun.
@@ -78,7 +78,13 @@ impl Disk {
                 self.log.give_up_until(Instant::now());
                 Ok(None)
             }
-            Action::Rename(change, inodes) => Ok(Some(Exit::Rename(change, inodes))),
+            Action::Rename(change, inodes) => {
+                let number = self.log.counter.next();
+                if let Some(folders) = &mut self.folders {
+                    folders.begin(number, &change);
+                }
+                Ok(Some(Exit::Rename(change, inodes, number)))
+            }
             Action::Map(files) => {
                 let map = |file| self.log.get_mut(file).map_or(Ok(()), |(it, _)| it.map());
                 files.into_iter().try_for_each(map).map(|()| None)
@@ -99,6 +105,14 @@ impl Disk {
     pub(crate) fn leave(&mut self, tracee: Tracee, pending: Pending, result: i64) {
         let left = match pending.0 {
             Exit::Resize(file, resize, number) => self.end_resize(file, &resize, number, result),
+            Exit::Rename(change, inodes, number) => {
+                let done = (result >= 0).then_some(change);
+                let followed = done.iter().try_for_each(|it| self.follow_names(it, inodes));
+                if let Some(folders) = &mut self.folders {
+                    folders.end(number, done);
+                }
+                followed
+            }
             _ if result < 0 => Ok(()),
             Exit::SynchronousWrite(file, effect) => self.end_write(tracee, file, &effect),
             Exit::DirectWrite(file, parts) => self.end_direct_write(file, &parts),
@@ -110,7 +124,6 @@ impl Disk {
                         None => Ok(()),
                     })
             }
-            Exit::Rename(change, inodes) => self.end_rename(change, inodes),
         };
         self.unless_hidden(tracee, left.map(Some));
     }
@@ -262,7 +275,7 @@ impl Disk {
         Ok(())
     }
 
-    fn end_rename(&mut self, change: NameChange, inodes: [Option<Inode>; 2]) -> io::Result<()> {
+    fn follow_names(&mut self, change: &NameChange, inodes: [Option<Inode>; 2]) -> io::Result<()> {
         let is_strict = self.folders.is_some();
         for inode in inodes.into_iter().flatten() {
             if is_folder(&inode) {
@@ -275,15 +288,10 @@ impl Disk {
             && let Some((entry, _)) = self.log.get_mut(inode.id)
             && to.name.is_some()
         {
-            // It may have been written under no name, or outside.
+            // It may have been written outside, or under no name. If it has one, another thread has created it first.
+            self.writes += u64::from(from.name.is_none() || entry.name.is_none());
             entry.name.clone_from(&to.name);
             entry.is_replacement |= inodes[1].is_some() && !entry.changes.is_empty();
-            self.writes += u64::from(from.name.is_none() || inodes[0].is_none());
-        }
-        if let Some(folders) = &mut self.folders
-            && (from.name.is_some() || to.name.is_some())
-        {
-            folders.add(self.log.counter.next(), change);
         }
         Ok(())
     }
