@@ -110,9 +110,7 @@ impl Guard {
 
     /// Waits for fresh answers. `None` if the monitor has failed.
     async fn checkpoint(&self, awaited: Awaited) -> Option<Result<Evidence, Unmet>> {
-        let (reply, answer) = oneshot::channel();
-        self.0.checkpoints.send((awaited, reply)).await.ok()?;
-        answer.await.ok()
+        ask(&self.0.checkpoints, awaited).await
     }
 
     fn stalled(&self, stalled: Stalled, seen: String) -> Unmet {
@@ -153,6 +151,21 @@ pub async fn look_before_action(guard: &Guard, awaited: &Awaited) {
     guard.checkpoint(awaited.clone()).await;
 }
 
+/// The reply of the monitor, or `None` if it ends first.
+async fn ask(
+    checkpoints: &mpsc::Sender<(Awaited, Reply)>,
+    awaited: Awaited,
+) -> Option<Result<Evidence, Unmet>> {
+    let (reply, answer) = oneshot::channel();
+    checkpoints.send((awaited, reply)).await.ok()?;
+    tokio::select! {
+        biased;
+        answer = answer => answer.ok(),
+        // A request that is sent while the monitor ends can stay in the channel, and then nobody drops its reply.
+        () = checkpoints.closed() => None,
+    }
+}
+
 /// Runs until the invariant fails.
 async fn monitor(
     mut invariant: Invariant<'_>,
@@ -187,5 +200,23 @@ async fn monitor(
                     Unmet::of((VerdictKind::Inconclusive, why), &invariant.timelines)
                 }));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_that_stays_in_the_channel_ends_with_the_monitor() {
+        let (checkpoints, mut requests) = mpsc::channel(1);
+        let mut asked = Box::pin(ask(&checkpoints, Awaited::All));
+        assert!(asked.as_mut().now_or_never().is_none());
+
+        requests.close();
+
+        assert!(matches!(asked.now_or_never(), Some(None)));
     }
 }
