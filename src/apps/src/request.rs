@@ -403,6 +403,10 @@ impl Request {
 fn path_start(target: &str) -> Option<usize> {
     let slash = target.find('/');
     let head = &target[..slash.unwrap_or(target.len())];
+    // A colon in a parameter after the link, as in `&digest=sha256:5f`, does not end the name of a port.
+    if data::begins_with_value(head) && !head.ends_with(':') {
+        return Some(0);
+    }
     let after_port = head.find(':').map_or(0, |colon| colon + 1);
     data::begins_with_value(&head[after_port..])
         .then_some(after_port)

@@ -88,6 +88,9 @@ fn conditions_read_the_status_the_headers_and_the_body() {
         ),
         ("headers/x-total != 3", Violation, "it is 3"),
         ("headers`has(\"etag\")` = false", Pass, ""),
+        ("headers`has(\"ETag\")` = false", Pass, ""),
+        ("headers`has(\"X-Total\")` = false", Violation, "it is true"),
+        ("headers`.Vary == .vary and .Vary != null`", Pass, ""),
         ("body/items/0/count = {{ id - 5 }}", Pass, ""),
         ("`.items | length` = 3", Violation, "= 3; it is 2"),
         ("`.note == {{ note }}`", Pass, ""),
@@ -261,6 +264,29 @@ fn a_recorded_link_is_polled_and_its_response_is_kept() {
         Then NODE_2 answers GET {{ job }} with /state = done within 5 seconds
         And the answer has /result = 5"#;
     check("", steps, Violation, "it is 4");
+}
+
+#[test]
+fn a_parameter_with_a_colon_can_follow_a_recorded_link() {
+    let steps = r#"When I send POST /cart to NODE_1
+        And I record the header "location" of the answer as "job"
+        And I send PUT {{ job }}0?digest=sha256:5f to NODE_1
+        Then the answer has /body"#;
+    check("", steps, Pass, "");
+}
+
+#[test]
+fn a_slice_of_a_recorded_value_is_inserted() {
+    for (claim, verdict) in [
+        (r#"contains "{{ sku[:2] }}""#, Pass),
+        (r#"contains "{{ (sku | lower)[1:][:id] }}""#, Pass),
+        (r#"does not contain "{{ sku[:2] }}""#, Violation),
+        (r#"does not contain "{{ sku[::-1] }}""#, Pass),
+    ] {
+        let record = r#"And I record /items/1/sku of the answer as "sku""#;
+        let steps = format!("{READ_CART}\n{record}\nThen the answer {claim}");
+        check("", &steps, verdict, "");
+    }
 }
 
 #[test]

@@ -65,7 +65,7 @@ pub fn insert_recorded(
 
 /// The names in a template that only a scenario can record. One with a dot is more likely a misspelt variable.
 pub fn names_in(text: &str) -> Vec<String> {
-    let mut names = template::variables_in(text).unwrap_or_default();
+    let mut names = paths_in(text).unwrap_or_default();
     names.retain(|name| !name.contains('.') && !is_built_in(name));
     names
 }
@@ -73,7 +73,7 @@ pub fn names_in(text: &str) -> Vec<String> {
 /// The names in the tags of a filter, which has no other variables than recorded values.
 pub(crate) fn names_in_filter(code: &str) -> Vec<String> {
     let tags = TAG.find_iter(code);
-    let paths = tags.flat_map(|tag| template::variables_in(tag.as_str()).unwrap_or_default());
+    let paths = tags.flat_map(|tag| paths_in(tag.as_str()).unwrap_or_default());
     let names = paths.filter_map(|path| path.split('.').next().map(str::to_owned));
     names.filter(|name| !is_built_in(name)).collect()
 }
@@ -90,6 +90,23 @@ pub(crate) fn sampled(text: &str) -> String {
     TAG.replace_all(text, sample).into_owned()
 }
 
+/// The free variables of `text`. minijinja overlooks the `id` of `id[:8]`, so each slice is also read as an index.
+fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
+    static SLICES: LazyLock<Regex> = LazyLock::new(|| {
+        let bound = r"(?:[^\[\]{}]|\[[^\[\]{}]*\])*";
+        let slices = format!(r"(?<before>[[:word:])\]])(?:\[{bound}:{bound}\])+");
+        Regex::new(&slices).expect("the expression is valid")
+    });
+    let mut paths = template::variables_in(text)?;
+    if text.contains('[') && SLICES.is_match(text) {
+        let indexed = SLICES.replace_all(text, "${before}[0]");
+        paths.extend(template::variables_in(&indexed).unwrap_or_default());
+        paths.sort();
+        paths.dedup();
+    }
+    Ok(paths)
+}
+
 fn is_built_in(name: &str) -> bool {
     ROOTS.contains(&name) || name == SEQUENCE
 }
@@ -98,11 +115,9 @@ fn is_built_in(name: &str) -> bool {
 fn operands(tag: &str, text: &str, is_recorded: impl Fn(&str) -> bool) -> Option<Vec<String>> {
     // The variable of a loop hides a recorded value.
     let is_free = |path: &String| {
-        !text.contains("{%") || template::variables_in(text).is_ok_and(|free| free.contains(path))
+        !text.contains("{%") || paths_in(text).is_ok_and(|free| free.contains(path))
     };
-    let paths = template::variables_in(tag)
-        .ok()
-        .filter(|it| !it.is_empty())?;
+    let paths = paths_in(tag).ok().filter(|it| !it.is_empty())?;
     let names = paths.iter().map(|path| {
         let name = path.split('.').next()?;
         (is_recorded(name) && !is_built_in(name) && is_free(path)).then(|| name.to_owned())

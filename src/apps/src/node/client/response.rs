@@ -287,7 +287,10 @@ impl Response {
                 (_, None) => value.find(&self.whole(section)),
                 (_, Some(code)) => {
                     let filter = Filter::new(code).map_err(failure_of(value))?;
-                    let text = self.whole(section).to_string();
+                    let text = match section {
+                        Section::Headers => self.headers_for(code).to_string(),
+                        _ => self.whole(section).to_string(),
+                    };
                     value.find(
                         &filter
                             .apply(&text, TextForm::String, DONE_WITHIN)
@@ -337,6 +340,26 @@ impl Response {
                 .collect(),
             Section::Body => self.answer.value.clone(),
         }
+    }
+
+    /// The headers, with their names as the filter `code` spells them. HTTP ignores the case of a name, but jq does not.
+    fn headers_for(&self, code: &str) -> Value {
+        let words = code.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
+        let mut headers = Map::new();
+        for name in self.received.headers.keys() {
+            let name = name.as_str();
+            let mut spellings: Vec<&str> = words
+                .clone()
+                .filter(|it| it.eq_ignore_ascii_case(name))
+                .collect();
+            if spellings.is_empty() {
+                spellings.push(name);
+            }
+            for spelling in spellings {
+                headers.insert(spelling.to_owned(), self.header(name).into());
+            }
+        }
+        headers.into()
     }
 
     fn in_body(&self, value: &ValueRef) -> Part {
