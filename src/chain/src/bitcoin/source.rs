@@ -1,5 +1,6 @@
 //! [`ChainSource`] for nodes of the Bitcoin family.
 
+mod address;
 mod comparing;
 
 use std::{
@@ -13,6 +14,7 @@ use std::{
 use quick_async_trait::async_trait;
 use serde_json::{json, value::RawValue};
 
+use self::address::address_id;
 use super::{
     client::{BitcoinRpc, code, unless},
     header,
@@ -45,8 +47,8 @@ const SMALL_TRANSACTIONS_MAX: u64 = 30;
 pub struct BitcoinSource {
     rpc: BitcoinRpc,
     finality_depth: u64,
-    /// Nodes report no peer id. One on this machine is known by its port, under any name of the loopback.
-    local_id: Option<String>,
+    /// Nodes report no peer id. This stands in for it, so that no node counts twice.
+    address_id: Option<String>,
     large: LargeBlocks,
     has_batch_failed: Arc<AtomicBool>,
     compared: Arc<comparing::Compared>,
@@ -56,7 +58,7 @@ impl BitcoinSource {
     /// A source whose blocks are final at [`FINALITY_DEPTH`].
     pub fn new(config: HttpConfig) -> Result<Self, HttpConfigError> {
         Ok(Self {
-            local_id: config.loopback_id(),
+            address_id: address_id(&config),
             large: LargeBlocks::default(),
             has_batch_failed: Arc::default(),
             compared: Arc::default(),
@@ -110,7 +112,7 @@ impl ChainSource for BitcoinSource {
             chain_id: Some(info.chain),
             genesis: Some(self.rpc.call("getblockhash", json!([0])).await?),
             protocol: network.map(|it| format!("{} {}", it.protocolversion, it.subversion)),
-            peer_id: self.local_id.clone(),
+            peer_id: self.address_id.clone(),
         })
     }
 
@@ -263,7 +265,7 @@ impl ChainSource for BitcoinSource {
             .once(self.rpc.call("getblockhash", json!([0])));
         Ok(NetworkIdentity {
             genesis: genesis.await.unwrap_or_default(),
-            peer_id: self.local_id.clone(),
+            peer_id: self.address_id.clone(),
             ..NetworkIdentity::default()
         })
     }

@@ -106,9 +106,8 @@ impl Judge<'_> {
             (
                 "peer ids",
                 networks().any(|it| {
-                    it.peer_id
-                        .as_ref()
-                        .is_none_or(|id| id.starts_with("localhost:"))
+                    let is_address = |id: &str| id.starts_with("localhost:") || id.contains("://");
+                    it.peer_id.as_deref().is_none_or(is_address)
                 }),
             ),
         ];
