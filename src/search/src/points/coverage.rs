@@ -110,6 +110,12 @@ impl Coverage {
                 "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer",
             );
         }
+        let has_no_result = |it: &Point| it.trials > 0 && it.outcome == State::NotTried;
+        if passed == 0 && self.0.iter().any(has_no_result) {
+            return Some(
+                "no point was covered, because trials had no result; their runs say why, for example that a failing disk had no sync to fail",
+            );
+        }
         (100 * passed < self.count()).then_some(
             "the time was too short for even 1 % of the points; allow more with --for, or continue with --resume",
         )
@@ -181,4 +187,26 @@ impl fmt::Display for Coverage {
 
 fn with_state(points: &[Point], state: State) -> usize {
     points.iter().filter(|point| point.outcome == state).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_time_is_no_advice_for_trials_without_a_result() {
+        for (trials, advice) in [(0, "--for"), (2, "had no result")] {
+            let point = Point {
+                node: "NODE_1".to_owned(),
+                phase: Phase::Workload,
+                side: "before",
+                call: FileCall::Writes,
+                path: "data".to_owned(),
+                outcome: State::NotTried,
+                trials,
+            };
+            let futility = Coverage(vec![point]).futility().unwrap();
+            assert!(futility.contains(advice), "{futility}");
+        }
+    }
 }
