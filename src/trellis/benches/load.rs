@@ -3,10 +3,11 @@
 //! `cargo bench -p trellis --all-features --bench load`. After `--`, the path of an installed command replaces the one that cargo builds.
 //! The tools run in turns, so that load on the machine affects all of them. Their CPU time includes their start.
 
+mod command;
 mod cpu;
 
 use std::{
-    env, fs,
+    fs,
     net::{TcpListener, TcpStream},
     path::PathBuf,
     process::{Child, Command, Stdio},
@@ -74,8 +75,6 @@ struct Measured {
 
 impl Bench {
     fn start() -> Self {
-        let given = env::args().skip(1).find(|it| !it.starts_with('-'));
-        let command = given.unwrap_or(env!("CARGO_BIN_EXE_trellis").to_owned());
         let folder = tempfile::tempdir().expect("a folder can be created");
         let address = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
         let address = address.expect("a port is free");
@@ -93,7 +92,7 @@ impl Bench {
         let nginx = nginx.arg(folder.path()).spawn();
         let mut bench = Self {
             nginx: nginx.expect("nginx is installed"),
-            command: fs::canonicalize(command).expect("the command exists"),
+            command: command::measured(),
             url: format!("http://{address}/"),
             folder,
         };

@@ -1,8 +1,10 @@
-//! The CPU time of `trellis test` from start to exit, for one scenario with one node. The goal is at most 100 ms.
+//! The CPU time of `trellis test` from start to exit, for one scenario with one node.
 //!
-//! `cargo bench -p trellis --all-features --bench overhead`. The time includes that of the node; the baseline is `trellis --version`.
+//! `cargo bench -p trellis --all-features --bench overhead`. After `--`, the path of an installed command replaces the one that cargo builds.
+//! The time includes that of the node; the baseline is `trellis --version`.
 //! The commands run in turns, so that load on the machine affects all of them.
 
+mod command;
 mod cpu;
 
 use std::{
@@ -57,7 +59,7 @@ fn main() -> std::io::Result<()> {
 }
 
 fn run(folder: &Path, arguments: &[&str]) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_trellis"));
+    let mut command = Command::new(command::measured());
     command.args(arguments).current_dir(folder);
     command.env("TRELLIS_STATE", folder.join("state"));
     let status = command.stdout(Stdio::null()).status();

@@ -3,7 +3,9 @@
 //! `cargo bench -p trellis --all-features --bench supervisor`. After `--`, the path of an installed command replaces the one that cargo builds.
 //! Each server has one client, which waits for each write. The two modes run in turns, so that load on the machine affects both.
 
-use std::{env, fs};
+mod command;
+
+use std::fs;
 
 use serde_json::Value;
 use test_support::trellis_command::TrellisCommand;
@@ -15,8 +17,6 @@ const ETCD: &str = include_str!("../../../fixtures/durability/apps/etcd.toml");
 const POSTGRES: &str = include_str!("../../../fixtures/durability/apps/postgres.toml");
 
 fn main() {
-    let given = env::args().skip(1).find(|it| !it.starts_with('-'));
-    let command = given.as_deref().unwrap_or(env!("CARGO_BIN_EXE_trellis"));
     let pgbench = format!(
         r#"I run "{{{{ values.bin }}}}/pgbench -n -t {WRITES} -f insert.sql postgres://postgres@{{{{ node.client.address }}}}" on NODE_1"#
     );
@@ -24,7 +24,7 @@ fn main() {
         ("etcd", ETCD, format!("I write {WRITES} keys")),
         ("postgres", POSTGRES, pgbench),
     ] {
-        let trellis = TrellisCommand::new(command).without_root();
+        let trellis = TrellisCommand::new(command::measured()).without_root();
         trellis.write(&format!("apps/{name}.toml"), file);
         trellis.write(
             "insert.sql",
