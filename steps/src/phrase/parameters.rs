@@ -152,7 +152,7 @@ const VICTIM: &str = "the.victim.node";
 /// | --- | --- |
 /// | `NODE_1`, `node NODE_1`, `node "web"` | the node with this name |
 /// | `the leader`, `the leader node` | the node that a quorum agrees is the leader |
-/// | `the former leader`, `the former leader node` | the node that led when a step last referred to the leader or, if that node has led ever since, the leader that a step referred to before it |
+/// | `the former leader`, `the former leader node` | the node that a step last called `the leader`, as in `I kill the leader`. If that node has led ever since, it means the leader that steps referred to before |
 /// | `a follower` | the first running node that is not the leader, avoiding the isolated node if possible |
 /// | `the isolated node` | the node that a step isolated last |
 /// | `the primary node` | the only node that has this role of the application file |

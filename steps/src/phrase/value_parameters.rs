@@ -50,9 +50,10 @@ pub(crate) struct ValueText(String);
 /// The number `3` does not equal the string `"3"`, but the ordering operators also accept strings of digits.
 ///
 /// A missing value meets no condition, not even one with `!=`.
-/// The result is unknown if the value is NaN, has a different type than the right side, or has never been reported by any node.
+/// The result is unknown if the value is NaN, or has a different type than the right side.
+/// It is also unknown for a watched value that no node has ever reported, because its path may be misspelt.
 /// An unknown result proves no claim.
-/// To assert that a value is absent, leave out the operator, as in `no node has status/error`.
+/// To assert that a value is absent, write `no node has status/error`, or use [a filter with `has`](requests.md#values-of-a-response) on a response.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "condition",

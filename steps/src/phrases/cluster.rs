@@ -45,7 +45,7 @@ pub(crate) fn already_in_cluster(name: &NodeName) -> String {
 }
 
 /// Chooses the application that the nodes run.
-/// Without this step, Trellis uses the application from `--app` or the settings, or else the first registered one.
+/// Without this step, Trellis uses the application from `--app` or the settings, or else [the first application of your project](application-file.md#finding-an-application).
 /// Write this step before the cluster starts.
 ///
 /// ```gherkin

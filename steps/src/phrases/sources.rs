@@ -69,7 +69,7 @@ impl FromStr for OptIn {
 
 /// Borrows running nodes, which the table lists in the columns `node` and `url`.
 /// A row with only a name refers to a node in `trellis.toml`.
-/// The check refuses any step that would stop or change a borrowed node.
+/// Before the run, Trellis refuses any step that would stop or change a borrowed node.
 /// Write this step before the cluster starts.
 ///
 /// If a node has several endpoints, write one row for each and add the column `endpoint`, whose default is `http`.

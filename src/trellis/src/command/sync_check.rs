@@ -32,10 +32,10 @@ pub(crate) struct Arguments {
     /// Longest wait
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     within: Duration,
-    /// Blocks that a node may be behind or ahead
+    /// Blocks that a node may be behind or ahead; it may always be one ahead
     #[arg(long, value_name = "BLOCKS", default_value_t = 2)]
     lag: u64,
-    /// Says that the chain makes blocks steadily, and that a peer may have none for this long, or for 20 usual intervals [default: 1m on chains that are known to be steady]
+    /// Counts a peer as stale if its head is older than both this time and 20 block intervals [default: 1m on chains that are known to be steady]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     stall_after: Option<Duration>,
     /// Time between two reports, and between two requests for a head, in milliseconds

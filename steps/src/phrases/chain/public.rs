@@ -58,6 +58,7 @@ struct PublicPeers {
 impl Extension for PublicPeers {}
 
 /// Lists the nodes of the public chain that your nodes are compared with.
+/// The step works for any chain, although it is named after Cryptarchia, the consensus protocol of Logos.
 /// Leave both credentials empty for an open endpoint.
 /// Write `env(NAME)` to read an environment variable, which is required for a password.
 ///
@@ -164,7 +165,7 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
-/// Sets how long a public peer may go without a new block before it can count as [stale](../how-to/sync-check.md#stale-peers), as `--stall-after` does.
+/// Sets how long a public peer may go without a new block before it can count as [stale](sync-check.md#stale-peers), as `--stall-after` does.
 ///
 /// ```gherkin
 /// Given a local public chain of 3 nodes with 20 blocks

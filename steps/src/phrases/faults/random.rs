@@ -79,6 +79,7 @@ fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
 /// Injects [a random schedule](../how-to/find-bugs.md#random-faults) with each of these kinds of faults into the managed nodes.
 /// The cluster must be healthy before the step, and is healed after it.
 /// Time spent waiting for a leader, or for nodes to be ready again, does not count towards the duration.
+/// The last round of faults is always completed, so the step can take several seconds longer.
 /// Trellis writes the schedule as steps to the folder of the scenario, and `--seed` repeats it.
 ///
 /// ```gherkin

@@ -1,4 +1,5 @@
-//! Victims: Healthy peers refill a node that has forgotten its data. These steps [make its disk decide](../how-to/crash-points.md#clusters) what the cluster keeps.
+//! Victims: When a node loses data in a crash, its healthy peers send that data again, which hides the bug.
+//! These steps [make the cluster depend on the disk of one node](../how-to/crash-points.md#clusters), the *victim*.
 
 use std::{collections::BTreeMap, env, pin::pin};
 
@@ -63,9 +64,10 @@ async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     Ok(())
 }
 
-/// Kills as many nodes as a majority can spare, other than the victim and the leader, and then writes three times, or waits for three writes of `I keep writing`.
+/// Kills nodes until only a bare majority is running, which includes the victim and the leader.
+/// The step then writes three times, or waits for three writes of `I keep writing`.
 /// The killed nodes lag from then on, and each write must reach the victim.
-/// If the cluster takes no write without them, the step starts them again and says so.
+/// If the cluster accepts no write without the killed nodes, the step starts them again and says so.
 ///
 /// ```gherkin
 /// When I choose NODE_1 as the victim
@@ -94,8 +96,8 @@ async fn kill_minority(world: &mut TrellisWorld) -> StepResult {
 }
 
 /// Starts the victim and the nodes that lag, writes three times, and only then starts the other stopped nodes.
-/// If the victim has forgotten a write, the cluster continues without it.
-/// If those nodes take no write by themselves, the step starts the others anyway and says so.
+/// If the victim has lost a write, no running node can restore that write, so the loss becomes visible.
+/// If the first nodes accept no write by themselves, the step starts the others anyway and says so.
 ///
 /// ```gherkin
 /// When I choose NODE_1 as the victim

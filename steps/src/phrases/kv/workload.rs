@@ -1,4 +1,4 @@
-//! Stronger workloads: These steps make a store reach the code that small and few writes never do.
+//! Stronger workloads: These steps write large values, overwrite keys and write many times, to find bugs that a few small writes would miss.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -95,8 +95,9 @@ fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
 }
 
 /// Writes until this many writes are acknowledged, or the time is over, and prints how many were.
-/// It writes what the clients do, or else new keys. Later claims check these writes too.
-/// The step claims nothing, so use it to let a stopped node fall behind, on a machine of any speed.
+/// If the scenario has clients, the step makes the same kind of writes as they do. Otherwise it writes new keys.
+/// Later assertions check these writes too.
+/// The step does not fail when its time is over, so you can use it to let a stopped node fall behind even on a slow machine.
 ///
 /// ```gherkin
 /// When I pause a follower

@@ -98,7 +98,7 @@ fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
 }
 
 /// Asserts that the last response, or the output of the last command, is exactly this text.
-/// Spaces and line breaks around the response are ignored. The text may also be a JSON string, or the string that the filter of a named request gives.
+/// Spaces and line breaks around the response are ignored. The step also passes if the response is this text as a JSON string, or if the filter of a named request gives this text.
 ///
 /// ```gherkin
 /// When I send GET /ping to NODE_1

@@ -134,10 +134,10 @@ async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: W
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
 }
 
-/// Waits until the value is this much higher than it was [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// Waits until the value is at least this much higher than it was [before the preceding `When` and its `And` steps](../explanation/effects.md).
 /// A counter that did not exist before counts from 0.
 ///
-/// With `exactly`, Trellis watches for the whole time, because another node could still follow.
+/// With a number of nodes, as in `on exactly 2 nodes`, Trellis watches for the whole time, because the value could still rise on another node.
 /// That is not necessary if the number covers all nodes.
 /// If another step has waited since the `When`, a claim `on exactly 0 nodes` counts only from its own beginning.
 ///

@@ -161,11 +161,12 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 /// The step itself waits up to 10 seconds for the first success, so start the load before any fault.
 /// Write `{{ sequence }}` for a number that is different in each request.
 ///
-/// The scenario fails at its end if more than half of the requests failed or could not be sent, unless `the slowest of` asks for a lower share of successes.
+/// The scenario fails at its end if more than half of the requests failed or could not be sent.
+/// An assertion about a latency percentile below 50 % lowers the required share of successes to that percentile.
 /// Failures that [a fault excuses](../explanation/excuses.md) do not count.
 /// The scenario also fails if Trellis could not keep up the rate.
 ///
-/// After the last step, one more request must succeed within the time of one failover.
+/// After the last step, one more request must succeed within [the time of one failover](../explanation/excuses.md).
 /// If there was a fault, that applies to each healthy node.
 /// Trellis names any node on which no request succeeded, even if the scenario passes.
 ///
@@ -396,7 +397,7 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 /// Trellis waits for an open request if it can still be in time and the result depends on it.
 /// The limit may be at most 10 seconds, which is the timeout of a request.
 ///
-/// There must be enough requests that one of them may be too slow: 100 for 99 %, and never fewer than 10.
+/// The percentile needs enough requests to be meaningful: 100 for 99 %, 1,000 for 99.9 %, and never fewer than 10.
 /// Every running node that the load is meant for must have received a request.
 /// A failure names the slow nodes, or says that Trellis itself was too late to know the result.
 ///

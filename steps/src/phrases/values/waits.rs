@@ -29,6 +29,7 @@ declare! {
 }
 
 /// Repeats a GET or HEAD request until the nodes respond with this status.
+/// The responses are not kept, so `the answer` still means the response before this step.
 /// If you expect a successful status from a named request that has a filter, the filter must also give neither `false` nor `null`.
 ///
 /// ```gherkin

@@ -50,7 +50,7 @@ pub(super) async fn mismatch(
                 Err(SourceErrorKind::Unauthorised { status: 401 })
                     if lacks_call && option.ends_with("bitcoin") =>
                 {
-                    ", with a user and a password"
+                    ", with a valid user and password (see --local-user-env and --public-user-env)"
                 }
                 _ => continue,
             };

@@ -32,7 +32,7 @@ pub(super) struct NodeArguments {
     /// Local nodes, which must follow the chain; env(NAME) inserts a variable, and PROVIDER:CLUSTER, such as up:demo, all nodes of a running cluster
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     local: Vec<String>,
-    /// Public peers, in the same forms; at least three, so that no single peer decides
+    /// Public peers, in the same forms; three or more are best, so that no single peer decides
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     public: Vec<String>,
     /// Interface of the nodes [default: logos, unless they answer as Bitcoin nodes]
