@@ -174,7 +174,7 @@ fn links_are_valid_and_every_page_is_in_the_summary() {
     let listed: Vec<PathBuf> = links(&read(&summary))
         .map(|link| summary.with_file_name("").join(link))
         .collect();
-    for page in pages() {
+    for page in pages().into_iter().chain(other_documents()) {
         let text = read(&page);
         for link in links(&text) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
@@ -200,6 +200,40 @@ fn links_are_valid_and_every_page_is_in_the_summary() {
             page.display()
         );
     }
+}
+
+/// The built book has no other file of the repository.
+#[test]
+fn links_of_the_book_stay_within_it() {
+    let book = root().join("docs/src").canonicalize().unwrap();
+    let mut chapters = Vec::new();
+    collect(&book, "md", &mut chapters);
+    for page in chapters {
+        for link in links(&read(&page)) {
+            let file = link.split('#').next().unwrap();
+            let target = page.with_file_name("").join(file).canonicalize();
+            assert!(
+                target.is_ok_and(|it| it.starts_with(&book)),
+                "{} links to {link}, which is not in the book",
+                page.display()
+            );
+        }
+    }
+}
+
+/// The test of the manual takes the path from a comment, which readers do not see.
+#[test]
+fn each_page_says_where_to_save_its_files() {
+    let mut unnamed = Vec::new();
+    for page in pages() {
+        let text = read(&page);
+        for file in saved_files(&text) {
+            if !prose(&text).any(|line| line.contains(&format!("`{file}`"))) {
+                unnamed.push(format!("{}: {file}", page.display()));
+            }
+        }
+    }
+    assert!(unnamed.is_empty(), "no sentence names {unnamed:#?}");
 }
 
 /// A fence below `<!-- from: path -->` is a copy. `// ..` or `# ..` on its own line marks omitted lines.
@@ -232,11 +266,13 @@ fn excerpts_match_their_sources() {
 fn named_files_and_tests_exist() {
     let mut tests = 0;
     for page in pages() {
-        for line in prose(&read(&page)) {
+        let text = read(&page);
+        let saved: Vec<&str> = saved_files(&text).collect();
+        for line in prose(&text) {
             let mut file = None;
             for code in line.split('`').skip(1).step_by(2) {
                 let is_path = OUR_FOLDERS.iter().any(|folder| code.starts_with(folder));
-                if is_path && !code.contains('*') {
+                if is_path && !code.contains('*') && !saved.contains(&code) {
                     let path = root().join(code);
                     assert!(path.exists(), "{} names {code}", page.display());
                     file = path.is_file().then_some(path);
@@ -270,6 +306,22 @@ fn pages() -> Vec<PathBuf> {
     collect(&root().join("docs/src"), "md", &mut pages);
     assert!(pages.len() > 5, "too few pages");
     pages
+}
+
+/// The changelog and the READMEs of folders. Their paths may be of the past, or relative to their folder.
+fn other_documents() -> Vec<PathBuf> {
+    let named = ["CHANGELOG.md", ".ci/README.md"];
+    let mut documents = named.map(|it| root().join(it)).to_vec();
+    let fixtures = fs::read_dir(root().join("fixtures")).expect("the folder can be listed");
+    let readmes = fixtures.flatten().map(|it| it.path().join("README.md"));
+    documents.extend(readmes.filter(|it| it.exists()));
+    documents
+}
+
+/// The paths of the files that the reader of a page saves.
+fn saved_files(text: &str) -> impl Iterator<Item = &str> {
+    text.lines()
+        .filter_map(|line| line.strip_prefix("<!-- file: ")?.strip_suffix(" -->"))
 }
 
 /// The lines outside of fences.
