@@ -1,0 +1,93 @@
+//! Recorded values in requests, filters and assertions.
+
+use super::{READ_CART, check};
+use crate::{
+    play::{
+        Verdict::{Mistake, Pass, Violation},
+        play,
+    },
+    system::Response,
+};
+
+#[test]
+fn a_recorded_link_is_polled_and_its_response_is_kept() {
+    let steps = r#"When I send POST /cart to NODE_1
+        And I record the header "location" of the answer as "job"
+        Then NODE_2 answers GET {{ job }} with /state = done within 5 seconds
+        And the answer has /result = 5"#;
+    check("", steps, Violation, "it is 4");
+}
+
+#[test]
+fn a_parameter_with_a_colon_can_follow_a_recorded_link() {
+    let steps = r#"When I send POST /cart to NODE_1
+        And I record the header "location" of the answer as "job"
+        And I send PUT {{ job }}0?digest=sha256:5f to NODE_1
+        Then the answer has /body"#;
+    check("", steps, Pass, "");
+}
+
+#[test]
+fn a_slice_of_a_recorded_value_is_inserted() {
+    for (claim, verdict) in [
+        (r#"contains "{{ sku[:2] }}""#, Pass),
+        (r#"contains "{{ (sku | lower)[1:][:id] }}""#, Pass),
+        (r#"does not contain "{{ sku[:2] }}""#, Violation),
+        (r#"does not contain "{{ sku[::-1] }}""#, Pass),
+    ] {
+        let record = r#"And I record /items/1/sku of the answer as "sku""#;
+        let steps = format!("{READ_CART}\n{record}\nThen the answer {claim}");
+        check("", &steps, verdict, "");
+    }
+}
+
+#[test]
+fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
+    let steps = format!("{READ_CART}\nAnd I send noted to NODE_1\nThen the answer has / = false");
+    for (name, verdict, text) in [
+        ("note", Violation, "it is true"),
+        ("ntoe", Mistake, "\"ntoe\""),
+        ("ntoe.text", Mistake, "\"ntoe\""),
+    ] {
+        let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
+        check(&app, &steps, verdict, text);
+    }
+    let late = r#"requests.noted = 'GET /cart | .note == "{{ later }}"'"#;
+    let steps_and_late = format!("{steps}\nWhen I record / of the answer as \"later\"");
+    check(late, &steps_and_late, Mistake, "is recorded too late");
+    let bare = r#"requests.noted = 'GET /cart | .id != ("{{ id }}" | tonumber)'"#;
+    check(bare, &steps, Pass, "");
+    let raw = r#"requests.noted = 'GET /cart | "{% raw %}{{ a }}{% endraw %}" | length != 7'"#;
+    check(raw, &steps, Pass, "");
+}
+
+#[test]
+fn other_braces_in_such_a_filter_are_text_with_a_note() {
+    let app = r#"requests.rendered = 'GET /page | contains("{{ customer }}") | not'"#;
+    let steps = "Given a cluster of 1 node
+        When I send rendered to NODE_1
+        Then the answer has / = true";
+    for (page, verdict) in [("\"Ann\"", Pass), ("\"{{ customer }}\"", Violation)] {
+        let outcome = play(steps, app, move |_| Response::ok(page));
+        assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
+        assert!(outcome.events.iter().any(|it| it.contains("is plain text")));
+    }
+}
+
+#[test]
+fn the_name_of_a_watch_or_a_request_records_its_body() {
+    for (path, value, expected) in [
+        ("/cart", "status", "/ = {{ it }}"),
+        ("/cart", "status/id", "/id = {{ it }}"),
+        ("/cart", "status`.`", "status = {{ it }}"),
+        ("/stuck", "status", "status = {{ it }}"),
+    ] {
+        let steps = format!(
+            "When I send GET {path} to NODE_1
+            And I record {value} of the answer as \"it\"
+            Then the answer has {expected}"
+        );
+        check("watch.status = 'GET /cart'", &steps, Pass, "");
+        check("requests.status = 'GET /cart'", &steps, Pass, "");
+    }
+}
