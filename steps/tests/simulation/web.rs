@@ -94,6 +94,22 @@ fn conditions_read_the_status_the_headers_and_the_body() {
         ("headers`has(\"ETag\")` = false", Pass, ""),
         ("headers`has(\"X-Total\")` = false", Violation, "it is true"),
         ("headers`.Vary == .vary and .Vary != null`", Pass, ""),
+        (
+            "headers`keys | any(startswith(\"X-\"))` = false",
+            Inconclusive,
+            "write \"x-\"",
+        ),
+        (
+            "headers`keys | any(startswith(\"x-\"))` = false",
+            Violation,
+            "it is true",
+        ),
+        (
+            "headers`keys | any(startswith(\"Proxy-\"))` = false",
+            Pass,
+            "",
+        ),
+        ("headers`any(.[]; . == \"Total\")` = false", Pass, ""),
         ("body/items/0/count = {{ id - 5 }}", Pass, ""),
         ("`.items | length` = 3", Violation, "= 3; it is 2"),
         ("`.note == {{ note }}`", Pass, ""),

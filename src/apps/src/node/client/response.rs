@@ -1,5 +1,7 @@
 //! The response to the request of a step. Conditions read its status, its headers and its body.
 
+mod header_case;
+
 use std::{future::ready, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
@@ -7,6 +9,7 @@ use node_http::{__private::Departure, Connections};
 use readable::__private::{is_received, joined, without_values};
 use serde_json::{Map, Value};
 
+use self::header_case::HeaderCase;
 use super::{NodeClient, Purpose, Resend, Route, misspelling};
 use crate::{
     data::{
@@ -285,19 +288,8 @@ impl Response {
                     .pointer(&value.pointer().unwrap_or_default().to_ascii_lowercase())
                     .cloned(),
                 (_, None) => value.find(&self.whole(section)),
-                (_, Some(code)) => {
-                    let filter = Filter::new(code).map_err(failure_of(value))?;
-                    let text = match section {
-                        Section::Headers => self.headers_for(code).to_string(),
-                        _ => self.whole(section).to_string(),
-                    };
-                    value.find(
-                        &filter
-                            .apply(&text, TextForm::String, DONE_WITHIN)
-                            .await
-                            .map_err(failure_of(value))?,
-                    )
-                }
+                (Section::Headers, Some(code)) => return self.in_headers(value, code).await,
+                (_, Some(code)) => apply(value, code, self.whole(section)).await?,
             };
             Ok(Part {
                 value: found,
@@ -331,10 +323,7 @@ impl Response {
         let headers = &self.received.headers;
         match section {
             Section::Status => self.answer.status.into(),
-            Section::Headers => headers
-                .keys()
-                .map(|name| (name.as_str(), self.header(name.as_str())))
-                .collect(),
+            Section::Headers => self.headers().into(),
             Section::Cookies => cookies_in(headers)
                 .map(|it| (it.name().to_owned(), it.value().to_owned()))
                 .collect(),
@@ -342,24 +331,33 @@ impl Response {
         }
     }
 
-    /// The headers, with their names as the filter `code` spells them. HTTP ignores the case of a name, but jq does not.
-    fn headers_for(&self, code: &str) -> Value {
-        let words = code.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
-        let mut headers = Map::new();
-        for name in self.received.headers.keys() {
-            let name = name.as_str();
-            let mut spellings: Vec<&str> = words
-                .clone()
-                .filter(|it| it.eq_ignore_ascii_case(name))
-                .collect();
-            if spellings.is_empty() {
-                spellings.push(name);
-            }
-            for spelling in spellings {
-                headers.insert(spelling.to_owned(), self.header(name).into());
+    fn headers(&self) -> Map<String, Value> {
+        let names = self.received.headers.keys();
+        names
+            .map(|name| (name.to_string(), self.header(name.as_str()).into()))
+            .collect()
+    }
+
+    /// Applies the filter `code` of `value` to the headers. HTTP ignores the case of their names, but jq does not.
+    async fn in_headers(&self, value: &ValueRef, code: &str) -> Result<Part, RequestError> {
+        let headers = HeaderCase::new(self.headers(), code);
+        let mut part = Part {
+            value: apply(value, code, headers.as_spelt()).await?,
+            ..Part::default()
+        };
+        let text = |it: &Option<Value>| it.as_ref().map(|it| it.to_string().to_lowercase());
+        // A word such as `X-` may be a part of a name, or of a value. Only a part of a name changes the result.
+        for (word, respelt) in headers.with_parts_respelt() {
+            let other = apply(value, code, respelt).await;
+            if other.is_ok_and(|other| text(&other) != text(&part.value)) {
+                part.doubt = Some(format!(
+                    "the filter gets the names of headers in lower case, so {word:?} does not match them; write {:?}",
+                    word.to_ascii_lowercase()
+                ));
+                break;
             }
         }
-        headers.into()
+        Ok(part)
     }
 
     fn in_body(&self, value: &ValueRef) -> Part {
@@ -412,6 +410,14 @@ impl Response {
 /// Whether another program sends `request` to the node of `client`.
 pub fn is_command(client: &NodeClient, request: &Request) -> bool {
     client.own(request).is_ok_and(|it| it.port().is_none())
+}
+
+/// The result of the filter `code` of `value` for `input`.
+async fn apply(value: &ValueRef, code: &str, input: Value) -> Result<Option<Value>, RequestError> {
+    let filter = Filter::new(code).map_err(failure_of(value))?;
+    let text = input.to_string();
+    let result = filter.apply(&text, TextForm::String, DONE_WITHIN).await;
+    Ok(value.find(&result.map_err(failure_of(value))?))
 }
 
 fn failure_of(value: &ValueRef) -> impl FnOnce(String) -> RequestError {
