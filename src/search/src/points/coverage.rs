@@ -113,7 +113,7 @@ impl Coverage {
         let has_no_result = |it: &Point| it.trials > 0 && it.outcome == State::NotTried;
         if passed == 0 && self.0.iter().any(has_no_result) {
             return Some(
-                "no point was covered, because trials had no result; their runs say why, for example that a failing disk had no sync to fail",
+                "no point was covered, because trials had no result; their runs say why, for example that a failing disk had no sync to fail; --resume tries further points",
             );
         }
         (100 * passed < self.count()).then_some(
