@@ -18,11 +18,9 @@ const FEATURES: usize = 50;
 const SCENARIOS_OF_EACH: usize = 20;
 const GOAL: Duration = Duration::from_secs(1);
 const ROWS: usize = 10_000;
-const ROWS_GOAL: Duration = Duration::from_secs(1);
 const UNDEFINED: usize = 5_000;
 /// How many of the undefined steps have a phrase of their own.
 const UNDEFINED_PHRASES: usize = 500;
-const UNDEFINED_GOAL: Duration = Duration::from_secs(1);
 const ROUNDS: usize = 5;
 
 fn main() {
@@ -57,13 +55,13 @@ fn main() {
         FEATURES * SCENARIOS_OF_EACH,
         times[ROUNDS / 2]
     );
-    assert!(first < GOAL, "the check takes {first:?}");
-    measure_rows(&facts);
-    measure_undefined(&facts);
+    for took in [first, measure_rows(&facts), measure_undefined(&facts)] {
+        assert!(took < GOAL, "the check takes {took:?}");
+    }
 }
 
 /// An outline whose rows give each scenario texts of its own.
-fn measure_rows(facts: &SuiteFacts) {
+fn measure_rows(facts: &SuiteFacts) -> Duration {
     let mut text = "
 Feature: Many rows
   Scenario Outline: number <n>
@@ -83,12 +81,12 @@ Feature: Many rows
     let checked = check(folder.path(), &Selection::default(), facts).expect("the feature exists");
     let took = begun.elapsed();
     assert_eq!((checked.scenarios(), checked.problems.len()), (ROWS, 0));
-    println!("check of {ROWS} example rows x 3 steps: {took:.0?}, goal < {ROWS_GOAL:?}");
-    assert!(took < ROWS_GOAL, "the check takes {took:?}");
+    println!("check of {ROWS} example rows x 3 steps: {took:.2?}, goal < {GOAL:?}");
+    took
 }
 
 /// Steps that were written for another tool.
-fn measure_undefined(facts: &SuiteFacts) {
+fn measure_undefined(facts: &SuiteFacts) -> Duration {
     let mut text = "Feature: Undefined\n  Scenario: S\n".to_owned();
     for step in 0..UNDEFINED {
         // Letters, because numbers count as parameters.
@@ -113,8 +111,8 @@ fn measure_undefined(facts: &SuiteFacts) {
         shown.contains("5000 undefined steps with 500 phrases"),
         "{shown}"
     );
-    println!("check of {UNDEFINED} undefined steps: {took:.0?}, goal < {UNDEFINED_GOAL:?}");
-    assert!(took < UNDEFINED_GOAL, "the check takes {took:?}");
+    println!("check of {UNDEFINED} undefined steps: {took:.2?}, goal < {GOAL:?}");
+    took
 }
 
 fn measure(root: &Path, facts: &SuiteFacts) -> Duration {

@@ -102,6 +102,9 @@ impl OwnPhrases {
     /// # Errors
     /// Another phrase matches too.
     pub(crate) fn find(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
+        if self.all.is_empty() {
+            return Ok(None);
+        }
         let candidates = self
             .trie
             .candidates(text)
