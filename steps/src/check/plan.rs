@@ -43,8 +43,10 @@ use super::{
 use crate::{
     phrase::{Effect, EffectClaim, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
-    world::{Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef},
-    world::{StepKey, Windows},
+    world::{
+        Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows,
+        names::in_assertion,
+    },
 };
 
 /// A cache of steps by text, of configurations by application, and of stored snapshots.
@@ -235,6 +237,9 @@ impl Planner<'_> {
         }
         match effects {
             Ok((effects, own_effect)) => {
+                for name in in_assertion(definition, &arguments) {
+                    self.use_or_quote(name, step);
+                }
                 for effect in effects {
                     if self.focus.app.is_none() {
                         self.snapshots.follow_cluster(&effect);

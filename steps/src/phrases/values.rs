@@ -11,7 +11,10 @@ use trellis_sessions::{Needs, StepResult};
 
 use crate::{
     phrase::NodesRef,
-    world::{TrellisWorld, Verdict, names::ValueState},
+    world::{
+        TrellisWorld, Verdict,
+        names::{ValueState, in_expressions, note_unrecorded},
+    },
 };
 
 mod answers;
@@ -36,6 +39,9 @@ pub(super) use recording::{reads_value, required_value};
 
 /// Records `value` as `name`. A text gets the recorded values that it uses.
 pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {
+    if let Some(text) = value.as_str() {
+        note_unrecorded(world, in_expressions(text));
+    }
     let state = world.extension_mut::<ValueState>();
     let value = match value {
         Value::String(text) => state.fill(text)?.into(),

@@ -21,7 +21,7 @@ use trellis_sessions::{
 use super::{
     Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
-    names::filled,
+    names::{filled, in_assertion, note_unrecorded},
     stated_time,
 };
 use crate::phrase::{Absence, Effect, NodeRef, StepArguments, parsed_steps};
@@ -198,6 +198,7 @@ impl TrellisWorld {
             let seconds = begun.elapsed().as_secs_f64();
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
         }
+        note_unrecorded(self, in_assertion(definition, step));
         let effect = definition.own_effect_of(step).ok().flatten();
         let claim = effect.and_then(|it| it.claim());
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();

@@ -6,12 +6,16 @@ use readable::__private::joined;
 use regex::Captures;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, SEQUENCE, TAG, insert_recorded},
+    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, names_in},
     data,
 };
 use trellis_sessions::{StepError, StepResult};
 
-use super::{Extension, TrellisWorld};
+use super::{Definition, Extension, TrellisWorld};
+use crate::phrase::{StepArguments, table_of};
+
+/// The arguments of an own phrase are recorded under names that begin like this.
+pub(crate) const ARGUMENT_PREFIX: &str = "_argument_";
 
 /// The state of the phrases about requests and values, for the whole scenario.
 #[derive(Default)]
@@ -40,6 +44,38 @@ pub(crate) fn in_text(text: &str) -> Vec<String> {
         .filter_map(|found| found.name("name"));
     let names = names.map(|name| name.as_str().to_owned());
     names.filter(|name| is_name(name)).collect()
+}
+
+/// The names that `text` has only in expressions, such as `{{ name | lower }}`. Without a recorded value, those stay text.
+pub(crate) fn in_expressions(text: &str) -> Vec<String> {
+    if !text.contains("{{") {
+        return Vec::new();
+    }
+    let (mut names, plain) = (names_in(&data::without_comments(text)), in_text(text));
+    names.retain(|name| !plain.contains(name));
+    names
+}
+
+/// The same for the parameters and the table of `step`, if it is one of our assertions.
+pub(crate) fn in_assertion(definition: &Definition, step: &StepArguments) -> Vec<String> {
+    if !definition.is_assertion || !definition.is_shipped() {
+        return Vec::new();
+    }
+    let rows = table_of(step);
+    let texts = step.values.iter().chain(rows.iter().flatten());
+    texts.flat_map(|text| in_expressions(text)).collect()
+}
+
+/// Tells the user about each of these names that no step has recorded.
+pub(crate) fn note_unrecorded(world: &TrellisWorld, names: Vec<String>) {
+    let state = world.extension::<ValueState>();
+    for name in names {
+        if !state.is_some_and(|it| it.recorded.contains_key(&name)) {
+            world.report(&format!(
+                "note: no step has recorded {name:?}, so the expression with it is plain text"
+            ));
+        }
+    }
 }
 
 /// The first variable of application files in `text`, such as `node.name`.
@@ -117,6 +153,8 @@ impl ValueState {
 
 /// The names that an error offers in place of an unknown one.
 pub(crate) fn known_names(names: impl IntoIterator<Item: ToString>) -> String {
+    let names = names.into_iter().map(|it| it.to_string());
+    let names = names.filter(|it| !it.starts_with(ARGUMENT_PREFIX));
     let listed = Some(joined(names, ", ")).filter(|it| !it.is_empty());
     listed.unwrap_or_else(|| "none".to_owned())
 }

@@ -94,7 +94,7 @@ pub(crate) fn sampled(text: &str) -> String {
 fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
     static SLICES: LazyLock<Regex> = LazyLock::new(|| {
         let bound = r"(?:[^\[\]{}]|\[[^\[\]{}]*\])*";
-        let slices = format!(r"(?<before>[[:word:])\]])(?:\[{bound}:{bound}\])+");
+        let slices = format!(r"(?<before>[[:word:])\]])(?:\s*\[{bound}:{bound}\])+");
         Regex::new(&slices).expect("the expression is valid")
     });
     let mut paths = template::variables_in(text)?;

@@ -8,7 +8,7 @@ use serde_json::Value;
 use trellis_apps::__private::written_number;
 
 use super::columns::Row;
-use crate::phrase::compile;
+use crate::{phrase::compile, world::names::ARGUMENT_PREFIX};
 
 /// `{name}` or `{name:type}`, unless it is escaped or part of a template.
 static BRACES: LazyLock<Regex> = LazyLock::new(|| {
@@ -156,7 +156,10 @@ pub(super) fn filled(
                 (false, None) if is_line && stands_alone => argument.written(),
                 (_, None) if is_line && stands_alone && !is_literal => argument.written(),
                 (true, _) => {
-                    let name = format!("_argument_{}", row.unwrap_or(0) * ARGUMENTS_MAX + index);
+                    let name = format!(
+                        "{ARGUMENT_PREFIX}{}",
+                        row.unwrap_or(0) * ARGUMENTS_MAX + index
+                    );
                     named.push((name.clone(), argument.typed()));
                     format!("{{{{{name}}}}}")
                 }

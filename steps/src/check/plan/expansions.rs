@@ -9,7 +9,7 @@ use crate::{
     check::{own_phrases::composite_phrase, undefined::Vocabulary},
     phrase::{CHAIN, Recorded, SnapshotEffect},
     phrases::values::recalls,
-    world::{Definition, Expansion},
+    world::{Definition, Expansion, names::in_expressions},
 };
 
 impl Planner<'_> {
@@ -55,10 +55,16 @@ impl Planner<'_> {
                 }
                 self.record(Recorded::Value, name.clone());
             }
-            defined.extend(
-                self.step(&inner.step, lookup)
-                    .map(|it| (it, inner.step.clone())),
-            );
+            let Some(definition) = self.step(&inner.step, lookup) else {
+                continue;
+            };
+            if definition.is_assertion {
+                let texts = inner.arguments.iter().filter_map(|(_, it)| it.as_str());
+                for name in texts.flat_map(in_expressions) {
+                    self.use_or_quote(name, &inner.step);
+                }
+            }
+            defined.push((definition, inner.step.clone()));
         }
         self.origin = None;
         self.plan

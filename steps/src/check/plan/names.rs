@@ -14,7 +14,7 @@ use crate::{phrase::Recorded, world::names::known_names};
 pub(super) struct Names {
     wallets: WalletRegistry,
     recorded: BTreeMap<Recorded, BTreeSet<String>>,
-    /// The names in the filters of earlier requests that were not recorded then.
+    /// The names in earlier expressions and filters that were not recorded then.
     unfilled: BTreeSet<String>,
 }
 
@@ -58,8 +58,8 @@ impl Planner<'_> {
         }
     }
 
-    /// Notes a name in braces in a filter. Unless it is recorded it is text, so only one that is nearly so is refused.
-    pub(super) fn use_in_filter(&mut self, name: String, step: &Step) {
+    /// Notes a name in an expression, or in the filter of a request. Unless it is recorded it is text, so only one that is nearly so is refused.
+    pub(super) fn use_or_quote(&mut self, name: String, step: &Step) {
         let mut known = self
             .names
             .recorded
@@ -73,11 +73,12 @@ impl Planner<'_> {
         }
     }
 
-    /// Refuses a value that is recorded only after a filter has used it.
+    /// Refuses a value that is recorded only after a step has used it.
     pub(super) fn record_in_time(&mut self, kind: Recorded, name: String, step: &Step) {
         if kind == Recorded::Value && self.names.unfilled.remove(&name) {
-            let message =
-                format!("{name:?} is recorded too late: the filter of an earlier request uses it");
+            let message = format!(
+                "{name:?} is recorded too late: an earlier step, or the filter of its request, uses it"
+            );
             self.problem(step, message, None);
         }
         self.record(kind, name);

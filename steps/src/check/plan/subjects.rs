@@ -49,7 +49,7 @@ impl Planner<'_> {
             self.recall(Recorded::Value, &name, step);
         }
         for name in named_in_filter(&request) {
-            self.use_in_filter(name, step);
+            self.use_or_quote(name, step);
         }
     }
 

@@ -33,11 +33,60 @@ fn a_slice_of_a_recorded_value_is_inserted() {
         (r#"contains "{{ sku[:2] }}""#, Pass),
         (r#"contains "{{ (sku | lower)[1:][:id] }}""#, Pass),
         (r#"does not contain "{{ sku[:2] }}""#, Violation),
+        (r#"does not contain "{{ sku [:2] }}""#, Violation),
         (r#"does not contain "{{ sku[::-1] }}""#, Pass),
     ] {
         let record = r#"And I record /items/1/sku of the answer as "sku""#;
         let steps = format!("{READ_CART}\n{record}\nThen the answer {claim}");
         check("", &steps, verdict, "");
+    }
+}
+
+#[test]
+fn a_misspelt_name_in_an_expression_proves_no_absence() {
+    let app = r#"phrases.'the page lacks {string}' = ['the answer does not contain "{string}"']"#;
+    for claim in [
+        r#"the answer does not contain "{{ NAME | lower }}""#,
+        r#"the page lacks "{{ NAME | lower }}""#,
+        r#"the answer has `.note == "{{ NAME[0:] }}"` = false"#,
+        "the answer has:\n| /note != \"{{ NAME[0:] }}\" |",
+    ] {
+        for (name, verdict, text) in [
+            ("note", Violation, ""),
+            ("ntoe", Mistake, "\"ntoe\"; known: id, note"),
+            ("later", Mistake, "is recorded too late"),
+        ] {
+            let claim = claim.replace("NAME", name);
+            let late = r#"When I record /id of the answer as "later""#;
+            check(
+                app,
+                &format!("{READ_CART}\nThen {claim}\n{late}"),
+                verdict,
+                text,
+            );
+        }
+    }
+}
+
+#[test]
+fn an_assertion_can_look_for_a_template_that_was_not_rendered() {
+    for (text, has_note) in [
+        ("{{ customer | upper }}", true),
+        ("{% raw %}{{ user | upper }}{% endraw %}", false),
+    ] {
+        let steps = format!(
+            r#"Given a cluster of 1 node
+            When I send GET /page to NODE_1
+            And I record / of the answer as "user"
+            Then the answer does not contain "{text}""#
+        );
+        let unrendered = "Dear {{ customer | upper }}, {{ user | upper }}";
+        for (page, verdict) in [("ANN", Pass), (unrendered, Violation)] {
+            let outcome = play(&steps, "", move |_| Response::ok(page));
+            assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
+            let is_noted = outcome.events.iter().any(|it| it.contains("is plain text"));
+            assert_eq!(is_noted, has_note, "{text}");
+        }
     }
 }
 
