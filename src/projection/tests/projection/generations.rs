@@ -84,7 +84,7 @@ async fn a_new_program_is_served_when_its_views_are_complete_and_survives_a_rest
     let Some(group) = Group::new().await else {
         return;
     };
-    let last = group.publish_all(1..=500).await;
+    let last = group.publish_all(1..=2_000).await;
     let node = group.start("a", "").await;
     until(&node, |status| status.has_reached(last)).await;
     stop(node).await;
@@ -97,6 +97,9 @@ async fn a_new_program_is_served_when_its_views_are_complete_and_survives_a_rest
     }
     let node = group.start("a", "keep_old: 0s").await;
     served(&node, 2).await;
+    // A generation has caught up when at most 1,000 events wait for it.
+    assert!(node.status().borrow().has_reached(last - 1_000));
+    until(&node, |status| status.has_reached(last)).await;
     until(&node, |status| status.generations.len() == 2).await;
     let views = dump(&node.store());
     assert!(views["account :a-1"].contains("total"), "{views:?}");
