@@ -1,6 +1,6 @@
 //! The time and memory of the checker, and its speed against `porcupine-rs` on the same histories.
 //!
-//! `RUSTFLAGS='--cfg porcupine' cargo bench -p trellis-consistency --profile dist`; without the flag, the comparison is left out.
+//! `RUSTFLAGS='--cfg porcupine' cargo bench -p trellis-consistency`; without the flag, the comparison is left out.
 //! Six clients share two keys of a correct store. Half of the operations are reads, and 5 % of the writes have an unknown outcome.
 //! Values are unique, except in the comparison of the search, which has five.
 

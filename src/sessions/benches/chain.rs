@@ -1,9 +1,9 @@
 //! The cost of a chain that a `[chain]` table describes, with the shipped file for Ethereum:
 //!
 //! - ingestion, against a bare loop that fetches and decodes the same blocks by their numbers, as many at a time;
-//! - the memory of the process after 10,000 and 100,000 blocks.
+//! - the memory of the process after 10,000 and 100,000 blocks. It must stay flat with headers, and grows with the ids of up to a million transactions.
 //!
-//! `cargo bench -p trellis-sessions --bench chain --profile dist`. The node is a server in this process that keeps no blocks.
+//! `cargo bench -p trellis-sessions --bench chain`. The node is a server in this process that keeps no blocks.
 //! Only `cargo bench` measures in full: it passes `--bench`, which `cargo test` does not.
 
 use std::{
@@ -32,17 +32,24 @@ use trellis_sessions::ScenarioApp;
 const CONCURRENT: usize = 16;
 const TRANSACTIONS: u64 = 4;
 const FINAL_DEPTH: u64 = 64;
+/// The end of the filter for blocks in the shipped file.
+const TRANSACTIONS_FIELD: &str = ", transactions}";
 
 #[tokio::main]
 async fn main() {
     let is_full = std::env::args().any(|argument| argument == "--bench");
     let (blocks, rounds) = if is_full { (10_000, 5) } else { (1_000, 1) };
     let shipped = include_str!("../../systems/apps/ethereum.toml");
+    let headers = shipped.replace(TRANSACTIONS_FIELD, "}");
+    assert_ne!(headers, shipped, "the shipped file reads transactions");
+    let files = [("headers", &*headers), ("with transaction ids", shipped)];
     // First, while the heap is small.
-    memory(shipped, blocks).await;
-    ingestion("headers", shipped, blocks, rounds).await;
-    let with_ids = shipped.replace("height: .number}", "height: .number, transactions}");
-    ingestion("with transaction ids", &with_ids, blocks, rounds).await;
+    for (name, file) in files {
+        memory(name, file, blocks).await;
+    }
+    for (name, file) in files {
+        ingestion(name, file, blocks, rounds).await;
+    }
 }
 
 /// A node, and an observer of it.
@@ -166,7 +173,7 @@ async fn ingestion(name: &str, file: &str, blocks: u64, rounds: usize) {
         let began = Instant::now();
         node.grow_to(blocks).await;
         let (observed, began) = (began.elapsed(), Instant::now());
-        if file.contains("transactions") {
+        if file.contains(TRANSACTIONS_FIELD) {
             bare::<Vec<TxId>>(&node.url, blocks).await;
         } else {
             bare::<serde::de::IgnoredAny>(&node.url, blocks).await;
@@ -182,7 +189,7 @@ async fn ingestion(name: &str, file: &str, blocks: u64, rounds: usize) {
 }
 
 /// The chain grows by a thousand blocks between two polls.
-async fn memory(file: &str, blocks: u64) {
+async fn memory(name: &str, file: &str, blocks: u64) {
     let mut node = Observed::start(file).await;
     for height in (1_000..=10 * blocks).step_by(1_000) {
         node.grow_to(height).await;
@@ -191,7 +198,7 @@ async fn memory(file: &str, blocks: u64) {
             let resident = status.lines().find_map(|it| it.strip_prefix("VmRSS:"));
             let resident = resident.expect("it has that line").trim();
             let kept = node.observer.snapshot(&node.state).graph.len();
-            println!("memory after {height} blocks: {resident}, {kept} blocks kept (goal: flat)");
+            println!("memory after {height} blocks, {name}: {resident}, {kept} blocks kept");
         }
     }
 }
