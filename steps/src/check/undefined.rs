@@ -7,6 +7,7 @@ use std::{
 };
 
 use cucumber::gherkin::Step;
+use trellis_domain::AppName;
 
 use super::{
     OwnPhrases,
@@ -37,8 +38,19 @@ struct Phrase {
 /// What the application of a scenario adds to the common phrases.
 #[derive(Debug)]
 pub(crate) struct Vocabulary {
+    pub(crate) app: Option<AppName>,
     pub(crate) own: Arc<OwnPhrases>,
     pub(crate) has_chain: bool,
+}
+
+impl Vocabulary {
+    /// The phrases that may be suggested.
+    fn index(&self) -> Index<'_> {
+        let listed = Definitions::get().all().filter(|it| it.is_listed());
+        let listed = listed.filter(|it| self.has_chain || !it.subjects().contains(&CHAIN));
+        let own = self.own.all().map(|it| &*it.expression);
+        Index::of(listed.map(|it| &*it.expression).chain(own))
+    }
 }
 
 impl Undefined {
@@ -78,12 +90,18 @@ impl Undefined {
             .map(|(_, phrase)| phrase.locations.len())
             .sum();
         let mut message = format!("{steps} undefined steps with {} phrases:", phrases.len());
+        // An index takes long to build, and all phrases of an application share one.
+        let mut indexes = HashMap::new();
         for (text, phrase) in &phrases {
             let location = phrase.text.at(phrase.step.position.line);
             let count = phrase.locations.len();
             write!(message, "\n{count:>5}  {text}  ({location})").expect("a String takes any text");
             let nearest = || {
-                let nearest = phrase.nearest().into_iter().next()?;
+                let vocabulary = &phrase.vocabulary;
+                let index = indexes
+                    .entry(&vocabulary.app)
+                    .or_insert_with(|| vocabulary.index());
+                let nearest = index.suggest(&phrase.step.value).into_iter().next()?;
                 Some(format!("did you mean: {nearest}"))
             };
             if let Some(advice) = phrase.advice().into_iter().next().or_else(nearest) {
@@ -99,7 +117,7 @@ impl Phrase {
         let value = &self.step.value;
         let message = format!("undefined step: {value:?}");
         let mut advice = self.advice();
-        let nearest = self.nearest();
+        let nearest = self.vocabulary.index().suggest(value);
         if !nearest.is_empty() {
             advice.push(format!("did you mean:\n  {}", nearest.join("\n  ")));
         }
@@ -110,15 +128,6 @@ impl Phrase {
             .with_label("in this step")
             .with_help(Some(advice.join("\n")))
             .with_locations(&self.locations)
-    }
-
-    /// Similar known phrases, the most similar first.
-    fn nearest(&self) -> Vec<&str> {
-        let Vocabulary { own, has_chain } = &self.vocabulary;
-        let listed = Definitions::get().all().filter(|it| it.is_listed());
-        let listed = listed.filter(|it| *has_chain || !it.subjects().contains(&CHAIN));
-        let own = own.all().map(|it| &*it.expression);
-        Index::of(listed.map(|it| &*it.expression).chain(own)).suggest(&self.step.value)
     }
 
     /// Hints about common syntax mistakes.

@@ -34,13 +34,31 @@ pub(crate) struct Index<'a> {
     entries: Vec<Entry<'a>>,
     /// The weight of each word of a phrase.
     weights: HashMap<String, f64>,
+    /// For each word, how the entries use it, by their positions.
+    uses: HashMap<String, Vec<Use>>,
+}
+
+/// Where a phrase has a word.
+#[derive(Clone, Copy, PartialEq)]
+enum Use {
+    Nowhere,
+    Meaning,
+    Synonym,
+    Own,
+}
+
+/// A word of a text.
+struct Asked<'a> {
+    word: &'a str,
+    weight: f64,
+    uses: &'a [Use],
 }
 
 struct Entry<'a> {
     expression: &'a str,
     words: BTreeSet<String>,
     /// The words that stand for a part of it, each with the words of that part.
-    synonyms: Vec<(String, Vec<String>)>,
+    synonyms: HashMap<String, Vec<String>>,
     meaning: BTreeSet<String>,
 }
 
@@ -69,7 +87,18 @@ impl<'a> Index<'a> {
                 (1.0 + all / *uses).ln()
             };
         }
-        Self { entries, weights }
+        let mut uses: HashMap<String, Vec<Use>> = HashMap::new();
+        for (position, entry) in entries.iter().enumerate() {
+            for (word, place) in entry.uses() {
+                let unused = || vec![Use::Nowhere; entries.len()];
+                uses.entry(word.clone()).or_insert_with(unused)[position] = place;
+            }
+        }
+        Self {
+            entries,
+            weights,
+            uses,
+        }
     }
 
     /// The phrases that have to do with `text`, the best first.
@@ -99,43 +128,50 @@ impl<'a> Index<'a> {
             .into_iter()
             .map(|it| self.corrected(it));
         let asked: BTreeSet<String> = asked.collect();
-        let fits = self.entries.iter().filter_map(|it| self.fit(it, &asked));
+        let asked = asked.iter().map(|word| Asked {
+            word,
+            weight: self.weight(word),
+            uses: self.uses_of(word),
+        });
+        let asked: Vec<Asked<'_>> = asked.collect();
+        let fits = (0..self.entries.len()).filter_map(|position| self.fit(position, &asked));
         let mut fits: Vec<Fit<'a>> = fits.collect();
         fits.sort_by(|a, b| b.score.total_cmp(&a.score));
         fits
     }
 
     /// `None` if only parameters fit.
-    fn fit(&self, entry: &Entry<'a>, asked: &BTreeSet<String>) -> Option<Fit<'a>> {
+    fn fit(&self, position: usize, asked: &[Asked<'_>]) -> Option<Fit<'a>> {
+        let entry = &self.entries[position];
         let mut discount = 0.0;
         let (mut all, mut explained, mut related, mut has_word) = (0.0, 0.0, 0.0, false);
-        let mut unasked = entry.words.clone();
-        for word in asked {
-            let weight = self.weight(word);
-            let mut parts = entry
-                .synonyms
-                .iter()
-                .filter(|(it, _)| it == word)
-                .peekable();
+        let mut covered: Vec<&str> = Vec::new();
+        for &Asked { word, weight, uses } in asked {
             all += weight;
-            if entry.words.contains(word) || parts.peek().is_some() {
-                explained += weight;
-                if !entry.words.contains(word) {
-                    discount += weight * (1.0 - AS_SYNONYM);
+            match uses.get(position) {
+                None | Some(Use::Nowhere) => continue,
+                Some(Use::Meaning) => related += weight,
+                Some(place) => {
+                    explained += weight;
+                    if *place == Use::Synonym {
+                        discount += weight * (1.0 - AS_SYNONYM);
+                    }
+                    covered.push(word);
+                    let parts = entry.synonyms.get(word).into_iter().flatten();
+                    covered.extend(parts.map(String::as_str));
                 }
-                unasked.remove(word);
-                parts
-                    .flat_map(|(_, part)| part)
-                    .for_each(|it| _ = unasked.remove(it));
-            } else if entry.meaning.contains(word) && !is_parameter(word) {
-                related += weight;
-            } else {
-                continue;
             }
             has_word |= !is_parameter(word);
         }
-        let unasked: f64 = unasked.iter().map(|it| self.weights[it]).sum();
-        has_word.then(|| Fit {
+        if !has_word {
+            return None;
+        }
+        let unasked = entry
+            .words
+            .iter()
+            .filter(|it| !covered.contains(&it.as_str()));
+        let unasked: f64 = unasked.map(|it| self.weights[it]).sum();
+        Some(Fit {
             expression: entry.expression,
             score: explained - discount + IN_MEANING * related - UNASKED * unasked,
             explained: explained / all,
@@ -147,26 +183,18 @@ impl<'a> Index<'a> {
         match self.weights.get(word) {
             Some(weight) => *weight,
             None if is_parameter(word) => PARAMETER,
-            None if self.is_synonym(word) => SYNONYM,
+            None if self.uses_of(word).contains(&Use::Synonym) => SYNONYM,
             None => UNKNOWN,
         }
     }
 
-    fn is_synonym(&self, word: &str) -> bool {
-        self.entries
-            .iter()
-            .flat_map(|it| &it.synonyms)
-            .any(|(it, _)| it == word)
+    fn uses_of(&self, word: &str) -> &[Use] {
+        self.uses.get(word).map_or(&[], Vec::as_slice)
     }
 
     /// The word of a phrase that `word` is, with one letter left out, added or swapped. Another letter, or another beginning, makes another word.
     fn corrected(&self, word: String) -> String {
-        let is_in_meaning = self.entries.iter().any(|it| it.meaning.contains(&word));
-        if word.len() < 3
-            || self.weights.contains_key(&word)
-            || self.is_synonym(&word)
-            || is_in_meaning
-        {
+        if word.len() < 3 || self.uses.contains_key(&word) {
             return word;
         }
         let is_slip = |known: &&String| {
@@ -195,15 +223,19 @@ impl<'a> Entry<'a> {
         let fitting = STEMS
             .iter()
             .filter(|[part, _]| part.iter().all(|it| own.contains(it)));
-        let mut synonyms: Vec<_> = fitting
-            .flat_map(|[part, others]| others.iter().map(|it| (it.clone(), part.clone())))
-            .collect();
+        let mut synonyms: HashMap<String, Vec<String>> = HashMap::new();
+        for [part, others] in fitting {
+            for other in others {
+                synonyms
+                    .entry(other.clone())
+                    .or_default()
+                    .extend_from_slice(part);
+            }
+        }
         // An own phrase may say `primary` itself.
-        synonyms.extend(
-            words(&with_terms(expression))
-                .into_iter()
-                .map(|it| (it, Vec::new())),
-        );
+        for word in words(&with_terms(expression)) {
+            synonyms.entry(word).or_default();
+        }
         Self {
             expression,
             words: own,
@@ -212,6 +244,16 @@ impl<'a> Entry<'a> {
                 .into_iter()
                 .collect(),
         }
+    }
+
+    /// Its words, the closest use of each last.
+    fn uses(&self) -> impl Iterator<Item = (&String, Use)> {
+        let meaning = self.meaning.iter().filter(|it| !is_parameter(it));
+        let meaning = meaning.map(|it| (it, Use::Meaning));
+        let synonyms = self.synonyms.keys().map(|it| (it, Use::Synonym));
+        meaning
+            .chain(synonyms)
+            .chain(self.words.iter().map(|it| (it, Use::Own)))
     }
 }
 

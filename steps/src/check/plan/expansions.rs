@@ -89,6 +89,7 @@ impl Planner<'_> {
         }
         let app = self.app_facts();
         let vocabulary = Vocabulary {
+            app: app.map(|it| it.name.clone()),
             own: app
                 .and_then(|it| lookup.own.get(&it.name))
                 .cloned()
