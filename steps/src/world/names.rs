@@ -6,7 +6,7 @@ use readable::__private::joined;
 use regex::Captures;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, names_in},
+    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, roots_in},
     data,
 };
 use trellis_sessions::{StepError, StepResult};
@@ -51,7 +51,7 @@ pub(crate) fn in_expressions(text: &str) -> Vec<String> {
     if !text.contains("{{") {
         return Vec::new();
     }
-    let (mut names, plain) = (names_in(&data::without_comments(text)), in_text(text));
+    let (mut names, plain) = (roots_in(&data::without_comments(text)), in_text(text));
     names.retain(|name| !plain.contains(name));
     names
 }

@@ -73,7 +73,12 @@ pub fn names_in(text: &str) -> Vec<String> {
 /// The names in the tags of a filter, which has no other variables than recorded values.
 pub(crate) fn names_in_filter(code: &str) -> Vec<String> {
     let tags = TAG.find_iter(code);
-    let paths = tags.flat_map(|tag| paths_in(tag.as_str()).unwrap_or_default());
+    tags.flat_map(|tag| roots_in(tag.as_str())).collect()
+}
+
+/// The names in a template that only a scenario can record, including the `order` of `order.id`.
+pub fn roots_in(text: &str) -> Vec<String> {
+    let paths = paths_in(text).unwrap_or_default().into_iter();
     let names = paths.filter_map(|path| path.split('.').next().map(str::to_owned));
     names.filter(|name| !is_built_in(name)).collect()
 }

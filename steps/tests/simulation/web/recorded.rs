@@ -69,6 +69,18 @@ fn a_misspelt_name_in_an_expression_proves_no_absence() {
 }
 
 #[test]
+fn a_misspelt_name_before_a_field_proves_no_absence() {
+    for (name, verdict) in [("cart", Violation), ("crat", Mistake)] {
+        let steps = format!(
+            r#"{READ_CART}
+            And I record / of the answer as "cart"
+            Then the answer has `.note == "{{{{ {name}.note }}}}"` = false"#
+        );
+        check("", &steps, verdict, "");
+    }
+}
+
+#[test]
 fn an_assertion_can_look_for_a_template_that_was_not_rendered() {
     for (text, has_note) in [
         ("{{ customer | upper }}", true),
