@@ -51,7 +51,8 @@ pub(crate) fn in_expressions(text: &str) -> Vec<String> {
     if !text.contains("{{") {
         return Vec::new();
     }
-    let (mut names, plain) = (roots_in(&data::without_comments(text)), in_text(text));
+    let plain = in_text(text);
+    let mut names = roots_in(&data::without_comments(text));
     names.retain(|name| !plain.contains(name));
     names
 }
