@@ -109,6 +109,16 @@ fn conditions_read_the_status_the_headers_and_the_body() {
             Pass,
             "",
         ),
+        (
+            r#"headers`keys | any(startswith("X-") and endswith("-Total"))` = false"#,
+            Inconclusive,
+            r#"write "-total" and "x-""#,
+        ),
+        (
+            r#"headers`keys | any(startswith("X-") and endswith("-Type"))` = false"#,
+            Pass,
+            "",
+        ),
         ("headers`any(.[]; . == \"Total\")` = false", Pass, ""),
         ("body/items/0/count = {{ id - 5 }}", Pass, ""),
         ("`.items | length` = 3", Violation, "= 3; it is 2"),

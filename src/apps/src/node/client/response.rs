@@ -347,12 +347,13 @@ impl Response {
         };
         let text = |it: &Option<Value>| it.as_ref().map(|it| it.to_string().to_lowercase());
         // A word such as `X-` may be a part of a name, or of a value. Only a part of a name changes the result.
-        for (word, respelt) in headers.with_parts_respelt() {
+        for (words, respelt) in headers.with_parts_respelt() {
             let other = apply(value, code, respelt).await;
             if other.is_ok_and(|other| text(&other) != text(&part.value)) {
+                let words = words.join(r#"" and ""#);
                 part.doubt = Some(format!(
-                    "the filter gets the names of headers in lower case, so {word:?} does not match them; write {:?}",
-                    word.to_ascii_lowercase()
+                    r#"the filter gets the names of headers in lower case, so "{words}" cannot match them; write "{}""#,
+                    words.to_ascii_lowercase()
                 ));
                 break;
             }

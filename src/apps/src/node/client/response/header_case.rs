@@ -24,14 +24,27 @@ impl<'a> HeaderCase<'a> {
         self.renamed(str::to_owned)
     }
 
-    /// Each word with a capital letter that is a part of another name, and the headers with that part spelt like the word.
-    pub(super) fn with_parts_respelt(&self) -> Vec<(&'a str, Value)> {
+    /// The words with a capital letter that are parts of other names, each alone and then all together, and the headers with those parts spelt like them.
+    pub(super) fn with_parts_respelt(&self) -> Vec<(Vec<&'a str>, Value)> {
         let plain = self.as_spelt();
-        let respelt = self.words.iter().map(|&word| {
-            let lower = word.to_ascii_lowercase();
-            (word, self.renamed(|name| name.replace(&lower, word)))
-        });
-        respelt.filter(|(_, headers)| *headers != plain).collect()
+        let words = self.words.iter().copied();
+        let parts: Vec<&str> = words.filter(|it| self.respelt(&[it]) != plain).collect();
+        let together = (parts.len() > 1).then_some(parts.as_slice());
+        let groups = parts.chunks(1).chain(together);
+        groups.map(|it| (it.to_vec(), self.respelt(it))).collect()
+    }
+
+    /// The parts may overlap, like `X-` and `-Id` in `x-id`.
+    fn respelt(&self, parts: &[&str]) -> Value {
+        self.renamed(|name| {
+            let mut respelt = name.to_owned();
+            for part in parts {
+                for (start, _) in name.match_indices(&part.to_ascii_lowercase()) {
+                    respelt.replace_range(start..start + part.len(), part);
+                }
+            }
+            respelt
+        })
     }
 
     /// `rename` gets the names that the filter does not have.
