@@ -45,7 +45,6 @@ use crate::{
     phrases::cluster::already_in_cluster,
     world::{
         Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows,
-        names::in_assertion,
     },
 };
 
@@ -237,9 +236,7 @@ impl Planner<'_> {
         }
         match effects {
             Ok((effects, own_effect)) => {
-                for name in in_assertion(definition, &arguments) {
-                    self.use_or_quote(name, step);
-                }
+                self.check_denied_texts(definition, &arguments);
                 for effect in effects {
                     if self.focus.app.is_none() {
                         self.snapshots.follow_cluster(&effect);

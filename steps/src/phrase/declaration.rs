@@ -47,6 +47,7 @@ pub(crate) struct Declaration {
     pub(crate) chain_features: &'static [ChainFeature],
     pub(crate) effects: Option<EffectsFn>,
     pub(crate) own_effect: Option<OwnEffectFn>,
+    pub(crate) denies: fn(&StepArguments) -> bool,
     /// The steps without which it has no effect.
     pub(crate) companions: &'static [(Position, Companion)],
     pub(crate) counts_as: &'static [Companion],
@@ -92,6 +93,7 @@ impl Topic {
             chain_features: &[],
             effects: None,
             own_effect: None,
+            denies: |_| false,
             companions: &[],
             counts_as: &[],
             reach: match self {
@@ -138,6 +140,12 @@ impl Declaration {
     /// An effect that follows those.
     pub(crate) const fn also(mut self, effect: OwnEffectFn) -> Self {
         self.own_effect = Some(effect);
+        self
+    }
+
+    /// Whether a step passes if its text is found nowhere. A phrase that says so through `{nodes}` or a condition does not need this.
+    pub(crate) const fn denies(mut self, denies: fn(&StepArguments) -> bool) -> Self {
+        self.denies = denies;
         self
     }
 

@@ -122,6 +122,15 @@ impl NodesRef {
         self.quantifier() == Ok(Quantifier::Exactly(0))
     }
 
+    /// Whether a claim about these nodes holds if it is true of none.
+    pub(crate) fn may_be_none(&self) -> bool {
+        self.is_zero()
+            || matches!(
+                self.quantifier(),
+                Ok(Quantifier::No | Quantifier::AtMost(_))
+            )
+    }
+
     /// The quantifier without its kind. A role is an error.
     pub(crate) fn quantifier(&self) -> Result<Quantifier, String> {
         Quantifier::split_kind(&self.0).0.parse()

@@ -6,13 +6,13 @@ use readable::__private::joined;
 use regex::Captures;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, roots_in},
+    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, names_in_backticks, roots_in},
     data,
 };
 use trellis_sessions::{StepError, StepResult};
 
 use super::{Definition, Extension, TrellisWorld};
-use crate::phrase::{StepArguments, table_of};
+use crate::phrase::{NodesRef, StepArguments, table_of};
 
 /// The arguments of an own phrase are recorded under names that begin like this.
 pub(crate) const ARGUMENT_PREFIX: &str = "_argument_";
@@ -59,12 +59,31 @@ pub(crate) fn in_expressions(text: &str) -> Vec<String> {
 
 /// The same for the parameters and the table of `step`, if it is one of our assertions.
 pub(crate) fn in_assertion(definition: &Definition, step: &StepArguments) -> Vec<String> {
+    let texts = asserted_texts(definition, step);
+    texts.iter().flat_map(|text| in_expressions(text)).collect()
+}
+
+/// The parameters and cells of one of our assertions that have a template.
+fn asserted_texts(definition: &Definition, step: &StepArguments) -> Vec<String> {
     if !definition.is_assertion || !definition.is_shipped() {
         return Vec::new();
     }
     let rows = table_of(step);
     let texts = step.values.iter().chain(rows.iter().flatten());
-    texts.flat_map(|text| in_expressions(text)).collect()
+    texts.filter(|it| it.contains("{{")).cloned().collect()
+}
+
+/// Those with which the step could pass because they match nothing. A misspelt name in any other fails the step by itself.
+pub(crate) fn denied_texts(definition: &Definition, step: &StepArguments) -> Vec<String> {
+    let may_be_none = |value: &String| value.parse().is_ok_and(|it: NodesRef| it.may_be_none());
+    let mut texts = asserted_texts(definition, step);
+    texts.retain(|text| {
+        text.contains(" != ")
+            || !names_in_backticks(text).is_empty()
+            || step.values.iter().any(may_be_none)
+            || definition.declaration.is_some_and(|it| (it.denies)(step))
+    });
+    texts
 }
 
 /// Tells the user about each of these names that no step has recorded.

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::{
     fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables},
+    value::split_at_filter,
 };
 
 /// A raw block, whose content is the group `raw`, or an expression in double braces, which is the group `name`.
@@ -74,6 +75,12 @@ pub fn names_in(text: &str) -> Vec<String> {
 pub(crate) fn names_in_filter(code: &str) -> Vec<String> {
     let tags = TAG.find_iter(code);
     tags.flat_map(|tag| roots_in(tag.as_str())).collect()
+}
+
+/// The same for the filter between the backticks of a value or a condition, if it has one.
+pub fn names_in_backticks(text: &str) -> Vec<String> {
+    let filter = split_at_filter(text).and_then(|(_, rest)| rest.split_once('`'));
+    filter.map_or_else(Vec::new, |(code, _)| names_in_filter(code))
 }
 
 /// The names in a template that only a scenario can record, including the `order` of `order.id`.

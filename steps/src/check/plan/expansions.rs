@@ -7,9 +7,9 @@ use cucumber::gherkin::Step;
 use super::{Lookup, Planner};
 use crate::{
     check::{own_phrases::composite_phrase, undefined::Vocabulary},
-    phrase::{CHAIN, Recorded, SnapshotEffect},
+    phrase::{CHAIN, SnapshotEffect},
     phrases::values::recalls,
-    world::{Definition, Expansion, names::in_expressions},
+    world::{Definition, Expansion},
 };
 
 impl Planner<'_> {
@@ -53,18 +53,10 @@ impl Planner<'_> {
                 for effect in value.as_str().into_iter().flat_map(recalls) {
                     self.effect(effect, &inner.step);
                 }
-                self.record(Recorded::Value, name.clone());
+                self.record_argument(name, value);
             }
-            let Some(definition) = self.step(&inner.step, lookup) else {
-                continue;
-            };
-            if definition.is_assertion {
-                let texts = inner.arguments.iter().filter_map(|(_, it)| it.as_str());
-                for name in texts.flat_map(in_expressions) {
-                    self.use_or_quote(name, &inner.step);
-                }
-            }
-            defined.push((definition, inner.step.clone()));
+            let definition = self.step(&inner.step, lookup);
+            defined.extend(definition.map(|it| (it, inner.step.clone())));
         }
         self.origin = None;
         self.plan

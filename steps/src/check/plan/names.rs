@@ -3,11 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
+use serde_json::Value;
+use trellis_apps::__private::names_in_backticks;
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
 use super::Planner;
-use crate::{phrase::Recorded, world::names::known_names};
+use crate::{
+    phrase::{Recorded, StepArguments},
+    world::{
+        Definition,
+        names::{denied_texts, in_expressions, in_text, known_names},
+    },
+};
 
 /// The names that the steps of a scenario have given so far.
 #[derive(Default)]
@@ -16,6 +24,8 @@ pub(super) struct Names {
     recorded: BTreeMap<Recorded, BTreeSet<String>>,
     /// The names in earlier expressions and filters that were not recorded then.
     unfilled: BTreeSet<String>,
+    /// The names in the expressions of each argument of an own phrase.
+    in_arguments: BTreeMap<String, Vec<String>>,
 }
 
 impl Planner<'_> {
@@ -58,7 +68,35 @@ impl Planner<'_> {
         }
     }
 
-    /// Notes a name in an expression, or in the filter of a request. Unless it is recorded it is text, so only one that is nearly so is refused.
+    /// Records an argument of an own phrase.
+    pub(super) fn record_argument(&mut self, name: &str, value: &Value) {
+        let names = value.as_str().map(in_expressions).unwrap_or_default();
+        self.names.in_arguments.insert(name.to_owned(), names);
+        self.record(Recorded::Value, name.to_owned());
+    }
+
+    /// Checks the expressions with which a misspelt name would let the step pass.
+    pub(super) fn check_denied_texts(&mut self, definition: &Definition, step: &StepArguments) {
+        for text in denied_texts(definition, step) {
+            // The effects of the step already require these.
+            let required = names_in_backticks(&text);
+            let mut names = in_expressions(&text);
+            names.retain(|name| !required.contains(name));
+            for argument in in_text(&text) {
+                names.extend(
+                    self.names
+                        .in_arguments
+                        .remove(&argument)
+                        .unwrap_or_default(),
+                );
+            }
+            for name in names {
+                self.use_or_quote(name, step);
+            }
+        }
+    }
+
+    /// Notes a name in such an expression, or in the filter of a request. Unless it is recorded it is text, so only one that is nearly so is refused.
     pub(super) fn use_or_quote(&mut self, name: String, step: &Step) {
         let mut known = self
             .names

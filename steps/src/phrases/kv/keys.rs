@@ -45,7 +45,7 @@ declare! {
     "I delete key {string} on {node}" =>
         needs_kv(&[KvFeature::Keys, KvFeature::Deletes]).effects(absent_key),
     "key {string} reads {string} on {node}",
-    "key {string} reads nothing on {node}" => effects(absent_key).also(|_| Ok(OwnEffect::ReadsAbsence(Absence::OfNamedKey))),
+    "key {string} reads nothing on {node}" => effects(absent_key).denies(|_| true).also(|_| Ok(OwnEffect::ReadsAbsence(Absence::OfNamedKey))),
     "every node has every acknowledged write within {duration}" => needs_kv(&[KvFeature::Clients]).also(READS_ALL),
     "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]).also(READS_ALL),
     "a linearizable read of every acknowledged key gives its value" => variant().also(READS_ALL),

@@ -2,7 +2,7 @@
 
 use cucumber::gherkin::Step;
 use trellis_apps::{
-    __private::{SEQUENCE, Section, check_functions, names_in},
+    __private::{SEQUENCE, Section, check_functions, names_in, names_in_backticks},
     Condition, Quantifier, ValueRef,
 };
 
@@ -51,10 +51,10 @@ pub(crate) fn visible(text: &str) -> Result<(), String> {
 
 /// The same, if the nodes at `position` may be none.
 pub(super) fn visible_for(step: &StepArguments, position: usize, text: &str) -> Result<(), String> {
-    match step.get::<NodesRef>(position)?.quantifier() {
-        Ok(Quantifier::No | Quantifier::AtMost(_) | Quantifier::Exactly(0)) => visible(text),
-        _ => Ok(()),
+    if step.get::<NodesRef>(position)?.may_be_none() {
+        visible(text)?;
     }
+    Ok(())
 }
 
 /// Refuses a duration of zero at `position`, in a claim that something does not grow.
@@ -77,11 +77,20 @@ pub(super) fn exact_takes_time(
     }
 }
 
-/// The recorded values that a condition uses, also in an expression. Within quotes, other braces may be data.
+/// The recorded values that a condition uses, also in an expression. Within quotes, other braces may be data, except in a filter.
 fn operands(condition: &str) -> Vec<Effect> {
     let unquoted = condition.split('"').next().filter(|it| it.contains("{{"));
-    let mut names = names::in_text(condition);
-    names.extend(unquoted.into_iter().flat_map(names_in));
+    recalls_with(condition, unquoted.map(names_in).unwrap_or_default())
+}
+
+/// The recorded values that the pointer or the filter of a value uses.
+pub(super) fn recalls_of_value(value: &str) -> Vec<Effect> {
+    recalls_with(value, Vec::new())
+}
+
+fn recalls_with(text: &str, mut names: Vec<String>) -> Vec<Effect> {
+    names.extend(names::in_text(text));
+    names.extend(names_in_backticks(text));
     names.sort();
     names.dedup();
     names
@@ -148,7 +157,7 @@ pub(super) fn reads(step: &StepArguments) -> Effects {
 pub(super) fn reads_at(step: &StepArguments, position: usize) -> Effects {
     let text: String = step.get(position)?;
     let reads = Effect::Reads(Reads::Value(names::sampled(&text).parse()?));
-    Ok(recalls(&text).chain([reads]).collect())
+    Ok([recalls_of_value(&text), vec![reads]].concat())
 }
 
 /// A value at 0 and `{nodes}` at 2.

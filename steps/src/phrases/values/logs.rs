@@ -55,13 +55,14 @@ declare! {
             return Err("every log has 0 or more lines; expect at least 1".to_owned());
         }
         Ok(recalls(&text).chain([Effect::Mentions(step.get(0)?)]).collect())
-    }).also(|_| Ok(OwnEffect::SearchesLogs)),
+    }).also(|_| Ok(OwnEffect::SearchesLogs))
+        .denies(|step| matches!(step.get(1), Ok(Amount::AtMost(_) | Amount::Exactly(0)))),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
         takes_time(step, 0)?;
         visible(&text)?;
         Ok(recalls(&text).collect())
-    }).also(|_| Ok(OwnEffect::Claims(EffectClaim::NeverLogs))),
+    }).also(|_| Ok(OwnEffect::Claims(EffectClaim::NeverLogs))).denies(|_| true),
 }
 
 /// `{nodes}` at 0 and a text at 1.

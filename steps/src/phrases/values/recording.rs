@@ -9,7 +9,7 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     ValueState,
     answers::abridged,
-    effects::{recalls, records},
+    effects::{recalls_of_value, records},
     exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
     last_answer::{unread_answer, value_in_answer},
 };
@@ -33,7 +33,7 @@ fn records_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
 pub(crate) fn reads_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let text: String = step.get(0)?;
     names::sampled(&text).parse::<ValueRef>()?;
-    Ok(recalls(&text).collect())
+    Ok(recalls_of_value(&text))
 }
 
 /// Saves a value of the last response under a name.

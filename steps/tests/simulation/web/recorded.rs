@@ -48,7 +48,6 @@ fn a_misspelt_name_in_an_expression_proves_no_absence() {
     for claim in [
         r#"the answer does not contain "{{ NAME | lower }}""#,
         r#"the page lacks "{{ NAME | lower }}""#,
-        r#"the answer has `.note == "{{ NAME[0:] }}"` = false"#,
         "the answer has:\n| /note != \"{{ NAME[0:] }}\" |",
     ] {
         for (name, verdict, text) in [
@@ -69,14 +68,57 @@ fn a_misspelt_name_in_an_expression_proves_no_absence() {
 }
 
 #[test]
-fn a_misspelt_name_before_a_field_proves_no_absence() {
-    for (name, verdict) in [("cart", Violation), ("crat", Mistake)] {
-        let steps = format!(
-            r#"{READ_CART}
-            And I record / of the answer as "cart"
-            Then the answer has `.note == "{{{{ {name}.note }}}}"` = false"#
+fn each_way_to_claim_an_absence_refuses_a_misspelt_name() {
+    for claim in [
+        r#"no node has logged "TEXT""#,
+        r#"at most 1 node has logged "TEXT""#,
+        r#"for 1 second, no node logs "TEXT""#,
+        r#"NODE_1 has logged 2 or less lines matching "TEXT""#,
+    ] {
+        let claim = claim.replace("TEXT", "{{ ntoe | lower }}");
+        check(
+            "",
+            &format!("{READ_CART}\nThen {claim}"),
+            Mistake,
+            "\"ntoe\"",
         );
-        check("", &steps, verdict, "");
+    }
+}
+
+#[test]
+fn the_filter_of_a_step_needs_each_of_its_names() {
+    for claim in [
+        "Then the answer has FILTER = false",
+        "And I record FILTER of the answer as \"same\"\nThen the answer has `false` = {{ same }}",
+    ] {
+        for (name, verdict, text) in [
+            ("cart", Violation, ""),
+            ("crat", Mistake, "\"crat\""),
+            ("basket", Mistake, "\"basket\""),
+        ] {
+            let filter = format!(r#"`.note == "{{{{ {name}.note }}}}"`"#);
+            let claim = claim.replace("FILTER", &filter);
+            let steps = format!("{READ_CART}\nAnd I record / of the answer as \"cart\"\n{claim}");
+            check("", &steps, verdict, text);
+        }
+    }
+}
+
+#[test]
+fn a_template_that_must_be_present_may_resemble_a_recorded_name() {
+    let app = r#"phrases.'the page shows {string}' = ['the answer contains "{string}"']"#;
+    for claim in ["the answer contains", "the page shows"] {
+        let steps = format!(
+            r#"Given a cluster of 1 node
+            When I send GET /page to NODE_1
+            And I record / of the answer as "user"
+            Then {claim} "{{{{ users | upper }}}}"
+            When I record / of the answer as "users""#
+        );
+        for (page, verdict) in [("Dear {{ users | upper }}", Pass), ("ANN", Violation)] {
+            let outcome = play(&steps, app, move |_| Response::ok(page));
+            assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
+        }
     }
 }
 
