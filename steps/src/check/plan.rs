@@ -9,6 +9,7 @@ mod described;
 mod expansions;
 mod faults;
 mod kinds;
+mod lookup;
 mod names;
 mod nodes;
 mod overrides;
@@ -20,7 +21,6 @@ mod subjects;
 use std::{
     borrow::Cow,
     collections::{BTreeSet, HashMap},
-    sync::Arc,
 };
 
 use cucumber::gherkin::Step;
@@ -28,64 +28,21 @@ use trellis_bootstrap::DescribedCluster;
 use trellis_domain::{AppName, KindName, NodeName, Operation, start_waves};
 use trellis_sessions::{FindError, Program};
 
+pub(crate) use self::lookup::Lookup;
 use self::{
-    chains::{PlannedChain, Refusals},
-    names::Names,
-    overrides::{Overrides, Samples},
-    snapshots::{PlannedSnapshots, SnapshotStore},
+    chains::PlannedChain, names::Names, overrides::Overrides, snapshots::PlannedSnapshots,
     sources::Borrowed,
 };
 use super::{
-    AppFacts, OwnPhrases, SuiteFacts,
+    AppFacts, SuiteFacts,
     load::LoadedFeature,
     problem::{Problem, Problems},
 };
 use crate::{
     phrase::{Effect, EffectClaim, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
-    world::{
-        Definition, Definitions, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows,
-    },
+    world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
-
-/// A cache of steps by text, of configurations by application, and of stored snapshots.
-#[derive(Default)]
-pub(crate) struct Lookup {
-    steps: HashMap<String, Found>,
-    /// The phrases of the file of each application.
-    pub(super) own: HashMap<AppName, Arc<OwnPhrases>>,
-    pub(super) against: Option<against::Against>,
-    samples: Samples,
-    refusals: Refusals,
-    snapshots: SnapshotStore,
-}
-
-impl Lookup {
-    pub(super) fn new(snapshots: SnapshotStore) -> Self {
-        Self {
-            snapshots,
-            ..Self::default()
-        }
-    }
-
-    /// Whether `text` is a step with any application.
-    pub(super) fn is_step(&self, text: &str) -> bool {
-        !matches!(Definitions::get().find(text), Found::Undefined(_))
-            || self
-                .own
-                .values()
-                .any(|it| !matches!(it.find(text), Ok(None)))
-    }
-
-    fn find(&mut self, step: &Step) -> Found {
-        if let Some(found) = self.steps.get(&step.value) {
-            return found.clone();
-        }
-        let found = Definitions::get().find(&step.value);
-        self.steps.insert(step.value.clone(), found.clone());
-        found
-    }
-}
 
 /// The simulated state of a scenario's cluster.
 struct Planner<'a> {

@@ -1,0 +1,51 @@
+//! What the plans of all scenarios share.
+
+use std::{collections::HashMap, sync::Arc};
+
+use cucumber::gherkin::Step;
+use trellis_domain::AppName;
+
+use super::{against::Against, chains::Refusals, overrides::Samples, snapshots::SnapshotStore};
+use crate::{
+    check::OwnPhrases,
+    world::{Definitions, Found},
+};
+
+/// A cache of steps by text, of configurations by application, and of stored snapshots.
+#[derive(Default)]
+pub(crate) struct Lookup {
+    steps: HashMap<String, Found>,
+    /// The phrases of the file of each application.
+    pub(in crate::check) own: HashMap<AppName, Arc<OwnPhrases>>,
+    pub(in crate::check) against: Option<Against>,
+    pub(super) samples: Samples,
+    pub(super) refusals: Refusals,
+    pub(super) snapshots: SnapshotStore,
+}
+
+impl Lookup {
+    pub(in crate::check) fn new(snapshots: SnapshotStore) -> Self {
+        Self {
+            snapshots,
+            ..Self::default()
+        }
+    }
+
+    /// Whether `text` is a step with any application.
+    pub(in crate::check) fn is_step(&self, text: &str) -> bool {
+        !matches!(Definitions::get().find(text), Found::Undefined(_))
+            || self
+                .own
+                .values()
+                .any(|it| !matches!(it.find(text), Ok(None)))
+    }
+
+    pub(super) fn find(&mut self, step: &Step) -> Found {
+        if let Some(found) = self.steps.get(&step.value) {
+            return found.clone();
+        }
+        let found = Definitions::get().find(&step.value);
+        self.steps.insert(step.value.clone(), found.clone());
+        found
+    }
+}
