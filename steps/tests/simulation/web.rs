@@ -112,7 +112,12 @@ fn conditions_read_the_status_the_headers_and_the_body() {
         (
             r#"headers`keys | any(startswith("X-") and endswith("-Total"))` = false"#,
             Inconclusive,
-            r#"write "-total" and "x-""#,
+            r#"write "x-" and "-total""#,
+        ),
+        (
+            r#"headers`keys | any(startswith("X-") and endswith("-Total") and . != "T")` = false"#,
+            Inconclusive,
+            "in lower case",
         ),
         (
             r#"headers`keys | any(startswith("X-") and endswith("-Type"))` = false"#,

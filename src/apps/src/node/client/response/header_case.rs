@@ -28,7 +28,9 @@ impl<'a> HeaderCase<'a> {
     pub(super) fn with_parts_respelt(&self) -> Vec<(Vec<&'a str>, Value)> {
         let plain = self.as_spelt();
         let words = self.words.iter().copied();
-        let parts: Vec<&str> = words.filter(|it| self.respelt(&[it]) != plain).collect();
+        let mut parts: Vec<&str> = words.filter(|it| self.respelt(&[it]) != plain).collect();
+        // The last one wins where they disagree, and a short word may be in a name by chance.
+        parts.sort_by_key(|it| it.len());
         let together = (parts.len() > 1).then_some(parts.as_slice());
         let groups = parts.chunks(1).chain(together);
         groups.map(|it| (it.to_vec(), self.respelt(it))).collect()
