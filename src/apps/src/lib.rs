@@ -48,7 +48,7 @@ pub mod __private {
     pub use crate::data::{
         difference::{OtherFields, first_difference},
         json::written_number,
-        recorded::{TAG, insert_recorded, names_in, names_in_backticks, roots_in},
+        recorded::{TAG, insert_recorded, names_in, names_in_backticks, names_to_fill, roots_in},
         template::{SEQUENCE, check_functions},
     };
     pub use crate::file::chain::{has_mempool, mines_for_owner};

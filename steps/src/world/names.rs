@@ -6,7 +6,9 @@ use readable::__private::joined;
 use regex::Captures;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, SEQUENCE, TAG, insert_recorded, names_in_backticks, roots_in},
+    __private::{
+        CookieJar, SEQUENCE, TAG, insert_recorded, names_in_backticks, names_to_fill, roots_in,
+    },
     data,
 };
 use trellis_sessions::{StepError, StepResult};
@@ -30,11 +32,15 @@ pub(crate) struct ValueState {
 
 impl Extension for ValueState {}
 
-/// `text` with the recorded values that it names. If one is unknown, it stays as it is.
-pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
+/// `text` with the recorded values that it names.
+pub(crate) fn fill(world: &TrellisWorld, text: &str) -> StepResult<String> {
     let empty = ValueState::default();
-    let state = world.extension::<ValueState>().unwrap_or(&empty);
-    state.fill(text).unwrap_or_else(|_| text.to_owned())
+    world.extension::<ValueState>().unwrap_or(&empty).fill(text)
+}
+
+/// The same, but if that fails, the text stays as it is.
+pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
+    fill(world, text).unwrap_or_else(|_| text.to_owned())
 }
 
 /// The names in `text`, except node variables such as `node.name`.
@@ -98,17 +104,25 @@ pub(crate) fn note_unrecorded(world: &TrellisWorld, names: Vec<String>) {
     }
 }
 
-/// The first variable of application files in `text`, such as `node.name`.
-pub(crate) fn unfilled(text: &str) -> Option<&str> {
-    let mut names = TAG
-        .captures_iter(text)
-        .filter_map(|found| Some(found.name("name")?.as_str()));
-    names.find(|name| {
-        name.starts_with("env(")
-            || name
-                .split_once('.')
-                .is_some_and(|(table, _)| is_name(table))
-    })
+/// The recorded values whose fields `text` reads, as in `{{ order.id }}`.
+///
+/// # Errors
+/// The first variable of application files, such as `node.name`.
+pub(crate) fn with_fields(text: &str) -> Result<Vec<String>, String> {
+    let mut names = Vec::new();
+    for tag in TAG.captures_iter(text) {
+        let expression = tag.name("name").map_or("", |it| it.as_str());
+        if expression.starts_with("env(") {
+            return Err(expression.to_owned());
+        }
+        if expression
+            .split_once('.')
+            .is_some_and(|(it, _)| is_name(it))
+        {
+            names.extend(names_to_fill(&tag[0]).ok_or(expression)?);
+        }
+    }
+    Ok(names)
 }
 
 /// Whether it is a valid name for a recorded value.

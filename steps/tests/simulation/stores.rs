@@ -137,6 +137,15 @@ fn a_missing_key_is_known_in_any_words() {
 }
 
 #[test]
+fn a_key_that_cannot_be_computed_is_not_missing() {
+    let record = "And I record `{id: \"other\"}` of the answer as 'item'";
+    for (field, expected) in [("id", Pass), ("ib", Verdict::Mistake)] {
+        let absent = format!("Then key '{{{{ item.{field} }}}}' reads nothing on NODE_1");
+        check("", DIALECTS[0], &[&post("wipe"), record, &absent], expected);
+    }
+}
+
+#[test]
 fn an_error_is_no_missing_key_before_or_after_one_was_seen() {
     let absent = "Then key 'other' reads nothing on NODE_1";
     for dialect in DIALECTS {

@@ -123,6 +123,11 @@ fn is_built_in(name: &str) -> bool {
     ROOTS.contains(&name) || name == SEQUENCE
 }
 
+/// The names that a scenario must record to fill in `tag`, if that is enough.
+pub fn names_to_fill(tag: &str) -> Option<Vec<String>> {
+    operands(tag, tag, |_| true)
+}
+
 /// The names that a `tag` of `text` uses, if all are recorded.
 fn operands(tag: &str, text: &str, is_recorded: impl Fn(&str) -> bool) -> Option<Vec<String>> {
     // The variable of a loop hides a recorded value.

@@ -13,7 +13,7 @@ use crate::{
     phrase::{Recorded, StepArguments},
     world::{
         Definition,
-        names::{denied_texts, in_expressions, in_text, known_names},
+        names::{denied_texts, in_expressions, in_text, known_names, with_fields},
     },
 };
 
@@ -79,7 +79,8 @@ impl Planner<'_> {
     pub(super) fn check_denied_texts(&mut self, definition: &Definition, step: &StepArguments) {
         for text in denied_texts(definition, step) {
             // The effects of the step already require these.
-            let required = names_in_backticks(&text);
+            let mut required = names_in_backticks(&text);
+            required.extend(with_fields(&text).unwrap_or_default());
             let mut names = in_expressions(&text);
             names.retain(|name| !required.contains(name));
             for argument in in_text(&text) {
@@ -104,7 +105,8 @@ impl Planner<'_> {
             .get(&Recorded::Value)
             .into_iter()
             .flatten();
-        if known.any(|known| strsim::osa_distance(known, &name) <= 1) {
+        if known.any(|known| strsim::osa_distance(&known.to_lowercase(), &name.to_lowercase()) <= 1)
+        {
             self.recall(Recorded::Value, &name, step);
         } else if !self.uncertain {
             self.names.unfilled.insert(name);

@@ -339,7 +339,9 @@ fn crashes(step: &StepArguments, position: usize) -> Result<Vec<Effect>, String>
 }
 
 fn at_line(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    visible(&log_text(step, 2)?)?;
+    if !visible(&log_text(step, 2)?)?.is_empty() {
+        return Err("this text cannot use recorded values; write it out".to_owned());
+    }
     step.does(step.get::<Ending>(1)?.operation(), 0)
 }
 

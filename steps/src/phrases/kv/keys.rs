@@ -24,7 +24,10 @@ use crate::{
         cluster::require_reachable,
         values::{load::LOAD, recalls, visible},
     },
-    world::{TrellisWorld, Verdict, names::filled},
+    world::{
+        TrellisWorld, Verdict,
+        names::{fill, filled},
+    },
 };
 
 /// How long writes may take to be acknowledged unless a phrase has a time; much longer than an election.
@@ -59,8 +62,8 @@ declare! {
 /// The effects of a phrase that would also pass for another key than the one that was meant.
 fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
     let key: String = step.get(0)?;
-    visible(&key)?;
     Ok(recalls(&key)
+        .chain(visible(&key)?)
         .chain([Effect::Mentions(step.get(1)?)])
         .collect())
 }
@@ -134,7 +137,7 @@ async fn write_key_on(
 #[when(expr = "I delete key {string} on {node}")]
 async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
-    let key = filled(world, &key);
+    let key = fill(world, &key)?;
     let deleted = world.interruptible(world.kv()?.delete_on(&node, &key));
     deleted.await?.map_err(|error| {
         StepError::from(error).within(format!("{node} did not acknowledge the delete"))
@@ -155,6 +158,7 @@ async fn key_reads(
     expected: String,
     node: NodeRef,
 ) -> Verdict {
+    let key = filled(world, &key);
     expect_read(world, &key, Some(&expected), &node).await
 }
 
@@ -170,6 +174,7 @@ async fn key_reads(
 /// ```
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
+    let key = fill(world, &key)?;
     expect_read(world, &key, None, &node).await
 }
 
@@ -181,9 +186,9 @@ async fn expect_read(
 ) -> Verdict {
     let name = world.resolve(node).await?;
     let node = world.cluster()?.node(&name)?;
-    let (key, expected) = (filled(world, key), expected.map(|it| filled(world, it)));
+    let expected = expected.map(|it| filled(world, it));
     let expected = expected.as_deref();
-    let read = with_answerers(&name, Box::pin(world.kv()?.read_on(&node, &key)));
+    let read = with_answerers(&name, Box::pin(world.kv()?.read_on(&node, key)));
     let (found, answerers) = world.interruptible(read).await?;
     let found = found?;
     let text = match (found.as_deref(), expected) {
@@ -200,7 +205,7 @@ async fn expect_read(
     Err(wrong_read(
         world.kv()?,
         &node,
-        &key,
+        key,
         found.as_deref(),
         &headline,
     ))

@@ -28,7 +28,7 @@ declare! {
     "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
     "the answer has:" => effects(|step| of_answer(&rows(step)?)),
     "the answer contains {string}" => effects(searches),
-    "the answer does not contain {string}" => effects(|step| visible(&step.get::<String>(0)?).and(searches(step))).denies(|_| true),
+    "the answer does not contain {string}" => effects(|step| Ok([visible(&step.get::<String>(0)?)?, searches(step)?].concat())).denies(|_| true),
     "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
     "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())),
     "the answer is:" => effects(doc_string),

@@ -53,8 +53,8 @@ fn awaits_output(step: &StepArguments) -> Result<Vec<Effect>, String> {
         );
     }
     awaitable(step, 1)?;
-    visible_for(step, 1, &condition)?;
-    Ok([runs(step)?, of_answer(&[condition])?].concat())
+    let denied = visible_for(step, 1, &condition)?;
+    Ok([denied, runs(step)?, of_answer(&[condition])?].concat())
 }
 
 /// Runs a command on your machine against the node, and keeps its output for `the answer has`.

@@ -28,12 +28,13 @@ pub(crate) fn recalls(text: &str) -> impl Iterator<Item = Effect> {
 }
 
 /// Refuses an invisible character, and a template that is not filled in, in a text whose absence is claimed: it would be absent whatever the nodes do.
-pub(crate) fn visible(text: &str) -> Result<(), String> {
-    if let Some(name) = names::unfilled(text) {
-        return Err(format!(
+/// The step must recall the returned values.
+pub(crate) fn visible(text: &str) -> Effects {
+    let names = names::with_fields(text).map_err(|name| {
+        format!(
             "{{{{ {name} }}}} is filled in only in requests and commands, so the step would pass; record the value, or write it out"
-        ));
-    }
+        )
+    })?;
     let variable = text
         .strip_prefix("env(")
         .and_then(|it| it.strip_suffix(')'));
@@ -42,7 +43,7 @@ pub(crate) fn visible(text: &str) -> Result<(), String> {
             "{text} reads the variable only in a table, so the step would pass; write `I run \"printenv {name}\" on NODE_1` and `I record / of the answer as secret \"value\"`, and use {{{{ value }}}} here"
         ));
     }
-    invisible_in(text).map_or(Ok(()), |found| {
+    invisible_in(text).map_or(Ok(recalling(names)), |found| {
         Err(format!(
             "the text has the invisible character {found}, so it would hardly match, and the step would pass; type a plain space, or use a part of the text without it"
         ))
@@ -50,11 +51,16 @@ pub(crate) fn visible(text: &str) -> Result<(), String> {
 }
 
 /// The same, if the nodes at `position` may be none.
-pub(super) fn visible_for(step: &StepArguments, position: usize, text: &str) -> Result<(), String> {
-    if step.get::<NodesRef>(position)?.may_be_none() {
-        visible(text)?;
+pub(super) fn visible_for(step: &StepArguments, position: usize, text: &str) -> Effects {
+    visible_if(step.get::<NodesRef>(position)?.may_be_none(), text)
+}
+
+fn visible_if(is_denied: bool, text: &str) -> Effects {
+    if is_denied {
+        visible(text)
+    } else {
+        Ok(Vec::new())
     }
-    Ok(())
 }
 
 /// Refuses a duration of zero at `position`, in a claim that something does not grow.
@@ -91,6 +97,10 @@ pub(super) fn recalls_of_value(value: &str) -> Vec<Effect> {
 fn recalls_with(text: &str, mut names: Vec<String>) -> Vec<Effect> {
     names.extend(names::in_text(text));
     names.extend(names_in_backticks(text));
+    recalling(names)
+}
+
+fn recalling(mut names: Vec<String>) -> Vec<Effect> {
     names.sort();
     names.dedup();
     names
@@ -100,12 +110,10 @@ fn recalls_with(text: &str, mut names: Vec<String>) -> Vec<Effect> {
 }
 
 fn condition(text: &str) -> Effects {
-    if text.contains(" != ") {
-        visible(text)?;
-    }
+    let denied = visible_if(text.contains(" != "), text)?;
     let condition: Condition = names::sampled(text).parse()?;
     let reads = Effect::Reads(Reads::Value(condition.value));
-    Ok([operands(text), vec![reads]].concat())
+    Ok([denied, operands(text), vec![reads]].concat())
 }
 
 /// The conditions in the first column of the table.
@@ -120,8 +128,12 @@ pub(super) fn rows(step: &Step) -> Result<Vec<String>, String> {
 /// `{nodes}` at 0 and a condition at 1.
 pub(super) fn has(step: &StepArguments) -> Effects {
     let text: String = step.get(1)?;
-    visible_for(step, 0, &text)?;
-    Ok([mentions(step, 0)?, condition(&text)?].concat())
+    Ok([
+        visible_for(step, 0, &text)?,
+        mentions(step, 0)?,
+        condition(&text)?,
+    ]
+    .concat())
 }
 
 /// The same, awaited.
@@ -135,7 +147,7 @@ pub(super) fn has_all_within(step: &StepArguments) -> Effects {
     awaitable(step, 0)?;
     let mut effects = mentions(step, 0)?;
     for row in rows(step)? {
-        visible_for(step, 0, &row)?;
+        effects.extend(visible_for(step, 0, &row)?);
         effects.extend(condition(&row)?);
     }
     Ok(effects)
@@ -144,8 +156,12 @@ pub(super) fn has_all_within(step: &StepArguments) -> Effects {
 /// `{nodes}` at 1 and a condition at 2, behind a duration.
 pub(super) fn always_has(step: &StepArguments) -> Effects {
     let text: String = step.get(2)?;
-    visible_for(step, 1, &text)?;
-    Ok([mentions(step, 1)?, condition(&text)?].concat())
+    Ok([
+        visible_for(step, 1, &text)?,
+        mentions(step, 1)?,
+        condition(&text)?,
+    ]
+    .concat())
 }
 
 /// A value at 0.
@@ -261,8 +277,11 @@ pub(super) fn answers_with(step: &StepArguments) -> Effects {
         }
         other => other,
     });
-    visible_for(step, 0, &step.get::<String>(2)?)?;
-    Ok(effects.chain(of_answer(&[step.get(2)?])?).collect())
+    let denied = visible_for(step, 0, &step.get::<String>(2)?)?;
+    Ok(effects
+        .chain(denied)
+        .chain(of_answer(&[step.get(2)?])?)
+        .collect())
 }
 
 /// A text at `text` and `{nodes}` at `nodes`.
@@ -286,9 +305,7 @@ pub(super) fn runs(step: &StepArguments) -> Effects {
 pub(super) fn of_answer(texts: &[String]) -> Effects {
     let mut effects = Vec::new();
     for text in texts {
-        if text.contains(" != ") {
-            visible(text)?;
-        }
+        effects.extend(visible_if(text.contains(" != "), text)?);
         let condition: Condition = names::sampled(text).parse()?;
         let value = &condition.value;
         if section(value)? == Section::Status

@@ -49,26 +49,25 @@ declare! {
     "{nodes} has/have logged {string}" => effects(searches).also(|_| Ok(OwnEffect::SearchesLogs)),
     "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
         let text = log_text(step, 2)?;
-        visible(&text)?;
+        let denied = visible(&text)?;
         pattern(&names::sampled(&text))?;
         if step.get::<Amount>(1)? == Amount::AtLeast(0) {
             return Err("every log has 0 or more lines; expect at least 1".to_owned());
         }
-        Ok(recalls(&text).chain([Effect::Mentions(step.get(0)?)]).collect())
+        Ok(recalls(&text).chain(denied).chain([Effect::Mentions(step.get(0)?)]).collect())
     }).also(|_| Ok(OwnEffect::SearchesLogs))
         .denies(|step| matches!(step.get(1), Ok(Amount::AtMost(_) | Amount::Exactly(0)))),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
         takes_time(step, 0)?;
-        visible(&text)?;
-        Ok(recalls(&text).collect())
+        Ok(recalls(&text).chain(visible(&text)?).collect())
     }).also(|_| Ok(OwnEffect::Claims(EffectClaim::NeverLogs))).denies(|_| true),
 }
 
 /// `{nodes}` at 0 and a text at 1.
 fn searches(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    visible_for(step, 0, &log_text(step, 1)?)?;
-    text_and_nodes(step, 1, 0)
+    let denied = visible_for(step, 0, &log_text(step, 1)?)?;
+    Ok([denied, text_and_nodes(step, 1, 0)?].concat())
 }
 
 /// Those of the kind of `nodes`, if it has one.

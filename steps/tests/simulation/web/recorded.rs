@@ -53,6 +53,7 @@ fn a_misspelt_name_in_an_expression_proves_no_absence() {
         for (name, verdict, text) in [
             ("note", Violation, ""),
             ("ntoe", Mistake, "\"ntoe\"; known: id, note"),
+            ("NOTE", Mistake, "known: id, note"),
             ("later", Mistake, "is recorded too late"),
         ] {
             let claim = claim.replace("NAME", name);
@@ -82,6 +83,23 @@ fn each_way_to_claim_an_absence_refuses_a_misspelt_name() {
             Mistake,
             "\"ntoe\"",
         );
+    }
+}
+
+#[test]
+fn a_claim_of_absence_can_use_a_field_of_a_recorded_value() {
+    for claim in ["does not contain", "has /note !="] {
+        for (absent, verdict, text) in [
+            ("{{ cart.note }}zzz", Pass, ""),
+            ("{{ cart.note }}", Violation, ""),
+            ("{{ basket.note }}", Mistake, "known: cart"),
+            ("{{ cart.nothing }}", Mistake, "cannot compute"),
+            ("{{ cart.note ~ node.name }}", Mistake, "only in requests"),
+        ] {
+            let record = r#"And I record / of the answer as "cart""#;
+            let steps = format!("{READ_CART}\n{record}\nThen the answer {claim} \"{absent}\"");
+            check("", &steps, verdict, text);
+        }
     }
 }
 
