@@ -34,6 +34,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     ("released-paths-26d14e17", &[]),
+    ("released-paths-51fc7a37", &[]),
     ("released-paths-5e2428ff", &[]),
     ("released-paths-ba129d29", &[]),
     ("outside-crate", &["trellis"]),
