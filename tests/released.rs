@@ -18,6 +18,8 @@ mod properties;
 mod stored;
 #[path = "released/suites.rs"]
 mod suites;
+#[path = "released/trials.rs"]
+mod trials;
 #[path = "released/versions.rs"]
 mod versions;
 
@@ -34,13 +36,15 @@ const TRELLIS: &str = env!("CARGO_BIN_EXE_trellis-command");
 const CFGSYNC_SERVER: &str = env!("CARGO_BIN_EXE_cfgsync-server-command");
 const CFGSYNC_CLIENT: &str = env!("CARGO_BIN_EXE_cfgsync-client-command");
 const KV_NODE: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
+const SCRIPT_NODE: &str = env!("CARGO_BIN_EXE_script-node");
 
 const V0_0_2: &str = "e283cb3";
 const V0_1_0: &str = "ba129d29";
 const V0_1_1: &str = "5e2428ff";
 const V0_1_2: &str = "26d14e17";
+const V0_1_3: &str = "51fc7a37";
 /// The releases whose folders have `commands` and `runs`.
-const RELEASES: [&str; 4] = [V0_0_2, V0_1_0, V0_1_1, V0_1_2];
+const RELEASES: [&str; 5] = [V0_0_2, V0_1_0, V0_1_1, V0_1_2, V0_1_3];
 
 #[test]
 fn flags_and_variables_are_accepted() {
@@ -98,12 +102,13 @@ fn trellis_in(folder: &str) -> TrellisCommand {
     trellis_of(V0_0_2, folder)
 }
 
-/// The command in a copy of a sample folder, with the node program that the samples name.
+/// The command in a copy of a sample folder, with the node programs that the samples name.
 fn trellis_of(release: &str, folder: &str) -> TrellisCommand {
     let trellis = TrellisCommand::new(TRELLIS);
     copy(&sample_of(release, folder), &trellis.path(""));
     fs::create_dir(trellis.path("bin")).unwrap();
     symlink(KV_NODE, trellis.path("bin/openraft-kv-node")).unwrap();
+    symlink(SCRIPT_NODE, trellis.path("bin/script-node")).unwrap();
     trellis
 }
 

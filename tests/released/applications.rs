@@ -1,4 +1,4 @@
-//! The keys that 0.1.1 and 0.1.2 added to application, scenario, cluster and settings files keep their meaning.
+//! The keys that 0.1.1 and later releases added to application, scenario, cluster and settings files keep their meaning.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use trellis::AppFile;
 use trellis_scenario::ScenarioFile;
 use trellis_settings::{Dialect, Settings};
 
-use crate::{TRELLIS, V0_1_1, V0_1_2, read, sample_of, trellis_of};
+use crate::{TRELLIS, V0_1_1, V0_1_2, V0_1_3, read, sample_of, trellis_of};
 
 #[test]
 fn consoles_requests_and_drivers_run_transactions() {
@@ -132,10 +132,81 @@ fn a_variable_selects_the_portable_path() {
     printed.assert(2, &["TRELLIS_PORTABLE is set"]);
 }
 
-/// Devchain takes the place of the Logos node.
 #[test]
 fn the_files_of_init_logos_run_without_key_args() {
-    let trellis = trellis_of(V0_1_2, "logos");
+    assert_logos_pays(V0_1_2);
+}
+
+#[test]
+fn the_files_of_init_logos_run_with_release_paths() {
+    assert_logos_pays(V0_1_3);
+}
+
+#[test]
+fn requests_have_forms_files_filters_and_recorded_values() {
+    assert_passes(V0_1_3, "requests", 2);
+}
+
+#[test]
+fn only_declared_errors_and_logs_count() {
+    assert_passes(V0_1_3, "declared", 2);
+}
+
+#[test]
+fn a_declared_error_and_a_check_fail_their_scenarios() {
+    let trellis = trellis_of(V0_1_3, "project");
+    let printed = trellis.call(&["test", "features/failures.feature"]);
+    printed.assert(1, &["0 passed, 2 failed", "integrity", "kind: violation"]);
+}
+
+#[test]
+fn starts_have_requests_migrations_and_dependencies_with_kinds() {
+    assert_passes(V0_1_3, "starts", 3);
+}
+
+#[test]
+fn a_chain_driver_makes_the_genesis_block_and_signs() {
+    assert_passes(V0_1_3, "chain-driver", 1);
+}
+
+#[test]
+fn a_server_name_and_a_chain_without_a_program_are_read() {
+    app_file(V0_1_3, "named-certificate");
+    assert!(app_file(V0_1_3, "remote-chain").chain().is_some());
+}
+
+#[test]
+fn promises_shape_the_standard_scenarios() {
+    let trellis = trellis_of(V0_1_3, "project");
+    let cluster = trellis.ok(&["explore", "--app", "promising", "--print"]);
+    for part in [
+        "3 nodes",
+        "power losses",
+        "linearizable",
+        "20 KiB",
+        "@spare-majority",
+        "overwrite",
+    ] {
+        assert!(cluster.contains(part), "{part}: {cluster}");
+    }
+    assert!(!cluster.contains("1 node"), "{cluster}");
+
+    let archive = trellis.ok(&["explore", "--app", "archive", "--print"]);
+    assert!(archive.contains("1 node"), "{archive}");
+    assert!(!archive.contains("overwrite"), "{archive}");
+}
+
+#[test]
+fn scenario_files_with_aimed_load_and_faults_of_dependencies_are_valid() {
+    for name in ["requests", "including", "only"] {
+        assert_valid(V0_1_3, name);
+    }
+}
+
+/// Devchain takes the place of the Logos node.
+#[track_caller]
+fn assert_logos_pays(release: &str) {
+    let trellis = trellis_of(release, "logos");
     let program = format!("{TRELLIS:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain' }}");
     let file = read(&trellis.path("apps/logos.toml"))
         .replace("\"logos-blockchain-node\"", &program)

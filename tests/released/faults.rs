@@ -9,7 +9,7 @@ use std::{
 
 use test_support::machine::has_namespaces;
 
-use crate::{V0_1_0, V0_1_1, V0_1_2, read, trellis_of};
+use crate::{V0_1_0, V0_1_1, V0_1_2, V0_1_3, read, trellis_of};
 
 #[test]
 fn a_seed_gives_the_same_kills_pauses_and_restarts() {
@@ -45,6 +45,12 @@ fn a_seed_gives_the_same_faults_of_disks_and_clocks() {
 #[test]
 fn a_seed_gives_the_same_torn_writes_reordered_writes_and_sync_errors() {
     assert_schedule(V0_1_2, "writes", "6");
+}
+
+#[test]
+fn seeds_give_the_same_faults_of_dependencies() {
+    assert_schedule(V0_1_3, "including", "8");
+    assert_schedule(V0_1_3, "only", "9");
 }
 
 #[test]

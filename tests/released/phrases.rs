@@ -6,7 +6,7 @@ use cucumber::{
 };
 use trellis::TrellisWorld;
 
-use crate::{V0_0_2, V0_1_0, V0_1_1, V0_1_2, properties::REPLACED, read, sample_of};
+use crate::{V0_0_2, V0_1_0, V0_1_1, V0_1_2, V0_1_3, properties::REPLACED, read, sample_of};
 
 #[test]
 fn each_sentence_matches_one_step_of_the_product() {
@@ -14,6 +14,7 @@ fn each_sentence_matches_one_step_of_the_product() {
     assert_defined(V0_1_0, 250);
     assert_defined(V0_1_1, 42);
     assert_defined(V0_1_2, 25);
+    assert_defined(V0_1_3, 46);
 }
 
 fn assert_defined(release: &str, phrase_count: usize) {

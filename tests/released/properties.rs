@@ -13,7 +13,7 @@ use test_support::trellis_command::TrellisCommand;
 use trellis::{AppFile, FileApp, systems::Starter};
 
 use self::checker::{CLUSTER, Checker};
-use crate::{TRELLIS, V0_1_0, V0_1_1, V0_1_2, read, sample_of};
+use crate::{TRELLIS, V0_1_0, V0_1_1, V0_1_2, V0_1_3, read, sample_of};
 
 /// Effects that were wrong in the release, and that the changelog names.
 const CORRECTED: [(&str, &str); 1] = [
@@ -218,7 +218,7 @@ fn assert_unchanged(property: &str, changes: &[String]) {
 /// The applications, and the rows of all releases. A later table has only the added phrases.
 fn table() -> (Vec<String>, Vec<Row>) {
     let (apps, mut rows) = table_of(V0_1_0);
-    for release in [V0_1_1, V0_1_2] {
+    for release in [V0_1_1, V0_1_2, V0_1_3] {
         let (later_apps, added) = table_of(release);
         assert_eq!(apps, later_apps);
         rows.extend(added);

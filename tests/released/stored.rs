@@ -111,7 +111,7 @@ fn runs() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// Checks that both are equal, except for members that objects have gained.
-fn assert_contains(found: &Value, released: &Value, path: &str) {
+pub(crate) fn assert_contains(found: &Value, released: &Value, path: &str) {
     match (found, released) {
         (Value::Object(_), Value::Object(members)) => {
             for (key, value) in members {

@@ -1,7 +1,5 @@
 //! Suites that 0.1.1 rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
 
-use std::os::unix::fs::symlink;
-
 use crate::{V0_1_1, read, trellis_of};
 
 /// A file of the sample, a text in it, and the replacement.
@@ -188,11 +186,6 @@ fn a_new_error_confirms_no_heal_and_damage_excuses_no_other_node() {
 #[track_caller]
 fn assert_run(feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
     let trellis = trellis_of(V0_1_1, "suites");
-    symlink(
-        env!("CARGO_BIN_EXE_script-node"),
-        trellis.path("bin/script-node"),
-    )
-    .unwrap();
     for (file, old, new) in edits {
         let text = read(&trellis.path(file));
         assert!(text.contains(old), "{file} lacks {old}");
