@@ -115,9 +115,14 @@ def ship_orders() -> None:
         time.sleep(0.5)
 
 
+class Server(ThreadingHTTPServer):
+    # With Python's default of 5, a short stall under load makes new connections time out.
+    request_queue_size = 1024
+
+
 def serve(handler: type[Handler]) -> None:
     host, port = sys.argv[2].rsplit(":", 1)
-    ThreadingHTTPServer((host, int(port)), handler).serve_forever()
+    Server((host, int(port)), handler).serve_forever()
 
 
 if __name__ == "__main__":
