@@ -22,13 +22,17 @@ Feature: Nodes agree on one chain
     Then all nodes agree on LIB in 60 seconds
     And all nodes share the same LIB at or above height 3 in 30 seconds
 
-  Scenario: A chain begins at its genesis time
-    # This includes the start of the nodes, which takes several seconds in pods.
-    Given the chain starts 20 seconds from now
+  Scenario: No block is made before the genesis time
+    # The scenario ends before that time, however long the nodes take to start.
+    Given the chain starts 3600 seconds from now
     And a cluster of 2 nodes
     Then the configured genesis time has not passed for 2 seconds
     And node "NODE_1" is exactly at height 0
-    And node "NODE_2" is at height 1 in 40 seconds
+
+  Scenario: A chain begins at its genesis time
+    Given the chain starts 6 seconds from now
+    And a cluster of 2 nodes
+    Then node "NODE_2" is at height 1 in 40 seconds
 
   Scenario: Nodes are started one by one with named peers
     Given I have a cluster with capacity of 3 nodes

@@ -21,9 +21,14 @@ Feature: Logos nodes are started from a settings file or are already running
       And the chain starts 6 seconds from now
       And I have deployment config override "time.slot_duration" as "seconds(0.02)"
       And a cluster of 2 nodes
+      Then all nodes agree on LIB in 60 seconds
+
+    Scenario: No block is made before the genesis time
+      # The scenario ends before that time, however long the nodes take to start.
+      Given the chain starts 3600 seconds from now
+      And a cluster of 2 nodes
       Then the configured genesis time has not passed for 2 seconds
       And node "NODE_1" is exactly at height 0
-      And all nodes agree on LIB in 60 seconds
 
     Scenario: Stopped and killed nodes catch up
       Given a cluster of 3 nodes

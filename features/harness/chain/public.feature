@@ -238,6 +238,8 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
 
     Scenario: Two of three peers report false heights
       Given 3 foreign nodes
+      # A false height shows only if peers report the same tip, so the chain must stand still.
+      And the foreign nodes make no more blocks
       And THEIRS_2 reports 1000000 blocks too many
       And THEIRS_3 reports 2000000 blocks too many
       When I run the harness on this feature:
@@ -255,6 +257,11 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
               | initial_peer       |
               | env(THEIRS_1_PEER) |
             And a cluster of 1 node
+            # The peers may have stopped on branches of equal length. These blocks decide between them.
+            And node "NODE_1" is online in 30 seconds
+            And I record node "NODE_1" height as "joined"
+            And node "NODE_1" reaches 2 blocks beyond recorded height "joined" in 30 seconds
+            And I restart NODE_1 with user config override "leads" as "false"
             Then I wait for all nodes to be synced to the chain in 5 seconds
         """
       Then the exit code is 1
