@@ -5,6 +5,7 @@
 
 mod backend;
 mod histories;
+mod latency;
 mod play;
 mod products;
 mod responses;

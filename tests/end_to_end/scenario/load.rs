@@ -1,4 +1,6 @@
-//! The verdicts on load, in scenario files and in features, on nodes that fail or hang.
+//! The verdicts on load, in scenario files and in features, on nodes that fail.
+//!
+//! Verdicts that need a punctual harness are tested in paused time, in `steps/tests/simulation/latency.rs`.
 
 use std::{
     fmt::Write as _,
@@ -29,8 +31,6 @@ enum Node {
     WarmsUp,
     /// Fails all but the first 2.
     Breaks,
-    /// Answers only the first 2.
-    Hangs,
     /// Fails 2 of 3.
     Flaky,
     /// Takes a second for each.
@@ -40,7 +40,6 @@ enum Node {
 impl Node {
     async fn answer(self, number: u64) -> StatusCode {
         match self {
-            Self::Hangs if number >= 2 => std::future::pending().await,
             Self::Breaks if number >= 2 => StatusCode::INTERNAL_SERVER_ERROR,
             Self::WarmsUp if number < 10 => StatusCode::SERVICE_UNAVAILABLE,
             Self::Flaky if !number.is_multiple_of(3) => StatusCode::TOO_MANY_REQUESTS,
@@ -172,13 +171,6 @@ fn a_feature_tolerates_failures_before_the_first_success() {
 }
 
 #[test]
-fn requests_that_wait_are_too_slow_and_name_their_node() {
-    let steps = format!("{RUNS}\nThen the slowest of 90 % of answers took less than 3 seconds");
-    let printed = Project::of(&[Node::Healthy, Node::Hangs]).test(&steps);
-    printed.assert(1, &["N2: ", "still waiting"]);
-}
-
-#[test]
 fn a_starved_harness_names_itself_and_not_the_fast_node() {
     let steps = "And the cluster runs for 4 seconds\nThen the slowest of 90 % of answers took less than 500 ms";
     let (rate, unknown) = ("Trellis could not keep the rate", "Trellis fell behind");
@@ -205,13 +197,6 @@ fn a_starved_harness_names_itself_and_not_the_fast_node() {
             });
         }
     });
-}
-
-#[test]
-fn a_slow_node_is_named_and_not_the_harness() {
-    let printed = Project::of(&[Node::Slow]).run(&with_latency(90, "100ms"), &["--for", "4s"]);
-    printed.assert(1, &["N1: ", "answered late"]);
-    assert!(!printed.out.contains("no node is proven"), "{printed:?}");
 }
 
 #[test]
@@ -244,14 +229,6 @@ fn a_rate_beyond_the_harness_fails_with_the_rate_that_was_reached() {
         1,
         &["could not keep the rate: it sent", "of 1000000 requests"],
     );
-}
-
-#[test]
-fn latency_is_unknown_until_every_node_has_had_a_request() {
-    // One round of requests takes four seconds.
-    let project = Project::of(&[Node::Healthy; 120]);
-    let printed = project.test("Then the slowest of 99 % of answers took less than 10 seconds");
-    printed.assert(1, &["has had no request yet"]);
 }
 
 #[test]
