@@ -1,10 +1,6 @@
 //! A Compose project that `docker compose up` starts has a copy that works, or is refused with its line. Skipped without Docker, except in CI.
 
-use std::{
-    fs,
-    process::Command,
-    time::{Duration, SystemTime},
-};
+use std::{fs, process::Command};
 
 use test_support::{
     machine::{has, has_docker},
@@ -290,33 +286,4 @@ fn a_removed_container_is_not_blamed_on_the_system() {
         printed.contains("kind: environment") && printed.contains("its container was removed"),
         "{printed}"
     );
-}
-
-#[test]
-fn a_line_in_an_unnamed_file_of_a_service_keeps_an_absence_from_passing() {
-    let compose = r#"services:
-  db:
-    BASE
-    volumes: ["data:/data", "./out:/out"]
-    command: [sh, -c, "echo one >/tmp/a.log; echo two >/data/b.log; echo three >/out/c.log; echo up; sleep 100"]
-volumes:
-  data: {}
-"#;
-    for (text, code, expected) in [
-        ("one", 1, "tmp/a.log"),
-        ("two", 1, "data/b.log"),
-        ("three", 1, "out/c.log"),
-        ("four", 0, "1 passed"),
-    ] {
-        let steps =
-            format!("Then \"db\" logs \"up\" within 30 seconds\nAnd no node has logged {text:?}");
-        let Some(trellis) = project(compose, &steps) else {
-            return;
-        };
-        trellis.write("out/old.log", "four\n");
-        let old = fs::File::open(trellis.path("out/old.log")).unwrap();
-        old.set_modified(SystemTime::now() - Duration::from_mins(1))
-            .unwrap();
-        trellis.call(&["test"]).assert(code, &[expected]);
-    }
 }

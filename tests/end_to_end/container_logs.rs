@@ -30,29 +30,16 @@ pub(crate) fn check(
     }
 }
 
-pub(crate) fn unnamed_files_are_searched(trellis: &TrellisCommand) {
+pub(crate) fn only_named_files_are_read(trellis: &TrellisCommand) {
     let kill = "When I kill NODE_1\nAnd I start NODE_1";
-    let once = "[ -e data/old ] || echo on fire >/tmp/a.log; : >data/old";
-    let advice = r#"logs = ["/tmp/a.log"]"#;
-    check(trellis, once, "", &[ABSENT], Some(advice));
-    check(trellis, once, "", &[kill, ABSENT], Some(advice));
+    let found = "Then NODE_1 has logged \"on fire\"";
+    let once = "[ -e data/old.log ] || echo on fire >/tmp/a.log; echo on fire >data/old.log";
+    check(trellis, once, "logs = ['/tmp/a.log']", &[kill, found], None);
     check(
         trellis,
-        "echo fine >/tmp/a.log",
+        once,
         "alarms.fail = ['on fire']",
         &[kill, ABSENT],
-        None,
-    );
-
-    for path in ["data/access", "/tmp/messages"] {
-        let dated = format!("echo 14:05:59 on fire >{path}");
-        check(trellis, &dated, "", &[ABSENT], Some(path));
-    }
-    check(
-        trellis,
-        "echo on fire >data/orders.csv",
-        "",
-        &[ABSENT],
         None,
     );
 
@@ -60,19 +47,14 @@ pub(crate) fn unnamed_files_are_searched(trellis: &TrellisCommand) {
     let problem = Some("data/c.log is a symbolic link");
     check(trellis, link, "logs = ['data/*.log']", &[ABSENT], problem);
 
-    let at_stop = "trap 'echo on fire >data/a.log; exit' TERM";
+    let rotates_at_stop = "cd data; echo fine >a.log; trap 'echo on fire >>a.log; cp a.log a.log.1; : >a.log; exit' TERM";
     check(
         trellis,
-        at_stop,
-        "",
-        &[STOP, ABSENT],
-        Some("only in its file data/a.log"),
+        rotates_at_stop,
+        "logs = ['data/a.log']",
+        &[ABSENT, STOP, found],
+        None,
     );
-    check(trellis, "echo fine >data/a.log", "", &[STOP, ABSENT], None);
-
-    let panic = "echo panic: boom >data/a.log";
-    check(trellis, panic, "", &[], Some("has a panic"));
-    check(trellis, panic, "logs = ['!data/**']", &[], None);
 }
 
 pub(crate) fn restored_lines_are_not_new(trellis: &TrellisCommand) {
@@ -82,15 +64,13 @@ pub(crate) fn restored_lines_are_not_new(trellis: &TrellisCommand) {
         And I stop NODE_1
         And I restore NODE_1 from snapshot "first" of NODE_1
         And I start NODE_1
-        Then NODE_1 has logged 4 or less lines matching "opened""#;
+        Then NODE_1 has logged exactly 4 lines matching "opened""#;
     let script = "echo opened >>data/a.log";
-    check(trellis, script, "", &[STOP, restore], None);
-    let exactly = restore.replace("4 or less", "exactly 4");
     check(
         trellis,
         script,
         "logs = ['data/a.log']",
-        &[STOP, &exactly],
+        &[STOP, restore],
         None,
     );
 }

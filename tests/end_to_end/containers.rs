@@ -387,11 +387,11 @@ fn in_containers() -> Option<TrellisCommand> {
 }
 
 #[test]
-fn unnamed_log_files_are_searched() {
+fn only_named_log_files_are_read() {
     let Some(trellis) = in_containers() else {
         return;
     };
-    container_logs::unnamed_files_are_searched(&trellis);
+    container_logs::only_named_files_are_read(&trellis);
 }
 
 #[test]

@@ -376,9 +376,9 @@ fn a_pod_that_the_cluster_removes_is_not_blamed_on_the_system() {
 }
 
 #[test]
-fn unnamed_log_files_are_searched() {
+fn only_named_log_files_are_read() {
     let Some(trellis) = project() else { return };
-    container_logs::unnamed_files_are_searched(&trellis);
+    container_logs::only_named_files_are_read(&trellis);
 }
 
 #[test]
@@ -391,26 +391,15 @@ fn restored_log_files_have_no_new_lines() {
 fn log_files_that_vanish_with_their_pod_prove_no_absence() {
     let Some(trellis) = project() else { return };
     let script = "echo fine >/tmp/a.log; trap 'echo on fire >>/tmp/a.log; exit' TERM";
-    let problem = Some("the end of its file /tmp/a.log could not be read");
-    container_logs::check(&trellis, script, "", &[STOP, ABSENT], problem);
-    container_logs::check(
-        &trellis,
-        script,
-        "alarms.fail = ['on fire']",
-        &[STOP],
-        problem,
-    );
-    container_logs::check(
-        &trellis,
-        script,
-        "logs = ['!/tmp/a.log']",
-        &[STOP, ABSENT],
-        None,
-    );
+    let named = "logs = ['/tmp/a.log']";
+    let problem = Some("was removed");
+    container_logs::check(&trellis, script, named, &[STOP, ABSENT], problem);
+    let with_alarm = format!("{named}\nalarms.fail = ['on fire']");
+    container_logs::check(&trellis, script, &with_alarm, &[STOP], problem);
 }
 
 #[test]
-fn a_pod_that_has_crashed_proves_no_absence_unless_its_logs_are_known() {
+fn the_output_of_a_pod_that_has_crashed_proves_an_absence() {
     let Some(trellis) = project() else { return };
     // Resuming the node also resumes its child, and so lets the script go on.
     let script = "echo up; sh -c 'kill -STOP $$' & wait; echo on fire >/tmp/a.log; exit 1";
@@ -420,6 +409,5 @@ fn a_pod_that_has_crashed_proves_no_absence_unless_its_logs_are_known() {
         "Then NODE_1 ends by itself within 60 seconds",
         ABSENT,
     ];
-    container_logs::check(&trellis, script, "", &steps, Some("its pod has ended"));
-    container_logs::check(&trellis, script, "logs = ['!/**']", &steps, None);
+    container_logs::check(&trellis, script, "alarms.fail = ['on fire']", &steps, None);
 }

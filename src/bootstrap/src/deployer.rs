@@ -214,6 +214,7 @@ pub trait NodeControl: NodeOperations {
     /// Names the files whose lines are a part of the log of a stopped node, from its next start.
     ///
     /// Each pattern is a path as the node sees it, or one relative to the parent of its data folder, and may have `*`. After a `!`, it names files that are not logs.
+    /// No pattern means that the application does not say where it logs.
     ///
     /// # Errors
     /// A backend that cannot read the files of a node.
@@ -231,7 +232,11 @@ pub trait NodeControl: NodeOperations {
     /// Waits until the log of the node has all that it has written to its own log files so far.
     async fn read_log_files(&self, _node: &NodeName) {}
 
-    /// From now on, also reads unnamed log files before an operation can destroy them, even if that delays the operation.
+    /// Has no effect.
+    #[deprecated(
+        since = "0.1.4",
+        note = "only the files that `logs` names are read in containers"
+    )]
     fn keep_log_files(&self) {}
 
     /// Runs `command` to its end in the place of a stopped node, with its folders. The output goes to the existing file `output`, not to the log of the node.

@@ -99,7 +99,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::backend::log_files::{
-        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, lost_end_reason,
+        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, named_logs,
         naming_advice, unnamed_logs, unread_reason,
     };
     pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};

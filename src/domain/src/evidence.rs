@@ -24,6 +24,9 @@ pub struct Evidence {
     /// The reason for each node that does not count.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     left_out: BTreeMap<String, String>,
+    /// What was read of the sources, such as their log files.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    read: BTreeSet<String>,
 }
 
 /// An assertion that observed nothing.
@@ -49,6 +52,7 @@ impl Evidence {
             samples: samples.ok_or(NoEvidence)?,
             duration_us: u64::try_from(duration.as_micros()).unwrap_or(u64::MAX),
             left_out: BTreeMap::new(),
+            read: BTreeSet::new(),
         })
     }
 
@@ -72,6 +76,7 @@ impl Evidence {
             samples: NonZeroU64::MIN,
             duration_us: 0,
             left_out: BTreeMap::new(),
+            read: BTreeSet::new(),
         }
     }
 
@@ -81,13 +86,19 @@ impl Evidence {
         self
     }
 
+    /// Names the `parts` of the sources that were read, such as their log files.
+    pub fn having_read(mut self, parts: impl IntoIterator<Item = String>) -> Self {
+        self.read.extend(parts);
+        self
+    }
+
     /// This evidence, followed by `later`.
     pub fn and(mut self, later: Self) -> Self {
         self.sources.extend(later.sources);
         self.samples = self.samples.saturating_add(later.samples.get());
         self.duration_us = self.duration_us.saturating_add(later.duration_us);
         self.left_out.extend(later.left_out);
-        self
+        self.having_read(later.read)
     }
 
     /// The names of the observed nodes, or of other sources.
@@ -122,6 +133,9 @@ impl fmt::Display for Evidence {
             "{} sample{plural} of {sources} over {seconds:.1} s",
             self.samples
         )?;
+        if !self.read.is_empty() {
+            write!(f, "; read: {}", abridged(&self.read, ", ", SHOWN_NAMES_MAX))?;
+        }
         if self.left_out.is_empty() {
             return Ok(());
         }

@@ -161,9 +161,6 @@ impl Cluster {
                 announcing: tokio::sync::Mutex::default(),
             }),
         };
-        if !cluster.nodes_with_alarms().is_empty() {
-            cluster.keep_log_files();
-        }
         cluster.record_nodes();
         let states = NodeRecord::of(&cluster).follow();
         cluster.tasks().spawn("node states", states);

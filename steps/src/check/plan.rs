@@ -39,7 +39,7 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, EffectClaim, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
+    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
     phrases::cluster::already_in_cluster,
     world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
@@ -216,10 +216,7 @@ impl Planner<'_> {
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
-            OwnEffect::Ends(_)
-            | OwnEffect::ReadsAbsence(_)
-            | OwnEffect::Claims(EffectClaim::Rises(_) | EffectClaim::NeverRises(_)) => {}
-            OwnEffect::Claims(_) | OwnEffect::SearchesLogs => self.plan.judges_logs = true,
+            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::ChoosesVictim => self.has_victim = true,
             OwnEffect::Partitions => self.check_partition(step),

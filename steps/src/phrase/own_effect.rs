@@ -28,8 +28,6 @@ pub(crate) enum OwnEffect {
     InjectsRandom(Vec<FaultKind>),
     /// Claims an effect of earlier steps.
     Claims(EffectClaim),
-    /// Makes a claim about whole logs.
-    SearchesLogs,
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.

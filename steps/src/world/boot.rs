@@ -87,11 +87,6 @@ impl TrellisWorld {
         }
         let boot = Arc::clone(&self.suite.run).boot(plan, self.attempt.journal.clone());
         let owned = tokio::spawn(boot).await??;
-        if self.attempt.plan.judges_logs {
-            for cluster in owned.all() {
-                cluster.keep_log_files();
-            }
-        }
         // Most trials of a search pass, and the copies would slow them down.
         if std::env::var_os(TRIAL).is_none_or(|it| it.is_empty()) {
             owned.all().for_each(keep_crash_data);

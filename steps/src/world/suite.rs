@@ -25,8 +25,6 @@ use crate::phrase::{Absence, Rise};
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ScenarioPlan {
-    /// Whether a step makes a claim about logs.
-    pub(crate) judges_logs: bool,
     /// The application that it names.
     pub(crate) app: Option<AppName>,
     /// The cluster that it borrows in place of the nodes that it would start.

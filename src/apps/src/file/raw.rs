@@ -114,8 +114,8 @@ pub(super) struct RawFile {
     pub(super) membership: Option<Spanned<RawMembership>>,
     /// The watched values that identify a node and its cluster.
     pub(super) identity: RawIdentity,
-    /// The files that a node logs to, such as "{{ node.data }}/server.log". Their lines count like its output. `*` matches a part of a name, and `!` before a path says that the file is data.
-    pub(super) logs: Vec<Text>,
+    /// The files that a node logs to, such as "{{ node.data }}/server.log". Their lines count like its output. `*` matches a part of a name, and `[]` says that it logs only to its output.
+    pub(super) logs: Option<Vec<Text>>,
     /// Patterns of log lines.
     pub(super) alarms: RawAlarms,
     /// Your own phrases, such as "I publish {count} messages on {node}", each with the steps that it stands for.

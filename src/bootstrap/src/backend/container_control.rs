@@ -3,10 +3,7 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -33,7 +30,6 @@ use crate::{
 pub struct ContainerControl {
     cluster: Box<dyn ContainerCluster>,
     nodes: PlacedNodes<Node>,
-    keeps_log_files: Arc<AtomicBool>,
     /// Whether everything was removed. Locked during the removal.
     removed: tokio::sync::Mutex<bool>,
 }
@@ -59,7 +55,6 @@ impl ContainerControl {
         Self {
             cluster: Box::new(cluster),
             nodes: PlacedNodes::default(),
-            keeps_log_files: Arc::default(),
             removed: tokio::sync::Mutex::new(false),
         }
     }
@@ -110,7 +105,7 @@ impl ContainerControl {
             }
         }
         Ok(Node {
-            logs: ContainerLogs::new(Arc::clone(&backend), Arc::clone(&self.keeps_log_files)),
+            logs: ContainerLogs::new(Arc::clone(&backend)),
             backend,
             config: Mutex::default(),
             data: OnceLock::new(),
@@ -183,7 +178,7 @@ impl NodeOperations for ContainerControl {
             .operate(permit, |node, _| async move {
                 node.logs.before_stop().await;
                 let stopped = node.run().stop(node.backend.process(), grace).await;
-                node.logs.after_end().await;
+                node.logs.read().await;
                 stopped
             })
             .await
@@ -199,7 +194,7 @@ impl NodeOperations for ContainerControl {
             .operate(permit, |node, _| async move {
                 node.logs.before_kill().await;
                 let killed = node.run().kill(node.backend.process()).await;
-                node.logs.after_end().await;
+                node.logs.read().await;
                 killed
             })
             .await
@@ -238,7 +233,7 @@ impl NodeOperations for ContainerControl {
         self.nodes
             .operate(permit, |node, lock| async move {
                 node.run().check_stopped()?;
-                node.logs.before_restore().await;
+                node.logs.finish().await;
                 node.backend.clone().restore_data(label, source, lock).await
             })
             .await
@@ -316,10 +311,6 @@ impl NodeControl for ContainerControl {
         let selection = Selection::new(home.to_owned(), data.cloned(), patterns);
         node.logs.files.select(selection).await;
         Ok(())
-    }
-
-    fn keep_log_files(&self) {
-        self.keeps_log_files.store(true, Ordering::Relaxed);
     }
 
     async fn read_log_files(&self, name: &NodeName) {
@@ -416,8 +407,6 @@ impl NodeControl for ContainerControl {
     }
 
     async fn halt(&self) -> Result<(), ProviderError> {
-        // The last look for panics delays no step.
-        self.keep_log_files();
         self.for_each_node(|node| async move { node.logs.before_stop().await })
             .await;
         let errors = self.end_all().await;

@@ -1,7 +1,7 @@
 //! Follows the log files that a node writes by itself, on any backend.
 //!
 //! New lines of the files that its application names are appended to `node.log`, so that a node has one log.
-//! Other files that look like logs may be data. They are copied to `logs/` beside it, and can only make a result unknown.
+//! If it does not say where a local node logs, `*.log` and `*.err` are copied to `logs/` beside it, and can only make a result unknown.
 
 mod archive;
 mod container;
@@ -23,7 +23,7 @@ pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};
 pub use self::{
     cursor::FoundFile,
-    kept::{LOST_FILE, UNFINISHED, lost_end_reason, naming_advice, unnamed_logs, unread_reason},
+    kept::{LOST_FILE, UNFINISHED, named_logs, naming_advice, unnamed_logs, unread_reason},
     selection::{Search, Selection},
 };
 
@@ -38,11 +38,6 @@ pub trait FileSource: Send + Sync {
     /// The regular files of `search` that `selection` accepts. A missing path has none.
     async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>>;
 
-    /// The files and folders outside that of `selection` in which the node may have unnamed logs.
-    async fn other_places(&self, _selection: &Selection) -> io::Result<Vec<PathBuf>> {
-        Ok(Vec::new())
-    }
-
     /// Whether the node has ended, for a backend that does not call [`LogFiles::finish`] then.
     fn has_ended(&self) -> bool {
         false
@@ -50,11 +45,6 @@ pub trait FileSource: Send + Sync {
 
     /// Whether the files outside the data folder are gone, as they are after the end of a pod.
     fn has_only_data(&self) -> bool {
-        false
-    }
-
-    /// Whether the node has ended by itself, so that no search came just before its end.
-    fn has_crashed(&self) -> bool {
         false
     }
 }
@@ -79,11 +69,6 @@ impl LogFiles {
     /// Whether the application names any file.
     pub async fn has_names(&self) -> bool {
         self.lock().await.selection.has_names()
-    }
-
-    /// Whether the application names a file, or the node has written another one.
-    async fn has_any(&self) -> bool {
-        self.lock().await.has_files()
     }
 
     /// Stops reading until the next start.
@@ -117,7 +102,7 @@ impl LogFiles {
         }
     }
 
-    /// Copies all that the node has written so far, to named and other files.
+    /// Copies all that the node has written so far, also an unfinished line.
     pub async fn read(&self, source: &dyn FileSource) {
         look(self.lock().await, source, Look::All).await;
     }
@@ -145,35 +130,42 @@ impl LogFiles {
     }
 }
 
-async fn look(copier: Locked, source: &dyn FileSource, look: Look) {
-    let look = match look {
+async fn look(mut copier: Locked, source: &dyn FileSource, look: Look) {
+    let mut look = match look {
         Look::BeforeStart => look,
         _ if !copier.is_open => return,
         _ if source.has_ended() => Look::Last,
         _ => look,
     };
-    let mut pending = Some((copier, look));
-    while let Some((mut copier, look)) = pending {
-        let found = find(source, &copier.selection, look).await;
+    let mut rotated = Vec::new();
+    loop {
+        let found = find(source, &copier.selection, &rotated, look).await;
         // The search may have missed files that vanished with the node.
         if !matches!(look, Look::BeforeStart | Look::Last) && source.has_ended() {
-            pending = Some((copier, Look::Last));
+            look = Look::Last;
             continue;
         }
-        let has_lost_files = look == Look::Last && source.has_only_data();
-        let has_crashed = source.has_crashed();
+        let has_only_data = look == Look::Last && source.has_only_data();
+        let is_first = rotated.is_empty();
         let copied = spawn_blocking(move || {
-            let found = if has_lost_files {
-                copier.mark_lost_files(has_crashed).and(found)
+            if is_first && let Ok(files) = &found {
+                let rotated = copier.searches_for_rotated(files, look);
+                if !rotated.is_empty() {
+                    return Some((copier, rotated));
+                }
+            }
+            let found = if has_only_data {
+                copier.mark_lost_files().and(found)
             } else {
                 found
             };
-            let next = copier.update(found, look)?;
-            Some((copier, next))
+            copier.update(found, look);
+            None
         });
-        pending = match copied.await {
+        (copier, rotated) = match copied.await {
+            Ok(Some(again)) => again,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            other => other.unwrap_or_default(),
+            _ => return,
         };
     }
 }
@@ -181,22 +173,19 @@ async fn look(copier: Locked, source: &dyn FileSource, look: Look) {
 async fn find(
     source: &dyn FileSource,
     selection: &Arc<Selection>,
+    rotated: &[Search],
     look: Look,
 ) -> io::Result<Vec<FoundFile>> {
     let mut found = Vec::new();
-    let mut searches = selection.searches(look != Look::Named);
-    if look != Look::Named && !selection.ignores_all() {
-        searches.extend(
-            source
-                .other_places(selection)
-                .await?
-                .into_iter()
-                .map(Search::for_unnamed),
-        );
+    let mut searches = [selection.searches(), rotated].concat();
+    if look != Look::Named {
+        searches.extend(selection.searches_for_numbered());
     }
-    searches.retain(|search| !selection.ignores_folder(&search.path));
     for search in searches {
         found.extend(source.find(search, Arc::clone(selection)).await?);
+    }
+    if rotated.is_empty() && selection.has_names() {
+        found.retain(|it| selection.names(&it.path) || selection.is_numbered(&it.path));
     }
     found.sort_by(|a, b| a.path.cmp(&b.path));
     found.dedup_by(|a, b| a.path == b.path);

@@ -59,7 +59,7 @@ pub trait NodeProcess: Send + Sync {
     }
 
     /// Writes the file or folder `path` to `archive` as tar, with names relative to its parent; nothing if it does not exist.
-    /// Files whose name matches none of the shell patterns `names` can be left out. Without any pattern, so can those that cannot be logs.
+    /// Files whose name matches none of the shell patterns `names` can be left out.
     async fn download(
         &self,
         _path: &Path,
@@ -70,11 +70,19 @@ pub trait NodeProcess: Send + Sync {
     }
 
     /// The files and folders outside its volumes in which the node may have written logs.
+    #[deprecated(
+        since = "0.1.4",
+        note = "only the files that `logs` names are read in containers"
+    )]
     async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
         Ok(Vec::new())
     }
 
     /// The mount points of the volumes and folders that the node can write to.
+    #[deprecated(
+        since = "0.1.4",
+        note = "only the files that `logs` names are read in containers"
+    )]
     async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
         Ok(Vec::new())
     }

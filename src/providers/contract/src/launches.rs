@@ -72,7 +72,7 @@ pub async fn a_node_with_network_faults_is_initialised_and_upgraded(backend: Bac
     }
 }
 
-/// Another text log is copied beside the log, and a data file is left alone.
+/// Other files are left alone.
 pub async fn a_named_log_file_is_a_part_of_the_log(backend: Backend) {
     let cluster = TestCluster::new(backend).await;
     let control = &cluster.control;
@@ -97,11 +97,6 @@ pub async fn a_named_log_file_is_a_part_of_the_log(backend: Backend) {
         text.contains("in-named.txt") && !text.contains(".log"),
         "{text}"
     );
-    let copies = log.with_file_name("logs/data");
-    assert_eq!(
-        fs::read_to_string(copies.join("other.log")).unwrap(),
-        "in-other.log"
-    );
-    assert!(!copies.join("data.log").exists());
+    assert!(!log.with_file_name("logs").exists());
     control.teardown().await.unwrap();
 }

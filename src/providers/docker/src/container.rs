@@ -15,9 +15,7 @@ use std::{
 
 use bollard::{
     Docker,
-    models::{
-        ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status, MountPoint,
-    },
+    models::{ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status},
     query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
@@ -31,7 +29,6 @@ use trellis_bootstrap::{
 use trellis_domain::{EndpointName, NodeName};
 
 use crate::{
-    changes::written_paths,
     engine::{failed, is_conflict, is_missing},
     events::foreign_signal,
     files,
@@ -347,19 +344,6 @@ impl Container {
         self.stops.fetch_add(1, Ordering::Relaxed);
         Ok(self.kill(signal).await? || has_run_hooks)
     }
-
-    /// The paths at which its `wanted` mounts are.
-    async fn mounts(&self, wanted: fn(&MountPoint) -> bool) -> Result<Vec<PathBuf>, DynError> {
-        let found = match self.inspect().await {
-            Err(error) if is_missing(&error) => return Ok(Vec::new()),
-            found => found.map_err(failed(format!("cannot list the volumes of {self}")))?,
-        };
-        let mounts = found.mounts.into_iter().flatten().filter(wanted);
-        Ok(mounts
-            .filter_map(|it| it.destination)
-            .map(PathBuf::from)
-            .collect())
-    }
 }
 
 #[async_trait]
@@ -394,19 +378,6 @@ impl NodeProcess for Container {
             archive.write_all(&part).await?;
         }
         Ok(())
-    }
-
-    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
-        let changes = match self.docker.container_changes(&self.name).await {
-            Err(error) if is_missing(&error) => None,
-            listed => listed.map_err(failed(format!("cannot list the changed files of {self}")))?,
-        };
-        let mounts = self.mounts(|_| true).await?;
-        Ok(written_paths(changes.unwrap_or_default(), &mounts))
-    }
-
-    async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
-        self.mounts(|it| it.rw == Some(true)).await
     }
 
     async fn own_stop_grace(&self) -> Option<Duration> {

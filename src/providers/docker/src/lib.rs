@@ -7,7 +7,6 @@
 //! Nodes use `bollard` directly, because they need what `testcontainers` does not offer: files with an owner, any signal, a volume that outlives its container, and the engine of a Docker context.
 //! With the cargo feature `testcontainers`, that crate starts the services that a cluster needs; see `service`.
 
-mod changes;
 mod cluster;
 mod compose;
 mod config;

@@ -5,7 +5,7 @@
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -34,7 +34,7 @@ use trellis_bootstrap::{
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
-    download::{download, new_logs},
+    download::download,
     events,
     forward::Target,
     helper::Helper,
@@ -353,18 +353,6 @@ impl NodeProcess for NodePod {
         let tools = self.current().tools.clone();
         tokio::select! {
             done = download(&self.api, &pod, &tools, path, names, archive) => done,
-            _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
-        }
-    }
-
-    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
-        let pod = self.name();
-        if !self.run.is_running() || self.pods.is_starting(&pod) {
-            return Ok(Vec::new());
-        }
-        let tools = self.current().tools.clone();
-        tokio::select! {
-            listed = new_logs(&self.api, &pod, &tools) => listed,
             _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
         }
     }

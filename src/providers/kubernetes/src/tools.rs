@@ -1,4 +1,4 @@
-//! The programs that send signals and copy files in the container of a node: `sh`, `cp`, `head` and `tar`.
+//! The programs that send signals and copy files in the container of a node: `sh`, `cp` and `tar`.
 //!
 //! If an image lacks one, an init container copies those of this machine into a volume. They run in the container of the node, so they have its user.
 
@@ -60,8 +60,7 @@ impl Tools {
             return ["sh", "-c", script].map(str::to_owned).into();
         };
         let run = format!("{FOLDER}/ld --library-path {FOLDER}/lib {FOLDER}/bin/");
-        let functions =
-            ["cp", "head", "tar"].map(|it| format!(r#"{it}() {{ {run}{it} "$@"; }}; "#));
+        let functions = ["cp", "tar"].map(|it| format!(r#"{it}() {{ {run}{it} "$@"; }}; "#));
         let script = functions.concat() + script;
         let shell = format!("{run}sh");
         let command = shell.split(' ').chain(["-c", &script]);
@@ -89,7 +88,7 @@ impl Tools {
     pub(crate) fn advice(&self) -> String {
         match self {
             Self::NotSupplied(reason) => format!(
-                "; if the image lacks sh, cp, head or tar, those of this machine are needed, but {reason}"
+                "; if the image lacks sh, cp or tar, those of this machine are needed, but {reason}"
             ),
             _ => String::new(),
         }
@@ -140,7 +139,7 @@ impl Cluster {
         let script = Script {
             program,
             tools,
-            text: "command -v cp && command -v head && command -v tar",
+            text: "command -v cp && command -v tar",
             volumes: BTreeMap::new(),
         };
         let name = self.next_name("trial");

@@ -13,9 +13,12 @@ use trellis_bootstrap::__private::{FileSource, FoundFile, Search, Selection};
 
 use crate::{folder::NodeFolder, node::Node};
 
-/// The files of `patterns`, and any others in the working folder of the node.
+/// The files of `patterns`, relative to the working folder of the node.
 pub(crate) fn selection(folder: &NodeFolder, patterns: &[String]) -> Selection {
     let root = folder.root().to_owned();
+    if patterns.is_empty() {
+        return Selection::unnamed(root);
+    }
     Selection::new(root.clone(), Some(root), patterns)
 }
 
@@ -26,11 +29,12 @@ impl FileSource for Node {
             data: self.folder.data(),
             mounted: self.data(),
             logs: self.folder.log_file().with_file_name(""),
+            search,
             selection,
             pending: Vec::new(),
             found: Vec::new(),
         };
-        spawn_blocking(move || walk.run(search.path)).await?
+        spawn_blocking(move || walk.run()).await?
     }
 }
 
@@ -41,13 +45,15 @@ struct Walk {
     mounted: PathBuf,
     /// The folder that gets the copies, which must not be copied again.
     logs: PathBuf,
+    search: Search,
     selection: Arc<Selection>,
     pending: Vec<(PathBuf, FileType)>,
     found: Vec<FoundFile>,
 }
 
 impl Walk {
-    fn run(mut self, root: PathBuf) -> io::Result<Vec<FoundFile>> {
+    fn run(mut self) -> io::Result<Vec<FoundFile>> {
+        let root = self.search.root();
         let real = self.reach(&root);
         let metadata = if real.is_dir() {
             real.metadata()
@@ -59,6 +65,7 @@ impl Walk {
         while let Some((path, kind)) = self.pending.pop() {
             // The node may remove files meanwhile, or keep some from being read.
             if let Err(error) = self.visit(&path, kind)
+                && self.selection.has_names()
                 && error.kind() != io::ErrorKind::NotFound
                 && (error.kind() != io::ErrorKind::PermissionDenied || self.selection.names(&path))
             {
@@ -76,7 +83,7 @@ impl Walk {
                 self.pending
                     .extend(kind.map(|kind| (path.join(entry.file_name()), kind)));
             }
-        } else if kind.is_file() && !self.selection.ignores(path) {
+        } else if kind.is_file() && self.search.matches(path) && !self.selection.ignores(path) {
             let file = FoundFile::new(path.to_owned(), File::open(self.reach(path))?)?;
             if self.selection.accepts(&file) {
                 self.found.push(file);

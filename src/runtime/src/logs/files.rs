@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use trellis_bootstrap::{
-    __private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason},
+    __private::{naming_advice, unnamed_logs, unread_reason},
     log_file,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -16,24 +16,18 @@ impl Cluster {
         self.read_log_files_of(&self.managed_names()).await;
     }
 
-    /// From now on, reads unnamed log files before an operation can destroy them. That slows down the restart of a container.
-    pub fn keep_log_files(&self) {
-        if let Some(fleet) = &self.inner.fleet {
-            fleet.control().keep_log_files();
-        }
-    }
-
-    /// The managed nodes whose application has `alarms.fail`.
-    pub(crate) fn nodes_with_alarms(&self) -> Vec<NodeName> {
-        let mut nodes = self.managed_names();
-        nodes.retain(|node| !self.inner.logs.alarms_of(node).fails.is_empty());
-        nodes
-    }
+    /// Has no effect.
+    #[deprecated(
+        since = "0.1.4",
+        note = "only the files that `logs` names are read in containers"
+    )]
+    pub fn keep_log_files(&self) {}
 
     /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
-        let nodes = self.nodes_with_alarms();
+        let mut nodes = self.managed_names();
+        nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         self.read_log_files_of(&nodes).await;
         for node in nodes {
             if let Some(reason) = unread_reason(&log_file(&logs.folder, &node)) {
@@ -64,6 +58,7 @@ impl NodeLogs {
     pub(super) fn read_unnamed(&self, node: &NodeName, reader: &mut LogReader) {
         for (name, copy) in unnamed_logs(&log_file(&self.folder, node)) {
             let unnamed = reader.unnamed.entry(name).or_default();
+            unnamed.ignores_panics = true;
             unnamed.is_excused = reader.is_excused;
             unnamed.update(&copy, &self.alarms_of(node), true);
         }
@@ -93,13 +88,7 @@ impl NodeLogs {
             {
                 let lines = alarm.join("\n  | ");
                 let advice = naming_advice(&name);
-                let text = format!(
-                    "the file {name} of {node} has a panic or an alarm; {advice}\n  | {lines}"
-                );
-                journal.failed(VerdictKind::Inconclusive, text);
-            } else if unnamed.has_lost_file {
-                let reason = lost_end_reason(&name);
-                let text = format!("cannot tell whether {node} logged an alarm: {reason}");
+                let text = format!("the file {name} of {node} has an alarm; {advice}\n  | {lines}");
                 journal.failed(VerdictKind::Inconclusive, text);
             }
             if let Err(error) = cut_middle(&copy, KEPT_BYTES) {

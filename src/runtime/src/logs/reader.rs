@@ -60,6 +60,8 @@ pub(super) struct LogReader {
     pub(super) digest: LogDigest,
     /// Whether an alarm of the application may have been lost with a named log file.
     pub(super) has_lost_file: bool,
+    /// Whether only `alarms.fail` counts, because the file may be data.
+    pub(super) ignores_panics: bool,
     /// The readers of the log files that the application does not name.
     pub(super) unnamed: BTreeMap<String, Self>,
 }
@@ -114,6 +116,7 @@ impl LogReader {
         }
         let mut again = Self {
             allowed: allowed.to_vec(),
+            ignores_panics: self.ignores_panics,
             ..Self::default()
         };
         again.update(path, alarms, true);
@@ -192,6 +195,7 @@ impl LogReader {
             rest = after;
             // The rest of an unfinished line may allow it.
             if line.ends_with(UNFINISHED)
+                || self.ignores_panics && !is_declared(line, alarms)
                 || alarms.allows.iter().any(|allowed| allowed.is_match(line))
             {
                 continue;

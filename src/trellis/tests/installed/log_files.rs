@@ -67,6 +67,7 @@ fn a_window_leaves_out_the_earlier_lines_of_all_files() {
         NEVER,
     ];
     check(&[NAMED], &steps, 0, &[]);
+    check(&[], &steps, 0, &[]);
 }
 
 #[test]
@@ -101,20 +102,6 @@ fn a_compressed_log_proves_nothing() {
 }
 
 #[test]
-fn an_unnamed_log_that_is_compressed_or_in_utf_16_proves_no_absence() {
-    let packed = writes("echo bad | gzip >a.log.1.gz");
-    let parts = ["inconclusive", "data/a.log.1.gz is compressed"];
-    check(&[], &[&packed, ABSENT], 1, &parts);
-    check(&["logs = ['!data/*.gz']"], &[&packed, ABSENT], 0, &[]);
-    check(&[], &[&writes("echo bad | gzip >dump.gz"), ABSENT], 0, &[]);
-    let trellis = project(SLEEPER);
-    std::fs::write(trellis.path("apps/wide"), b"\xff\xfeb\0a\0d\0\n\0").unwrap();
-    let wide = "When I run \"cp {{ app.dir }}/wide {{ node.data }}/a.log\" on NODE_1";
-    let steps = format!("Given a cluster of 1 node\n{wide}\n{ABSENT}");
-    assert_steps(&trellis, &steps, 1, &["inconclusive", "data/a.log"]);
-}
-
-#[test]
 fn a_named_link_proves_no_absence_unless_its_target_is_read() {
     let names = ["logs = ['data/*.log']"];
     let link = |target| {
@@ -130,41 +117,81 @@ fn a_named_link_proves_no_absence_unless_its_target_is_read() {
 }
 
 #[test]
-fn the_usual_names_of_logs_are_searched() {
-    for name in [
-        "a.log.1",
-        "error_log",
-        "LOG",
-        "errors.txt",
-        "logs/current",
-        "a.err",
-        "catalina.out",
-    ] {
-        let bad = writes(&format!("mkdir logs; echo bad >{name}"));
-        check(&[], &[&bad, ABSENT], 1, &["inconclusive", name]);
+fn unnamed_files_are_searched_only_without_the_key() {
+    let bad = writes("mkdir sub; echo bad >sub/b.err; echo good >a.log");
+    check(
+        &[],
+        &[&bad, ABSENT],
+        1,
+        &["inconclusive", "sub/b.err", "logs = []"],
+    );
+    for key in ["logs = []", "logs = ['!/**']", NAMED] {
+        check(&[key, ALARM], &[&bad, ABSENT], 0, &[]);
     }
 }
 
 #[test]
-fn a_file_with_another_name_is_a_log_if_its_first_line_has_a_time() {
-    let log = writes("(echo 01/Jan/2027:14:05:59 good; echo bad) >access");
-    check(&[], &[&log, ABSENT], 1, &["inconclusive", "data/access"]);
-    let data = writes("(echo bad; echo 14:05:59) >orders.csv");
-    check(&[], &[&data, ABSENT], 0, &[]);
-}
-
-#[test]
-fn a_failed_search_for_unnamed_files_proves_no_absence() {
+fn data_and_panics_in_unnamed_files_change_no_verdict() {
     // No path can be this long, so the search cannot enter the last folders.
     let deep = format!("{}/", "x".repeat(250)).repeat(20);
-    let deep = writes(&format!("mkdir -p {deep}"));
-    for (alarm, claim) in [("", ABSENT), ("", NEVER), ("", UNCOUNTED), (ALARM, "")] {
-        let parts = ["inconclusive", r#"logs = ["!/**"]"#];
-        check(&[alarm], &[&deep, claim], 1, &parts);
-    }
-    let steps = [&deep, NEVER, ABSENT, UNCOUNTED];
-    check(&["logs = ['!/**']", ALARM], &steps, 0, &[]);
-    check(&[], &[&deep], 0, &[]);
+    let files = writes(&format!(
+        "mkdir -p log {deep}; echo bad 14:05:59 | tee 17.out orders.jsonl log/1 | gzip >b.log; echo panic: caught >a.log"
+    ));
+    check(&[ALARM], &[&files, NEVER, ABSENT, UNCOUNTED], 0, &[]);
+}
+
+#[test]
+fn an_entry_that_matches_on_one_node_is_empty_on_the_others() {
+    let trellis = project(&format!("{SLEEPER}{NAMED}\n{ALARM}"));
+    let good = writes("echo good >a.log");
+    let steps = format!("Given a cluster of 2 nodes\n{good}\n{ABSENT}");
+    assert_steps(&trellis, &steps, 0, &[]);
+    let record = texts_below(&trellis.path("."));
+    assert!(record.contains(r#""read":["data/a.log","the output"]"#));
+}
+
+#[test]
+fn a_rotated_copy_repeats_no_line() {
+    let once = "Then NODE_1 has logged exactly 1 line matching \"^bad\"";
+    let names = ["logs = ['data/a.log*']"];
+    let first = writes("echo bad >a.log");
+    let half = writes("head -c 3 a.log >a.log.1");
+    let copy = writes("cp a.log a.log.1");
+    let truncate = writes("echo good >a.log");
+    let found = "Then NODE_1 has logged \"good\"";
+    let steps = [
+        &first, once, &half, once, &copy, once, &truncate, found, once,
+    ];
+    check(&names, &steps, 0, &[]);
+    // The lines between the copy and the truncation are in neither file.
+    let late = writes("echo late >>a.log");
+    let steps = [&first, &copy, &late, once, &truncate, NEVER];
+    check(&names, &steps, 1, &["inconclusive", "was removed"]);
+}
+
+#[test]
+fn a_file_that_was_rotated_before_any_look_is_read_once() {
+    let files = writes("echo bad | tee a.log.2 a.log.bak a.logic; echo good >a.log");
+    let once = "Then NODE_1 has logged exactly 1 line matching \"^bad\"";
+    let more = writes("echo bad >>a.log.bak");
+    check(
+        &[NAMED],
+        &[&files, once, "When I restart NODE_1", &more, once],
+        0,
+        &[],
+    );
+}
+
+#[test]
+fn another_file_with_the_same_lines_is_no_copy() {
+    let found = "Then NODE_1 logs \"done\" within 30 seconds";
+    let steps = [
+        &writes("echo done >job-1.log"),
+        found,
+        &writes("echo done >job-10.log"),
+        found,
+    ];
+    check(&["logs = ['data/*.log']"], &steps, 0, &[]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
 use trellis_apps::{__private::matching_lines, LogMarks, LogSearch, Quantifier};
 use trellis_bootstrap::{
-    __private::{naming_advice, unnamed_logs, unread_reason},
+    __private::{named_logs, naming_advice, unnamed_logs, unread_reason},
     log_file,
 };
 use trellis_clock::timeout;
@@ -46,7 +46,7 @@ declare! {
         let is_zero = step.get::<NodesRef>(0)?.is_zero();
         Ok(OwnEffect::Claims(if is_zero { EffectClaim::LogsNowhere } else { EffectClaim::Logs }))
     }),
-    "{nodes} has/have logged {string}" => effects(searches).also(|_| Ok(OwnEffect::SearchesLogs)),
+    "{nodes} has/have logged {string}" => effects(searches),
     "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
         let text = log_text(step, 2)?;
         let denied = visible(&text)?;
@@ -55,8 +55,7 @@ declare! {
             return Err("every log has 0 or more lines; expect at least 1".to_owned());
         }
         Ok(recalls(&text).chain(denied).chain([Effect::Mentions(step.get(0)?)]).collect())
-    }).also(|_| Ok(OwnEffect::SearchesLogs))
-        .denies(|step| matches!(step.get(1), Ok(Amount::AtMost(_) | Amount::Exactly(0)))),
+    }).denies(|step| matches!(step.get(1), Ok(Amount::AtMost(_) | Amount::Exactly(0)))),
     "for {duration}, no node logs {string}" => effects(|step| {
         let text = log_text(step, 1)?;
         takes_time(step, 0)?;
@@ -144,13 +143,24 @@ async fn ended_without(
 }
 
 fn passed(world: &TrellisWorld, search: &LogSearch) -> Verdict {
-    let evidence = search.evidence()?;
+    let evidence = with_logs(world, search.evidence()?);
     match world.cluster().ok() {
         Some(cluster) if !matches!(search.nodes, Quantifier::Node(_)) => {
             world.passed(cluster.with_left_out(evidence))
         }
         _ => world.passed(evidence),
     }
+}
+
+/// Adds what the logs of its nodes consist of, since an absence says nothing about other files.
+fn with_logs(world: &TrellisWorld, evidence: Evidence) -> Evidence {
+    let nodes = evidence.sources().filter_map(|it| it.parse().ok());
+    let files: Vec<_> = nodes
+        .flat_map(|node| named_logs(&log_file(&world.nodes_folder(), &node)))
+        .collect();
+    evidence
+        .having_read(files)
+        .having_read(["the output".to_owned()])
 }
 
 fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
@@ -268,7 +278,7 @@ async fn has_logged_lines(
     let node = name.clone();
     let checked = spawn_blocking(move || check_count(&node, &log, &pattern, amount));
     world.interruptible(checked).await???;
-    world.passed(Evidence::of(name))
+    world.passed(with_logs(world, Evidence::of(name)))
 }
 
 /// Blocks.

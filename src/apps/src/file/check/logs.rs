@@ -5,7 +5,12 @@ use crate::file::{raw::RawFile, sample, vocabulary::Scope};
 
 impl Checker<'_> {
     pub(super) fn logs(&self, raw: &RawFile) -> Checked<Vec<String>> {
-        for text in &raw.logs {
+        let entries = match raw.logs.as_deref() {
+            // To a backend, no pattern at all means that the key is not set.
+            Some([]) => return Ok(vec!["!/**".to_owned()]),
+            entries => entries.unwrap_or_default(),
+        };
+        for text in entries {
             let sampled = self.template(text.get_ref(), &text.span(), Scope::CommandLine)?;
             let path = sampled.strip_prefix('!').unwrap_or(&sampled);
             let (problem, help) = if path.is_empty() || path.ends_with('/') || path == sample::DATA
@@ -24,6 +29,6 @@ impl Checker<'_> {
             };
             return Err(self.at(text.span(), problem).with_help(help));
         }
-        Ok(raw.logs.iter().map(|it| it.get_ref().clone()).collect())
+        Ok(entries.iter().map(|it| it.get_ref().clone()).collect())
     }
 }

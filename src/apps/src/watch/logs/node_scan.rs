@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use trellis_bootstrap::__private::{lost_end_reason, naming_advice, unnamed_logs, unread_reason};
+use trellis_bootstrap::__private::{naming_advice, unnamed_logs, unread_reason};
 
 use crate::node::log_scan::{Finding, Scan, Scope};
 
@@ -33,8 +33,6 @@ struct UnnamedScan {
     scan: Scan,
     /// The reason for an unknown result, if the file has the text.
     doubt: String,
-    /// The reason for an unknown result, if its copy is incomplete.
-    gap: String,
 }
 
 impl NodeMark {
@@ -70,7 +68,6 @@ impl NodeScan {
             let since = self.since.unnamed.get(&copy).copied().unwrap_or_default();
             self.unnamed.entry(copy).or_insert_with(|| UnnamedScan {
                 scan: Scan::new(&self.text, since, Scope::AllStarts),
-                gap: lost_end_reason(&name),
                 doubt: format!(
                     "the text is only in its file {name}; {}",
                     naming_advice(&name)
@@ -85,14 +82,8 @@ impl NodeScan {
     }
 
     pub(super) fn finding(&self) -> Finding<'_> {
-        let doubt = self
-            .unnamed
-            .values()
-            .find_map(|file| match file.scan.finding() {
-                Finding::Logged => Some(file.doubt.as_str()),
-                Finding::Unknown(_) => Some(file.gap.as_str()),
-                Finding::Absent => None,
-            });
+        let mut unnamed = self.unnamed.values();
+        let doubt = unnamed.find_map(|file| file.scan.line().and(Some(file.doubt.as_str())));
         match (self.scan.finding(), doubt.or(self.unread.as_deref())) {
             (Finding::Absent, Some(reason)) => Finding::Unknown(reason),
             (finding, _) => finding,

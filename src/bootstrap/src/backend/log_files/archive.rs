@@ -3,69 +3,40 @@
 use std::{
     fs::File,
     io::{self, Seek as _},
-    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, SystemTime},
 };
 
-use futures::FutureExt as _;
 use quick_async_trait::async_trait;
 use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
 use trellis_clock::timeout;
 
 use super::{FileSource, FoundFile, Search, Selection};
-use crate::{DynError, backend::ContainerNode, in_one_line};
+use crate::{backend::ContainerNode, in_one_line};
 
 const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) struct ContainerFiles {
     pub(super) node: Arc<dyn ContainerNode>,
-    pub(super) placed: SystemTime,
 }
 
 #[async_trait]
 impl FileSource for ContainerFiles {
     async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
         let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
-        let download = self
-            .node
-            .download(&search.path, &search.names, &mut archive);
+        let root = search.root();
+        let names = [search.name()];
+        let download = self.node.download(&root, &names, &mut archive);
         let Ok(downloaded) = timeout(DOWNLOADED_WITHIN, download).await else {
-            let path = search.path.display();
+            let path = root.display();
             return Err(io::Error::other(format!(
                 "{path} was not downloaded within {DOWNLOADED_WITHIN:?}"
             )));
         };
-        downloaded.map_err(|error| failed(&error))?;
+        downloaded.map_err(|error| io::Error::other(in_one_line(&*error)))?;
         archive.flush().await?;
         let archive = archive.into_std().await;
-        // An archive has times in whole seconds.
-        let placed = self.placed - Duration::from_secs(1);
-        spawn_blocking(move || {
-            let mut found = entries(archive, &search.path, &selection)?;
-            // A service may mount a folder with the logs of earlier runs.
-            if selection.searched.is_none() {
-                found.retain(|file| file.modified >= placed || selection.names(&file.path));
-            }
-            Ok(found)
-        })
-        .await?
-    }
-
-    async fn other_places(&self, selection: &Selection) -> io::Result<Vec<PathBuf>> {
-        let process = self.node.process();
-        let mut places = timeout(DOWNLOADED_WITHIN, process.changed_paths())
-            .await
-            .map_err(|_| {
-                io::Error::other(format!(
-                    "its files were not listed within {DOWNLOADED_WITHIN:?}"
-                ))
-            })?
-            .map_err(|error| failed(&error))?;
-        places.retain(|path| !selection.ignores(path));
-        places.extend(process.volumes().await.map_err(|error| failed(&error))?);
-        places.retain(|path| !selection.is_in_data(path));
-        Ok(places)
+        spawn_blocking(move || entries(archive, &search, &selection)).await?
     }
 
     fn has_ended(&self) -> bool {
@@ -75,18 +46,15 @@ impl FileSource for ContainerFiles {
     fn has_only_data(&self) -> bool {
         self.node.is_ephemeral() && self.has_ended()
     }
-
-    fn has_crashed(&self) -> bool {
-        self.node.process().run().exited().now_or_never().is_some()
-    }
 }
 
-fn failed(error: &DynError) -> io::Error {
-    io::Error::other(in_one_line(&**error))
-}
-
-/// The log files in the `archive` of the file or folder `root`. Blocks.
-fn entries(mut archive: File, root: &Path, selection: &Selection) -> io::Result<Vec<FoundFile>> {
+/// The log files in the `archive` of the root of `search`. Blocks.
+fn entries(
+    mut archive: File,
+    search: &Search,
+    selection: &Selection,
+) -> io::Result<Vec<FoundFile>> {
+    let root = search.root();
     archive.rewind()?;
     let holder = Arc::new(archive);
     let mut reader = tar::Archive::new(&*holder);
@@ -97,7 +65,7 @@ fn entries(mut archive: File, root: &Path, selection: &Selection) -> io::Result<
         // Podman leaves out the name of a mount point.
         let path = match name.strip_prefix("/") {
             Ok(inside) => root.join(inside),
-            Err(_) => root.parent().unwrap_or(root).join(&name),
+            Err(_) => root.parent().unwrap_or(&root).join(&name),
         };
         let modified = Duration::from_secs(entry.header().mtime()?);
         let file = FoundFile {
@@ -113,7 +81,9 @@ fn entries(mut archive: File, root: &Path, selection: &Selection) -> io::Result<
         };
         let target = entry.link_name()?.filter(|_| file.is_link);
         if target.is_some_and(|target| selection.misses_target(&file.path, &target))
-            || entry.header().entry_type().is_file() && selection.accepts(&file)
+            || entry.header().entry_type().is_file()
+                && search.matches(&file.path)
+                && selection.accepts(&file)
         {
             found.push(file);
         }

@@ -8,26 +8,24 @@ use std::{
     sync::Arc,
 };
 
-use super::{FoundFile, LOST_FILE, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs};
+use super::{
+    FoundFile, LOST_FILE, Search, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs,
+};
 use crate::backend::node_log;
 
 /// The number of bytes per read. A longer line is split.
 const CHUNK_BYTES: u64 = 1 << 20;
 /// The most files that are searched for the cause of a failure.
 const TELLING_FILES_MAX: usize = 8;
-/// How a user settles a search that has failed.
-const SEARCH_ADVICE: &str =
-    r#"if the node writes no log files, add logs = ["!/**"] to the application file"#;
 
 /// The occasion on which the files were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Look {
     BeforeStart,
-    /// Only the named files were searched.
+    /// One of the regular looks at the named files.
     Named,
+    /// A step needs all lines so far.
     All,
-    /// The look before has missed a file, which may have been in the middle of a rotation.
-    Again,
     /// The node has ended.
     Last,
 }
@@ -54,8 +52,8 @@ pub(super) struct Copier {
     earlier: BTreeMap<PathBuf, u64>,
     /// Why lines are missing that no later look can find.
     gap: Option<String>,
-    /// The reason that is stored beside the log.
-    unread: Option<String>,
+    /// What is stored beside the log.
+    status: kept::Status,
 }
 
 impl Copier {
@@ -67,55 +65,42 @@ impl Copier {
         }
     }
 
-    /// Copies what is new in the files, or returns the look that it needs first. Blocks.
-    pub(super) fn update(&mut self, found: io::Result<Vec<FoundFile>>, look: Look) -> Option<Look> {
+    /// The searches for the named files that are not where they were, because they may have been rotated. Blocks.
+    pub(super) fn searches_for_rotated(&self, files: &[FoundFile], look: Look) -> Vec<Search> {
+        if look == Look::BeforeStart || !self.selection.has_names() {
+            return Vec::new();
+        }
+        let cursors = self.cursors.iter().zip(self.places(files));
+        let missed = cursors.filter(|(cursor, place)| {
+            (look != Look::Named || self.selection.names(&cursor.path))
+                && place.is_none_or(|index| files[index].inode != cursor.inode)
+        });
+        let mut searches: Vec<Search> = Vec::new();
+        for (cursor, _) in missed {
+            if !searches.iter().any(|it| it.matches(&cursor.path)) {
+                searches.push(self.selection.search_for_rotated(&cursor.path));
+            }
+        }
+        searches
+    }
+
+    /// Copies what is new in the files. Blocks.
+    pub(super) fn update(&mut self, found: io::Result<Vec<FoundFile>>, look: Look) {
         if matches!(look, Look::BeforeStart | Look::Last) {
             self.is_open = false;
         }
-        let result = match found {
-            Err(error) => Err(error),
-            Ok(files) if look == Look::BeforeStart => self.skip(&files),
-            Ok(files) => {
-                let places = self.places(&files);
-                let mut cursors = self.cursors.iter().zip(&places);
-                let is_missed = cursors.any(|(cursor, place)| {
-                    self.selection.names(&cursor.path)
-                        && place.is_none_or(|index| files[index].inode != cursor.inode)
-                });
-                if is_missed && matches!(look, Look::Named | Look::All) {
-                    return Some(Look::Again);
-                }
-                self.copy_all(&files, &places, look)
-            }
-        };
+        let result = found.and_then(|files| match look {
+            Look::BeforeStart => self.skip(&files),
+            _ => self.copy_all(&files, look),
+        });
         self.note(result, look);
-        None
-    }
-
-    pub(super) fn has_files(&self) -> bool {
-        self.selection.has_names() || !self.cursors.is_empty()
     }
 
     /// Records that the last lines of the files outside the data folder are unknown. Blocks.
-    pub(super) fn mark_lost_files(&mut self, has_crashed: bool) -> io::Result<()> {
-        let selection = &self.selection;
-        if has_crashed && !selection.has_names() && !selection.ignores_all() {
-            self.gap = Some(format!(
-                "its pod has ended, and the files outside its data folder vanished unseen; name its log files in `logs`, or {SEARCH_ADVICE}"
-            ));
-        }
-        let lost = self
-            .cursors
-            .extract_if(.., |it| !selection.is_in_data(&it.path));
-        for cursor in lost.filter(|it| !it.is_named) {
-            let marker = format!("\n{LOST_FILE}\n");
-            kept::append_copy(
-                &self.log,
-                selection.relative(&cursor.path),
-                marker.as_bytes(),
-            )?;
-        }
-        if selection.has_names_outside_data() {
+    pub(super) fn mark_lost_files(&mut self) -> io::Result<()> {
+        self.cursors
+            .retain(|it| self.selection.is_in_data(&it.path));
+        if self.selection.has_names_outside_data() {
             node_log::mark(&self.log, LOST_FILE)?;
         }
         Ok(())
@@ -147,19 +132,11 @@ impl Copier {
         }
         self.cursors.clear();
         for file in files.iter().filter(|it| it.length > 0) {
-            let mut cursor = self.new_cursor(file);
+            let mut cursor = Cursor::at_start_of(file);
             cursor.move_to(file, file.length)?;
             self.cursors.push(cursor);
         }
         Ok(())
-    }
-
-    fn new_cursor(&self, file: &FoundFile) -> Cursor {
-        let mut cursor = Cursor::default();
-        cursor.path.clone_from(&file.path);
-        cursor.inode = file.inode;
-        cursor.is_named = self.selection.names(&file.path);
-        cursor
     }
 
     /// For each cursor, the index of the file in which it continues: that of its inode, or else of its name, or else any.
@@ -174,9 +151,7 @@ impl Copier {
                         Kinship::Name => file.path == cursor.path,
                         Kinship::Content => true,
                     };
-                    // The lines of an unnamed file are not in the log yet.
-                    let may_be = is_akin && (cursor.is_named || !self.selection.names(&file.path));
-                    may_be && !places.contains(&Some(*index)) && cursor.continues_in(file)
+                    is_akin && !places.contains(&Some(*index)) && cursor.continues_in(file)
                 };
                 let place = places[number].or_else(|| (0..files.len()).find(fits));
                 places[number] = place;
@@ -186,22 +161,20 @@ impl Copier {
     }
 
     /// An error in one file does not keep the others from being copied.
-    fn copy_all(
-        &mut self,
-        files: &[FoundFile],
-        places: &[Option<usize>],
-        look: Look,
-    ) -> io::Result<()> {
+    fn copy_all(&mut self, files: &[FoundFile], look: Look) -> io::Result<()> {
         let mut result = Ok(());
+        let places = self.places(files);
         let mut continued = BTreeMap::new();
+        let mut lost = Vec::new();
         for (cursor, place) in mem::take(&mut self.cursors).into_iter().zip(places) {
             match place {
                 Some(index) => {
-                    continued.insert(*index, cursor);
+                    continued.insert(index, cursor);
                 }
                 // The node may have logged more between the last read and the removal.
                 None if cursor.is_active && self.selection.names(&cursor.path) => {
                     result = result.and(node_log::mark(&self.log, LOST_FILE));
+                    lost.push(cursor);
                 }
                 // It may be among the files that were not searched.
                 None if look == Look::Named && !self.selection.names(&cursor.path) => {
@@ -211,17 +184,32 @@ impl Copier {
             }
         }
         for (index, file) in files.iter().enumerate() {
-            let mut cursor = continued
-                .remove(&index)
-                .unwrap_or_else(|| self.new_cursor(file));
-            result = result.and(self.copy(&mut cursor, file, look));
-            if cursor.is_named {
+            let is_named = self.selection.names(&file.path);
+            if is_named {
                 self.seen.insert(file.path.clone());
             }
+            // The search for a rotated file also finds others.
+            let is_other =
+                self.selection.has_names() && !is_named && !self.selection.is_numbered(&file.path);
+            let is_original =
+                |other: &FoundFile| file.is_copy_of(other) && self.selection.names(&other.path);
+            let mut cursor = match continued.remove(&index) {
+                Some(cursor) => cursor,
+                None if is_other => continue,
+                // The cursor of the original moves here once that is truncated.
+                None if files.iter().any(is_original) => continue,
+                None => Cursor::at_start_of(file),
+            };
+            if cursor.position == 0 && lost.iter().any(|it| it.has_passed(file)) {
+                result = result.and(cursor.move_to(file, file.length));
+            }
+            result = result.and(self.copy(&mut cursor, file, look));
             cursor.inode = file.inode;
             if cursor.path != file.path {
                 cursor.path.clone_from(&file.path);
                 cursor.is_active = false;
+                // A copy has a later time, but was not rewritten.
+                result = result.and(cursor.move_to(file, cursor.position));
             }
             // An empty file cannot be recognised.
             if cursor.position > 0 {
@@ -248,7 +236,7 @@ impl Copier {
             let mut text = file.read(cursor.position, end)?;
             // A file that is truncated under its writer gets a hole.
             text.retain(|byte| *byte != 0);
-            if cursor.is_named {
+            if self.selection.has_names() {
                 append_finished(&self.log, cursor, &text)?;
             } else {
                 kept::append_copy(&self.log, self.selection.relative(&file.path), &text)?;
@@ -271,23 +259,18 @@ impl Copier {
 
     /// Tells the readers of the log what could not be read.
     fn note(&mut self, result: io::Result<()>, look: Look) {
-        let error = result.err().map(|error| {
-            if self.selection.has_names() {
-                format!("cannot read its log files: {error}")
-            } else {
-                format!("cannot search for its log files: {error}; {SEARCH_ADVICE}")
-            }
-        });
+        let error = result.err().filter(|_| self.selection.has_names());
+        let error = error.map(|error| format!("cannot read its log files: {error}"));
         // The next start skips what the files have by then.
         if look == Look::Last && self.gap.is_none() {
             self.gap.clone_from(&error);
         }
-        let missing = self.selection.unmatched(self.seen.iter()).map(|path| {
-            format!("its log file {} does not exist, or is not a regular file; check `logs` in the application file", path.display())
-        });
-        let reason = self.gap.clone().or(error).or(missing);
-        if reason != self.unread && kept::set_unread_reason(&self.log, reason.as_deref()).is_ok() {
-            self.unread = reason;
+        let status = kept::Status {
+            error: self.gap.clone().or(error),
+            matched: self.selection.matched_by(&self.seen),
+        };
+        if status != self.status && status.save(&self.log).is_ok() {
+            self.status = status;
         }
     }
 }

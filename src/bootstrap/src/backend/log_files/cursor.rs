@@ -13,16 +13,13 @@ use std::{
 
 use regex::bytes::Regex;
 
+use super::selection::is_rotated_name;
+
 /// This many bytes at the beginning of a file, and before the position, identify it.
 const SAMPLE_BYTES: u64 = 256;
 
 static TIME_OF_DAY: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?-u)\d:\d\d:\d\d|\d{10}").expect("the expression is valid"));
-/// Unlike a number of seconds, this is no part of a key or an id.
-static CLOCK_IN_FIRST_LINE: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"(?-u)\A.*\d:\d\d:\d\d.*\n").expect("the expression is valid"));
-/// The longest first line that is searched for it.
-const FIRST_LINE_BYTES_MAX: u64 = 4096;
 
 /// A file of a node, with the length that it had when it was found.
 #[derive(Debug)]
@@ -43,8 +40,6 @@ pub struct FoundFile {
 pub(super) struct Cursor {
     pub(super) path: PathBuf,
     pub(super) position: u64,
-    /// Whether its lines go to the log of the node. A rotated file keeps that.
-    pub(super) is_named: bool,
     /// Whether the running node writes to it, so that lines may be lost with it.
     pub(super) is_active: bool,
     /// A last line without a line break, and whether the log shows it already.
@@ -79,15 +74,18 @@ impl FoundFile {
     }
 
     pub(super) fn is_text(&self) -> bool {
-        const UTF_16: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
-        let head = self.read(0, SAMPLE_BYTES).unwrap_or_default();
-        !head.contains(&0) || UTF_16.iter().any(|mark| head.starts_with(mark))
+        self.read(0, SAMPLE_BYTES)
+            .is_ok_and(|head| !head.contains(&0))
     }
 
-    /// Whether its first line has a time of day, as the lines of a log do.
-    pub(super) fn is_dated(&self) -> bool {
-        self.read(0, FIRST_LINE_BYTES_MAX)
-            .is_ok_and(|head| CLOCK_IN_FIRST_LINE.is_match(&head))
+    /// Whether a rotation is copying `original` to it, so that it has no line of its own.
+    pub(super) fn is_copy_of(&self, original: &Self) -> bool {
+        let differs =
+            || Some(original.samples(self.length).ok()? != self.samples(self.length).ok()?);
+        // If the original has just been truncated, the next look decides.
+        (1..=original.length).contains(&self.length)
+            && is_rotated_name(&self.path, &original.path)
+            && differs() != Some(true)
     }
 
     /// Whether it begins with the magic number of gzip, Zstandard or xz.
@@ -114,6 +112,23 @@ impl FoundFile {
 }
 
 impl Cursor {
+    pub(super) fn at_start_of(file: &FoundFile) -> Self {
+        Self {
+            path: file.path.clone(),
+            inode: file.inode,
+            ..Self::default()
+        }
+    }
+
+    /// Whether `file` is a rotated copy that ends before the position.
+    pub(super) fn has_passed(&self, file: &FoundFile) -> bool {
+        file.length < self.position
+            && is_rotated_name(&file.path, &self.path)
+            && file
+                .read(0, SAMPLE_BYTES)
+                .is_ok_and(|head| self.samples[0].starts_with(&head))
+    }
+
     /// Whether `file` begins with what has been read.
     pub(super) fn continues_in(&self, file: &FoundFile) -> bool {
         // A new start may overwrite its log with the same lines, unless they have times. Then it was only touched.

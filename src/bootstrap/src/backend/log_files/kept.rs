@@ -1,10 +1,13 @@
 //! What the folder of a run keeps of a node's log files: in its `node.log`, and beside that.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, OpenOptions},
     io::{self, Write as _},
     path::{Component, Path, PathBuf},
 };
+
+use serde::{Deserialize, Serialize};
 
 use crate::backend::node_log::{self, Marker};
 
@@ -14,11 +17,47 @@ pub const UNFINISHED: &str = " [unfinished line]";
 pub const LOST_FILE: Marker = Marker::LeftOut(0);
 
 const COPIES: &str = "logs";
-/// The folder among the copies for files that have an absolute name.
-const ROOT: &str = "_root";
-const UNREAD: &str = "unread-logs.txt";
+const STATUS: &str = "log-files.json";
 /// The most of an unfinished line of the output that is repeated.
 const REPEATED_BYTES_MAX: u64 = 8 << 10;
+
+/// Whether each entry of `logs` has ever matched a file.
+pub(super) type Matched = BTreeMap<String, bool>;
+
+/// How the reading of the named files of a node has gone.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Status {
+    pub(super) error: Option<String>,
+    pub(super) matched: Matched,
+}
+
+impl Status {
+    /// Replaces the file atomically, because steps read it meanwhile.
+    pub(super) fn save(&self, log: &Path) -> io::Result<()> {
+        let path = log.with_file_name(STATUS);
+        let part = path.with_extension("part");
+        let masked = Self {
+            error: self
+                .error
+                .as_ref()
+                .map(|it| readable::masked(it).into_owned()),
+            matched: self.matched.clone(),
+        };
+        fs::write(&part, serde_json::to_vec(&masked)?)?;
+        fs::rename(part, path)
+    }
+
+    fn of_node(folder: &Path) -> Self {
+        let text = fs::read(folder.join(STATUS)).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
+    }
+}
+
+/// The entries of `logs` that have matched a file of the node with this `log`.
+pub fn named_logs(log: &Path) -> impl Iterator<Item = String> + use<> {
+    let entries = Status::of_node(&log.with_file_name("")).matched.into_iter();
+    entries.filter_map(|(entry, is_matched)| is_matched.then_some(entry))
+}
 
 /// The log files that the application does not name, of the node with this `log`: the name of each, and its copy.
 pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
@@ -31,11 +70,7 @@ pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
             if path.is_dir() {
                 folders.push(path);
             } else if let Ok(name) = path.strip_prefix(&root) {
-                let name = match name.strip_prefix(ROOT) {
-                    Ok(absolute) => format!("/{}", absolute.display()),
-                    Err(_) => name.display().to_string(),
-                };
-                copies.push((name, path));
+                copies.push((name.display().to_string(), path));
             }
         }
     }
@@ -46,28 +81,31 @@ pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
 /// How a user settles whether the unnamed file `name` is a log.
 pub fn naming_advice(name: &str) -> String {
     format!(
-        r#"if that file is a log, add logs = ["{name}"] to the application file; if it is data, add logs = ["!{name}"]"#
-    )
-}
-
-/// Why the unnamed file `name` proves no absence, if its copy has [`LOST_FILE`].
-pub fn lost_end_reason(name: &str) -> String {
-    format!(
-        r#"the end of its file {name} could not be read; a pod keeps only its data folder, so write the file there, or ignore it with logs = ["!{name}"]"#
+        r#"if that file is a log, add logs = ["{name}"] to the application file; if it is data, add logs = []"#
     )
 }
 
 /// Why the log files of the node with this `log` could not all be read.
 pub fn unread_reason(log: &Path) -> Option<String> {
-    fs::read_to_string(log.with_file_name(UNREAD)).ok()
-}
-
-pub(super) fn set_unread_reason(log: &Path, reason: Option<&str>) -> io::Result<()> {
-    let path = log.with_file_name(UNREAD);
-    match reason {
-        Some(reason) => fs::write(path, &*readable::masked(reason)),
-        None => node_log::remove(&path),
-    }
+    let folder = log.parent()?;
+    let own_name = folder.file_name()?.to_str()?;
+    let status = Status::of_node(folder);
+    // An entry that matches on any node is not misspelt. A proxy may have inherited it.
+    let matches_elsewhere = |entry: &str| {
+        let mut nodes = fs::read_dir(folder.with_file_name(""))
+            .into_iter()
+            .flatten()
+            .flatten();
+        nodes.any(|node| {
+            let entry = entry.replace(own_name, &node.file_name().to_string_lossy());
+            Status::of_node(&node.path()).matched.get(&entry) == Some(&true)
+        })
+    };
+    status.error.or_else(|| {
+        let mut entries = status.matched.into_iter();
+        let (entry, _) = entries.find(|(entry, is_matched)| !is_matched && !matches_elsewhere(entry))?;
+        Some(format!("its log file {entry} does not exist, or is not a regular file; check `logs` in the application file"))
+    })
 }
 
 /// Appends whole lines. If the output is within a line, that is begun again after them, so that a search finds it in one piece.
@@ -86,9 +124,6 @@ pub(super) fn append_copy(log: &Path, name: &Path, text: &[u8]) -> io::Result<()
     // GitHub refuses to upload a file with one of these in its path.
     let is_refused = |c: char| c.is_control() || "\":<>|*?\\".contains(c);
     let mut path = log.with_file_name(COPIES);
-    if name.is_absolute() {
-        path.push(ROOT);
-    }
     for part in name.components() {
         if let Component::Normal(part) = part {
             path.push(part.to_string_lossy().replace(is_refused, "_"));

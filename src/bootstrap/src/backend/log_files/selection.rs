@@ -1,52 +1,58 @@
 //! Which files of a node are logs.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use globset::{GlobBuilder, GlobMatcher};
 
-use super::FoundFile;
+use super::{FoundFile, kept::Matched};
 
-/// The files that an application names, and where others are looked for. All paths are those that the node sees.
+/// The files that an application names. All paths are those that the node sees.
 #[derive(Debug, Default)]
 pub struct Selection {
     /// The base of relative names.
     home: PathBuf,
-    pub(super) searched: Option<PathBuf>,
-    named: Vec<Pattern>,
-    ignored: Vec<Pattern>,
+    /// The folder that outlives each start of the node.
+    data: Option<PathBuf>,
+    named: Vec<Search>,
+    ignored: Vec<Search>,
+    unnamed: Vec<Search>,
 }
 
-/// A place in which a backend looks for files.
+/// The files whose paths match a pattern.
 #[derive(Debug, Clone)]
 pub struct Search {
-    /// A file, or a folder with all below it.
-    pub path: PathBuf,
-    /// Patterns with `*` for the names of the files. Others can be left out. Without any, each file that may be a log is wanted.
-    pub names: Vec<String>,
-}
-
-#[derive(Debug)]
-struct Pattern {
-    path: PathBuf,
+    pattern: PathBuf,
     matcher: GlobMatcher,
 }
 
 impl Selection {
     /// `patterns` are as for [`NodeControl::set_log_files`](crate::NodeControl::set_log_files).
-    pub fn new(home: PathBuf, searched: Option<PathBuf>, patterns: &[String]) -> Self {
-        let mut named = Vec::new();
-        let mut ignored = Vec::new();
-        for pattern in patterns {
-            match pattern.strip_prefix('!') {
-                Some(path) => ignored.push(Pattern::new(&home.join(path))),
-                None => named.push(Pattern::new(&home.join(pattern))),
-            }
-        }
-        Self {
+    pub fn new(home: PathBuf, data: Option<PathBuf>, patterns: &[String]) -> Self {
+        let mut selection = Self {
             home,
-            searched,
-            named,
-            ignored,
+            data,
+            ..Self::default()
+        };
+        for pattern in patterns {
+            let (list, path) = match pattern.strip_prefix('!') {
+                Some(path) => (&mut selection.ignored, path),
+                None => (&mut selection.named, pattern.as_str()),
+            };
+            list.push(Search::new(&selection.home.join(path)));
+        }
+        selection
+    }
+
+    /// For a local node whose application does not say where it logs.
+    pub fn unnamed(home: PathBuf) -> Self {
+        let unnamed = ["**/*.log", "**/*.err"].map(|it| Search::new(&home.join(it)));
+        Self {
+            unnamed: unnamed.into(),
+            home,
+            ..Self::default()
         }
     }
 
@@ -55,17 +61,11 @@ impl Selection {
         self.ignored.iter().any(|it| it.matches(path))
     }
 
-    /// Whether `file` is named, or may be a log by its name or its first line. Blocks.
+    /// Whether `file`, which a search has found, may be read. Blocks.
     ///
-    /// The write-ahead logs of many stores have such names too, but are not text.
+    /// The write-ahead logs of many stores end in `.log` too, but are not text.
     pub fn accepts(&self, file: &FoundFile) -> bool {
-        let path = &file.path;
-        let may_be_log = || {
-            let is_called_so = has_name_of_log(path);
-            is_called_so && file.is_compressed()
-                || (is_called_so || file.is_dated()) && file.is_text()
-        };
-        !self.ignores(path) && (self.names(path) || may_be_log())
+        !self.ignores(&file.path) && (self.names(&file.path) || file.is_text())
     }
 
     /// Whether the link at `path` is named, and leads to a file that is neither named nor the output of the node.
@@ -75,28 +75,18 @@ impl Selection {
         self.names(path) && !self.ignores(path) && !is_output && !self.names(&target)
     }
 
-    /// Whether a pattern such as `!data/**` ignores all files below `folder`.
-    pub(super) fn ignores_folder(&self, folder: &Path) -> bool {
-        let is_ignored = |above: &Path| self.ignored.iter().any(|it| it.path == above.join("**"));
-        folder.ancestors().any(is_ignored)
-    }
-
-    /// Whether the application says that it has no log files.
-    pub(super) fn ignores_all(&self) -> bool {
-        self.ignores_folder(Path::new("/"))
-    }
-
     pub(super) fn is_in_data(&self, path: &Path) -> bool {
-        self.searched
+        self.data
             .as_ref()
             .is_some_and(|data| path.starts_with(data))
     }
 
     pub(super) fn has_names_outside_data(&self) -> bool {
-        self.named.iter().any(|it| !self.is_in_data(&it.path))
+        self.named.iter().any(|it| !self.is_in_data(&it.pattern))
     }
 
-    pub(super) fn has_names(&self) -> bool {
+    /// Whether the application names any file.
+    pub fn has_names(&self) -> bool {
         !self.named.is_empty()
     }
 
@@ -105,41 +95,52 @@ impl Selection {
         self.named.iter().any(|it| it.matches(path))
     }
 
-    /// The first pattern that matches none of `paths`.
-    pub(super) fn unmatched<'a>(
-        &self,
-        paths: impl Iterator<Item = &'a PathBuf> + Clone,
-    ) -> Option<&Path> {
-        let is_matched = |pattern: &Pattern| paths.clone().any(|path| pattern.matches(path));
-        let pattern = self.named.iter().find(|it| !is_matched(it))?;
-        Some(self.relative(&pattern.path))
+    /// Each named pattern, and whether it matches one of `paths`.
+    pub(super) fn matched_by(&self, paths: &BTreeSet<PathBuf>) -> Matched {
+        let entries = self.named.iter().map(|search| {
+            let entry = self.relative(&search.pattern).display().to_string();
+            (entry, paths.iter().any(|path| search.matches(path)))
+        });
+        entries.collect()
     }
 
     pub(super) fn relative<'a>(&self, path: &'a Path) -> &'a Path {
         path.strip_prefix(&self.home).unwrap_or(path)
     }
 
-    pub(super) fn searches(&self, with_unnamed: bool) -> Vec<Search> {
-        let searched = self.searched.clone().filter(|_| with_unnamed);
-        let unnamed = searched.map(Search::for_unnamed);
-        self.named
+    pub(super) fn searches(&self) -> &[Search] {
+        if self.has_names() {
+            &self.named
+        } else {
+            &self.unnamed
+        }
+    }
+
+    /// The searches for the numbered files of the data folder. Several rotations between two looks leave files that were never read.
+    pub(super) fn searches_for_numbered(&self) -> impl Iterator<Item = Search> {
+        let named = self
+            .named
             .iter()
-            .map(Pattern::search)
-            .chain(unnamed)
-            .collect()
+            .filter(|it| self.is_in_data(&it.pattern) && !it.name().ends_with('*'));
+        named.map(|it| Search::new(&it.pattern.with_file_name(it.name() + "*")))
+    }
+
+    /// Whether `path` is that of a named file in the data folder with a number or a date appended, as in `server.log.2`.
+    pub(super) fn is_numbered(&self, path: &Path) -> bool {
+        let name = file_name(path);
+        let original = name.trim_end_matches(|it: char| it.is_ascii_digit() || ".-_".contains(it));
+        self.is_in_data(path) && self.names(&path.with_file_name(original))
+    }
+
+    /// Where a rotation may have put the file at `path`, such as `server.log.1` or `old/server-07.log`.
+    pub(super) fn search_for_rotated(&self, path: &Path) -> Search {
+        let data = self.data.clone().filter(|_| self.is_in_data(path));
+        let folder = data.unwrap_or_else(|| path.with_file_name(""));
+        Search::new(&folder.join(format!("**/*{}*", stem(path))))
     }
 }
 
 impl Search {
-    pub(super) fn for_unnamed(path: PathBuf) -> Self {
-        Self {
-            path,
-            names: Vec::new(),
-        }
-    }
-}
-
-impl Pattern {
     /// Only `*` is special, because the folder of a project may have any other character.
     fn new(path: &Path) -> Self {
         let path: PathBuf = path.components().collect();
@@ -152,32 +153,41 @@ impl Pattern {
         let matcher = glob
             .expect("all but the stars is escaped")
             .compile_matcher();
-        Self { path, matcher }
+        Self {
+            pattern: path,
+            matcher,
+        }
     }
 
-    fn matches(&self, path: &Path) -> bool {
+    /// Whether it wants the file at `path`.
+    pub fn matches(&self, path: &Path) -> bool {
         self.matcher.is_match(path)
     }
 
-    fn search(&self) -> Search {
-        let fixed = self
-            .path
-            .iter()
-            .take_while(|part| !part.to_string_lossy().contains('*'));
-        Search {
-            path: fixed.collect(),
-            names: vec![file_name(&self.path)],
-        }
+    /// The only file that it wants, or the folder below which all of them are.
+    pub fn root(&self) -> PathBuf {
+        let parts = self.pattern.iter();
+        parts
+            .take_while(|part| !part.to_string_lossy().contains('*'))
+            .collect()
+    }
+
+    /// The pattern for the names of the files.
+    pub(super) fn name(&self) -> String {
+        file_name(&self.pattern)
     }
 }
 
-fn has_name_of_log(path: &Path) -> bool {
-    let name = file_name(path).to_lowercase();
-    let folder = path.parent().map(file_name).unwrap_or_default();
-    name.split(|it: char| !it.is_ascii_alphabetic())
-        .any(|word| word == "log")
-        || [".err", ".out", ".txt"].iter().any(|it| name.ends_with(it))
-        || ["log", "logs"].contains(&&*folder)
+/// Whether the name of `path` is that of `original` with a suffix, before or after its extension.
+pub(super) fn is_rotated_name(path: &Path, original: &Path) -> bool {
+    let name = file_name(path);
+    let suffix = name.strip_prefix(&stem(original));
+    name.len() > file_name(original).len()
+        && suffix.is_some_and(|it| it.starts_with(['.', '-', '_']))
+}
+
+fn stem(path: &Path) -> String {
+    file_name(&path.with_extension(""))
 }
 
 fn file_name(path: &Path) -> String {
