@@ -6,14 +6,14 @@ pub(crate) mod answer;
 pub(crate) mod condition;
 pub(crate) mod cookies;
 pub(crate) mod error;
-pub(crate) mod error_body;
 pub(crate) mod error_filter;
+pub(crate) mod guess;
 pub(crate) mod parts;
 pub(crate) mod payload;
 pub(crate) mod reader;
 pub(crate) mod rpc;
 pub(crate) mod spelling;
-pub(crate) mod usual;
+pub(crate) mod wording;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -24,7 +24,7 @@ use crate::{
     request::{
         answer::Answer,
         cookies::CookieJar,
-        error_body::{Fields, is_outcome},
+        guess::signs::{Fields, is_outcome},
         payload::Payload,
     },
 };

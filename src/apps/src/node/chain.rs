@@ -26,7 +26,7 @@ use crate::{
     file::chain::ChainTable,
     file::chain::Steady,
     node::client::{NodeClient, Purpose},
-    request::error_body::is_page,
+    request::guess::signs::is_page,
     request::{Request, answer::Received, error::RequestError},
 };
 

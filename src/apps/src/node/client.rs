@@ -44,7 +44,7 @@ use crate::{
         Request, RequestKind,
         answer::{Answer, Received},
         error::RequestError,
-        error_body::is_outcome,
+        guess::signs::is_outcome,
         spelling::Spelling,
     },
 };

@@ -25,7 +25,7 @@ use crate::{
         keys::{doubts::Doubts, missing::MissingKeys, padding::Padding},
         tls::ClusterTls,
     },
-    request::{reader::ValueReader, usual::UsualResponses},
+    request::{guess::UsualResponses, reader::ValueReader},
 };
 
 /// The state of one cluster. The handles of its nodes link to it.

@@ -10,7 +10,6 @@ pub(crate) mod missing;
 mod operands;
 pub(crate) mod padding;
 mod requests;
-mod wording;
 
 use std::{
     sync::{Arc, Mutex},

@@ -20,7 +20,7 @@ use crate::{
     request::{
         Request,
         error::RequestError,
-        error_body::Sign,
+        guess::signs::Sign,
         rpc::{self, Reply},
     },
 };

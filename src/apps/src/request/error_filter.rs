@@ -10,7 +10,7 @@ use trellis_clock::timeout;
 
 use super::{
     error::RequestError,
-    error_body::{Fields, Sign, is_empty},
+    guess::signs::{Fields, Sign, is_empty},
 };
 use crate::data::{
     filter::{Filter, keys_in},

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{
     answer::Answer,
-    error_body::{Fields, Sign, is_outcome},
+    guess::signs::{Fields, Sign, is_outcome},
     spelling::Spelling,
 };
 use crate::data::{metrics, value::ValueRef};

@@ -19,7 +19,9 @@ use crate::{
         misspelling_of_load,
         response::{Response, Section},
     },
-    request::{answer::Answer, condition::Condition, error::RequestError, error_body::is_outcome},
+    request::{
+        answer::Answer, condition::Condition, error::RequestError, guess::signs::is_outcome,
+    },
 };
 
 /// The number of characters of a value or a body in a message.

@@ -13,7 +13,7 @@ use crate::{
     request::{
         Request, RequestKind,
         answer::{Answer, Received},
-        error_body::{Fields, Sign, is_empty},
+        guess::signs::{Fields, Sign, is_empty},
         rpc,
     },
 };

@@ -7,7 +7,7 @@ use crate::{
     file::keys::{Sign, Signs},
     node::driver::Reply,
     request::answer::Answer,
-    request::error_body::Sign as ErrorSign,
+    request::guess::signs::Sign as ErrorSign,
 };
 
 const NOT_FOUND: i32 = 404;

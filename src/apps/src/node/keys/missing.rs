@@ -11,8 +11,8 @@ use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
 use trellis_domain::NodeName;
 
-use super::{Call, KeyError, Outcome, answerers, wording};
-use crate::{data::json, file::keys::KeyRequests, node::client::NodeClient};
+use super::{Call, KeyError, Outcome, answerers};
+use crate::{data::json, file::keys::KeyRequests, node::client::NodeClient, request::wording};
 
 const NEVER_WRITTEN: &str = "trellis-never-written";
 /// It is written if no other key is known to have a value.

@@ -8,7 +8,6 @@ use super::{
     ANSWER_WITHIN, Call, KeyConnection, KeyError,
     classify::{Class, Content, Doubt, Operation, Said, classify},
     missing::{Message, is_nothing},
-    wording,
 };
 use crate::{
     data::{filter::keys_in, template::Variables},
@@ -18,7 +17,8 @@ use crate::{
         Request,
         answer::Received,
         error::RequestError,
-        error_body::{Fields, Sign, is_error_line},
+        guess::signs::{Fields, Sign, is_error_line},
+        wording,
     },
 };
 
@@ -265,10 +265,11 @@ impl NodeClient {
             {
                 self.cluster
                     .doubts()
+                    .writes
                     .note_write(call.key(), value, received.body());
             }
             (Call::Read { .. } | Call::Dequeue { .. }, Value::String(value)) => {
-                self.cluster.doubts().note_read(call.key(), value);
+                self.cluster.doubts().writes.note_read(call.key(), value);
             }
             _ => {}
         }

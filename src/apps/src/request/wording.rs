@@ -3,12 +3,12 @@
 use serde_json::Value;
 
 use crate::request::{
-    error_body::{Fields, is_outcome},
     error_filter::ErrorFilter,
+    guess::signs::{Fields, is_outcome},
 };
 
 /// What the fields of `body` say about the outcome; all of it if it is no JSON object.
-pub(super) fn of(body: &str, declared: Option<&ErrorFilter>) -> String {
+pub(crate) fn of(body: &str, declared: Option<&ErrorFilter>) -> String {
     if !body.trim_start().starts_with('{') {
         return body.to_owned();
     }
@@ -17,7 +17,7 @@ pub(super) fn of(body: &str, declared: Option<&ErrorFilter>) -> String {
 }
 
 /// The words of `text`, without ids, times and counts. A code such as `E503` stays.
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.lines().flat_map(|line| {
         let words = line.split(|it: char| !it.is_alphanumeric() && !"-_.".contains(it));
         let is_code = !line.contains(' ');

@@ -1,5 +1,8 @@
 //! How a cluster usually answers each request. A sign of an error that a request has always had is a part of its data.
 
+pub(crate) mod signs;
+pub(crate) mod writes;
+
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -7,7 +10,7 @@ use std::{
 
 use trellis_domain::KindName;
 
-use super::error_body::{Fields, Sign, is_data};
+use self::signs::{Fields, Sign, is_data};
 
 /// An error may repeat a field or two of its request or its node, such as an id.
 const KEPT_FIELDS_MIN: usize = 3;
