@@ -67,10 +67,7 @@ pub mod __private {
         },
         client::{
             Transport, failure_of_load,
-            judge::{
-                always_looks_like_error, doubtful_successes, is_only_denial, is_unknown,
-                looks_like_error,
-            },
+            judge::{is_only_denial, is_unknown, looks_like_error, took_error_for_data},
             misspelling_of_load,
             response::{Part, Response, Section, is_command},
         },

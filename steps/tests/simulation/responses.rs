@@ -16,6 +16,8 @@ const DENIED: &str = r#"{"success": false, "message": "no disk", "data": []}"#;
 const GRAPHQL: &str = r#"{"errors": [{"message": "no disk"}], "data": {"role": null}}"#;
 const REPORT: &str = r#"{"role": "leader", "errors": ["a peer is slow"]}"#;
 const CODED: &str = r#"{"rc": 17, "role": ""}"#;
+const FAILED_JOB: &str =
+    r#"{"id": 7, "state": "failed", "error": "no disk", "rows": [], "count": 0}"#;
 const LINE: &str = "OOM no memory";
 const PAGE: &str = "<html><title>Road maintenance</title>";
 const OUTAGE: &str = "<html><h1>Down for maintenance</h1>";
@@ -82,7 +84,8 @@ fn what_a_request_has_always_answered_is_data_unless_it_is_only_an_error() {
     let outcome = check("", [REPORT; 2], LOAD, Pass);
     assert!(outcome.events.iter().any(|it| it.contains(ADVICE)));
     check("", [PAGE; 2], LOAD, Pass);
-    for error in [BARE, DENIED, GRAPHQL, OUTAGE] {
+    let detailed = r#"{"error": "no disk", "path": "/it", "type": "IoError"}"#;
+    for error in [BARE, DENIED, GRAPHQL, OUTAGE, detailed] {
         check("", [error; 2], LOAD, Inconclusive);
     }
 }
@@ -99,17 +102,73 @@ fn a_wait_for_a_status_or_a_header_goes_on_after_a_declared_error() {
 }
 
 #[test]
-fn errors_before_the_first_clean_response_are_unknown_too() {
-    let wait = |seconds| format!("And the cluster runs for {seconds} seconds");
-    for (before_s, claim, expected) in [
-        (1, "", Pass),
-        (1, "Then no request has failed", Inconclusive),
-        (9, "", Inconclusive),
+fn steps_waits_watches_and_load_have_one_rule() {
+    const JOB: &str = r#"{"id": 7, "state": "new"}"#;
+    let lacks = "the answer does not contain 'password'";
+    let uses = [
+        SEND.to_owned(),
+        format!("{SEND}\nThen {lacks}"),
+        format!("Then NODE_1 answers GET /it with status = 200 within 2 seconds\nAnd {lacks}"),
+        "Then no node has it/new".to_owned(),
+        format!("{LOAD}\nAnd the cluster runs for 2 seconds\nThen no request has failed"),
+    ];
+    for (later, expected) in [
+        (FAILED_JOB, Pass),
+        (r#"{"id": 7, "error": "no disk"}"#, Inconclusive),
+        (BARE, Inconclusive),
     ] {
-        let steps = format!("{LOAD}\n{}\n{CHANGE}\n{}\n{claim}", wait(before_s), wait(4));
-        check("", [REPORT, HEALTHY], &steps, expected);
-        check("", [REPORT; 2], &steps, Pass);
-        check("error = 'false'", [REPORT, HEALTHY], &steps, Pass);
+        for steps in &uses {
+            let steps = format!("Then every node has it/new\n{CHANGE}\n{steps}");
+            let first = r#"{"id": 7, "state": "new", "new": true}"#;
+            check("watch.it = 'GET /it'", [first, later], &steps, expected);
+        }
+    }
+    let half = r#"{"id": 7, "error": "no disk"}"#;
+    check(
+        "",
+        [JOB, half],
+        &format!("{SEND}\n{CHANGE}\n{SEND}"),
+        Inconclusive,
+    );
+}
+
+#[test]
+fn an_error_beside_data_is_only_a_note_also_before_a_clean_response() {
+    let wait = "And the cluster runs for 2 seconds";
+    let steps = format!("{LOAD}\n{wait}\n{CHANGE}\n{wait}\nThen no request has failed");
+    let outcome = check("", [REPORT, HEALTHY], &steps, Pass);
+    assert!(outcome.events.iter().any(|it| it.contains(ADVICE)));
+}
+
+#[test]
+fn a_wait_can_expect_a_declared_error_but_not_its_empty_fields() {
+    for (condition, expected) in [
+        ("/state = failed", Pass),
+        (r#"`.state == "failed"`"#, Pass),
+        ("/state = done", Violation),
+        ("/rows = []", Violation),
+        ("/count = 0", Violation),
+        ("`.rows | length` = 0", Violation),
+    ] {
+        let steps = format!(
+            "Then NODE_1 answers GET /it with {condition} within 2 seconds
+            And the answer does not contain 'password'"
+        );
+        check("error = '.error'", [FAILED_JOB; 2], &steps, expected);
+    }
+}
+
+#[test]
+fn a_note_names_the_answer_that_a_wait_has_not_replaced() {
+    for (expected, notes) in [("200", 1), ("status = 200", 0)] {
+        let steps = format!(
+            "{CHANGE}\nThen NODE_1 answers GET /it with {expected} within 2 seconds
+            And the answer has status = 200
+            And the answer does not contain 'password'"
+        );
+        let events = check("", [HEALTHY; 2], &steps, Pass).events;
+        let is_note = |it: &&String| it.contains("still that to POST /change");
+        assert_eq!(events.iter().filter(is_note).count(), notes, "{events:?}");
     }
 }
 
@@ -247,7 +306,7 @@ fn a_defined_error_shows_only_itself() {
 #[test]
 fn only_a_step_that_reads_an_error_accepts_it() {
     let lacks = format!("{SEND}\nThen the answer does not contain 'password'");
-    for error in [BARE, TRACED, DENIED, GRAPHQL, OUTAGE] {
+    for error in [BARE, DENIED, GRAPHQL, OUTAGE] {
         check("", [error; 2], &lacks, Inconclusive);
         check(
             "",
@@ -256,7 +315,7 @@ fn only_a_step_that_reads_an_error_accepts_it() {
             Pass,
         );
     }
-    for data in [HEALTHY, PAGE] {
+    for data in [HEALTHY, PAGE, FAILED_JOB] {
         check("", [data; 2], &lacks, Pass);
     }
     check("", [BARE; 2], SEND, Inconclusive);

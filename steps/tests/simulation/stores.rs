@@ -254,10 +254,13 @@ fn a_declined_write_is_not_lost() {
 
 #[test]
 fn a_first_write_with_a_sign_of_an_error_counts_only_if_it_is_read_back() {
+    const CODED: &str = r#"{"errorCode": 0, "errorMessage": "No error"}"#;
     const WARNING: &str = r#"{"error": "a replica is down", "shard": 1}"#;
     for (write, read, expected) in [
         (WARNING, r#"{"value": "a"}"#, Pass),
         (WARNING, "{}", Inconclusive),
+        (CODED, r#"{"value": "a"}"#, Pass),
+        (CODED, "{}", Inconclusive),
         ("<html>Later", "{}", Inconclusive),
     ] {
         let steps = format!("Given a cluster of 1 node\n{WRITTEN} on NODE_1");

@@ -25,9 +25,9 @@ use reqwest::Client;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
 
+pub(super) use crate::request::guess::Purpose;
 pub use exchange::Transport;
 use exchange::{Resend, Route};
-pub(super) use judge::Purpose;
 pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread, failure_of_load};
 

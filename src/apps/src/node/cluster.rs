@@ -11,6 +11,7 @@ use std::{
 use minijinja::Value;
 use opaque::Opaque;
 use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
+use trellis_clock::Instant;
 use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
 
 use super::application::administration::Look;
@@ -22,10 +23,10 @@ use crate::{
     },
     node::{
         driver::Drivers,
-        keys::{doubts::Doubts, missing::MissingKeys, padding::Padding},
+        keys::{missing::MissingKeys, padding::Padding},
         tls::ClusterTls,
     },
-    request::{guess::UsualResponses, reader::ValueReader},
+    request::{guess::Guess, reader::ValueReader},
 };
 
 /// The state of one cluster. The handles of its nodes link to it.
@@ -47,13 +48,14 @@ pub(crate) struct ClusterState {
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
-    pub(crate) usual: UsualResponses,
+    guess: Mutex<Guess>,
     /// Whether a response had the keys that the filter `error` reads, so that they are not misspelt.
     pub(crate) has_error_keys: AtomicBool,
     missing_keys: Mutex<MissingKeys>,
     /// Held while one client finds out how a missing key is reported, so that the others need not.
     pub(crate) learning: tokio::sync::Mutex<()>,
-    doubts: Mutex<Doubts>,
+    /// The time of the last response to a client whose status says that its error is temporary.
+    last_busy: Mutex<Option<Instant>>,
     /// The last value of `sequence`.
     pub(crate) sequence: AtomicU64,
     /// Whether each console that was tried ends at an error, by its command.
@@ -90,11 +92,11 @@ impl ClusterState {
             tls: OnceLock::new(),
             drivers: Drivers::default(),
             reader: ValueReader::default(),
-            usual: UsualResponses::default(),
+            guess: Mutex::default(),
             has_error_keys: AtomicBool::default(),
             missing_keys: Mutex::default(),
             learning: tokio::sync::Mutex::default(),
-            doubts: Mutex::default(),
+            last_busy: Mutex::default(),
             sequence: AtomicU64::default(),
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
@@ -181,8 +183,12 @@ impl ClusterState {
         lock(&self.missing_keys)
     }
 
-    pub(crate) fn doubts(&self) -> MutexGuard<'_, Doubts> {
-        lock(&self.doubts)
+    pub(crate) fn guess(&self) -> MutexGuard<'_, Guess> {
+        lock(&self.guess)
+    }
+
+    pub(crate) fn last_busy(&self) -> MutexGuard<'_, Option<Instant>> {
+        lock(&self.last_busy)
     }
 
     pub(crate) fn release(&self) {

@@ -34,6 +34,7 @@ use crate::{
         client::NodeClient,
         driver::{Drivers, Reply},
     },
+    request::guess::signs::is_only_error,
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -223,7 +224,17 @@ impl NodeClient {
             Reply::Ok(result) => shortened(result.get(), SHOWN_CHARS_MAX),
             Reply::Failed(text) | Reply::Unknown(text) => text.clone(),
         };
-        match classify(call.operation(), Said::Driver(&reply)) {
+        let class = match &reply {
+            Reply::Ok(result)
+                if call.operation() == classify::Operation::Write
+                    && self.guesses()
+                    && is_only_error(result.get()) =>
+            {
+                Class::Unknown(Doubt::Expected("true or null"))
+            }
+            _ => classify(call.operation(), Said::Driver(&reply)),
+        };
+        match class {
             Class::Value(value) => Ok(value),
             Class::Missing => Ok(Value::Null),
             Class::Refused => Err(KeyError::Refused(text())),

@@ -10,7 +10,7 @@ use trellis_clock::timeout;
 
 use super::{
     error::RequestError,
-    guess::signs::{Fields, Sign, is_empty},
+    guess::signs::{Fields, is_empty, is_only_error},
 };
 use crate::data::{
     filter::{Filter, keys_in},
@@ -65,7 +65,7 @@ impl ErrorFilter {
             return Ok(true);
         }
         if !has_seen_keys.load(Ordering::Relaxed)
-            && Sign::of(body).is_some_and(|it| it.is_all_of(body))
+            && is_only_error(body)
             && let Some(key) = self.lenient.misspelt_in(body)
         {
             return Err(failed(format!(
@@ -126,6 +126,6 @@ fn failed(problem: String) -> RequestError {
 }
 
 /// Many systems send `"error": ""` or `"code": 0` with a success.
-pub(super) fn is_set(result: &Value) -> bool {
+pub(crate) fn is_set(result: &Value) -> bool {
     !(*result == false || *result == 0 || json::is_missing(result) || is_empty(result))
 }

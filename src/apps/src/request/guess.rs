@@ -1,101 +1,121 @@
-//! How a cluster usually answers each request. A sign of an error that a request has always had is a part of its data.
+//! The guess whether a response with a successful status is an error, for a file without the key `error`.
+//!
+//! A guess can only make a response unknown. Each further rule would fail some correct system, so where it misses, users set that key.
 
 pub(crate) mod signs;
-pub(crate) mod writes;
+mod writes;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use trellis_clock::Instant;
 use trellis_domain::KindName;
 
-use self::signs::{Fields, Sign, is_data};
+use self::{
+    signs::{Fields, Sign, is_data},
+    writes::Acknowledgements,
+};
 
-/// An error may repeat a field or two of its request or its node, such as an id.
-const KEPT_FIELDS_MIN: usize = 3;
-
-/// By the text of the request.
-#[derive(Debug, Default)]
-pub(crate) struct UsualResponses(Mutex<BTreeMap<String, Vec<Usual>>>);
-
-/// The successes of one request on the nodes of one kind.
-#[derive(Debug, Clone)]
-pub(crate) struct Usual {
-    kind: Option<KindName>,
-    /// The sign that all of them had.
-    pub(crate) sign: Option<Sign>,
-    /// The fields with data of the first.
-    fields: Vec<String>,
-    /// The number of responses to load that had a sign, and counted as successes.
-    suspects: u64,
+/// What a response is used for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Ready,
+    Setup,
+    /// A single request or a wait, whose caller looks at the response.
+    Step,
+    Watch,
+    Load,
+    /// A write or a delete without a filter. After a sign of an error, its caller reads the key.
+    Change,
+    /// Another operation of a client, a fault, or a request about a chain.
+    Operation,
+    /// A read, a poll or a dequeue of a client.
+    Lookup {
+        has_written: bool,
+    },
 }
 
-impl UsualResponses {
-    pub(crate) fn of(&self, kind: Option<&KindName>, request: &str) -> Option<Usual> {
-        let all = self.all();
-        let mut kinds = all.get(request)?.iter();
-        kinds.find(|it| it.kind.as_ref() == kind).cloned()
-    }
+/// What the responses of one cluster have shown.
+#[derive(Default)]
+pub(crate) struct Guess {
+    /// By the text of the request, and the kind of the node.
+    usual: BTreeMap<String, BTreeMap<Option<KindName>, Usual>>,
+    pub(crate) writes: Acknowledgements,
+    /// The last operation of a client that was unknown.
+    pub(crate) last_unknown: Option<(Instant, String)>,
+}
 
-    /// Adds a success with this `body` and its `sign`.
-    pub(crate) fn learn(
-        &self,
-        kind: Option<&KindName>,
+/// The first success of a request that had no sign of an error, or else its first success.
+struct Usual {
+    sign: Option<Sign>,
+    /// The names of its fields with data.
+    fields: Vec<String>,
+    /// Whether any success had an error beside its data.
+    had_error: bool,
+}
+
+impl Guess {
+    /// Whether `body` may be an error. If not, it is remembered as a success of `request`.
+    pub(crate) fn is_suspect(
+        &mut self,
+        kind: Option<KindName>,
         request: &str,
         body: &str,
-        sign: Option<Sign>,
-        is_load: bool,
-    ) {
-        let suspects = u64::from(is_load && sign.is_some());
-        let mut all = self.all();
-        let mut kinds = all.get_mut(request).into_iter().flatten();
-        if let Some(usual) = kinds.find(|it| it.kind.as_ref() == kind) {
-            usual.sign = usual.sign.and(sign);
-            usual.suspects += suspects;
-            return;
+        purpose: Purpose,
+    ) -> bool {
+        let sign = Sign::of(body);
+        let usual = self.usual.get_mut(request).and_then(|it| it.get_mut(&kind));
+        if sign.is_some_and(|it| may_be_error(it, body, usual.as_deref(), purpose)) {
+            return true;
         }
-        let fields = Fields::of(body);
-        let names = fields.names().filter(|it| is_data(it));
-        all.entry(request.to_owned()).or_default().push(Usual {
-            kind: kind.cloned(),
-            sign,
-            fields: names.map(str::to_owned).collect(),
-            suspects,
-        });
+        let had_error = matches!(sign, Some(Sign::Message | Sign::Flag))
+            || usual.as_ref().is_some_and(|it| it.had_error);
+        if let Some(usual) = usual.filter(|it| it.sign.is_none() || sign.is_some()) {
+            usual.had_error = had_error;
+        } else {
+            let fields = Fields::of(body)
+                .names()
+                .filter(|it| is_data(it))
+                .map(str::to_owned)
+                .collect();
+            let kinds = self.usual.entry(request.to_owned()).or_default();
+            kinds.insert(
+                kind,
+                Usual {
+                    sign,
+                    fields,
+                    had_error,
+                },
+            );
+        }
+        false
     }
 
-    /// The number of responses to load that counted as successes, until a later one showed that their sign is not usual.
-    pub(crate) fn refuted(&self, request: Option<&str>) -> u64 {
-        let all = self.all();
-        let meant = all
-            .iter()
-            .filter(|(text, _)| request.is_none_or(|it| it == *text));
-        let kinds = meant.flat_map(|(_, kinds)| kinds);
-        kinds
-            .filter(|it| it.sign.is_none())
-            .map(|it| it.suspects)
-            .sum()
-    }
-
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Usual>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Whether a response to `request` had an error beside its data, and counted as a success.
+    pub(crate) fn took_error_for_data(&self, request: &str) -> bool {
+        let kinds = self.usual.get(request);
+        kinds.is_some_and(|kinds| kinds.values().any(|it| it.had_error))
     }
 }
 
-impl Usual {
-    /// Whether a response with this `sign` and these `fields` is like the earlier ones. A report with errors can turn into a real error.
-    pub(crate) fn includes(&self, sign: Sign, fields: &Fields) -> bool {
-        self.sign == Some(sign) && (self.fields.is_empty() || self.is_mostly_in(fields, 1))
-    }
-
-    /// Whether these `fields` have so much of the usual data that a new sign beside them is only a warning.
-    pub(crate) fn outweighs_sign(&self, fields: &Fields) -> bool {
-        self.is_mostly_in(fields, KEPT_FIELDS_MIN)
-    }
-
-    fn is_mostly_in(&self, fields: &Fields, kept_min: usize) -> bool {
-        let kept = self.fields.iter().filter(|it| fields.has(it)).count();
-        kept >= kept_min && kept > self.fields.len() / 2
+fn may_be_error(sign: Sign, body: &str, usual: Option<&Usual>, purpose: Purpose) -> bool {
+    use Purpose::{Change, Lookup, Operation, Ready, Step};
+    use Sign::{Flag, Line, Message, Page};
+    let is_new = usual.is_some_and(|it| it.sign != Some(sign));
+    let lacks_fields = |usual: &Usual| {
+        let fields = Fields::of(body);
+        let kept = usual.fields.iter().filter(|it| fields.has(it)).count();
+        // Text and bare acknowledgements have no fields to lose.
+        kept * 2 <= usual.fields.len() && (is_new || !usual.fields.is_empty())
+    };
+    match (purpose, sign) {
+        // Probes and steps may ask for any text.
+        (Ready | Step, Page | Line) => false,
+        (Ready, _) => sign.is_all_of(body),
+        // An error that is taken for a value or for an acknowledgement would blame the store.
+        (Lookup { .. }, Message | Flag) | (Lookup { has_written: true }, Page) => true,
+        (Lookup { .. } | Change | Operation, _) if is_new => true,
+        (Change, Message) => false,
+        // The rule for steps, waits, watches and load.
+        _ => sign.is_all_of(body) || usual.is_some_and(lacks_fields),
     }
 }

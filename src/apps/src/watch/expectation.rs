@@ -20,7 +20,8 @@ use crate::{
         response::{Response, Section},
     },
     request::{
-        answer::Answer, condition::Condition, error::RequestError, guess::signs::is_outcome,
+        answer::Answer, condition::Condition, error::RequestError, error_filter::is_set,
+        guess::signs::is_outcome,
     },
 };
 
@@ -117,9 +118,8 @@ impl Expectation {
         }
         let part = response.part_for(condition).await.map_err(problem)?;
         let found = part.value.as_ref();
-        if section == Some(Section::Body)
-            && (part.hides_error || !counts(condition, found, response))
-        {
+        let hides_error = part.hides_error && (!is_declared_error || !part.reads_data);
+        if section == Some(Section::Body) && (hides_error || !counts(condition, found, response)) {
             return self.failed(response);
         }
         let shown = found.map_or("missing".to_owned(), |it| {
@@ -171,7 +171,7 @@ impl fmt::Debug for Expectation {
     }
 }
 
-/// Whether what was `found` in the body is data. As for a watch, an unknown response shows the fields that it has, and an error only itself.
+/// Whether what was `found` in the body is data. The empty fields of an error may only be placeholders.
 fn counts(condition: &Condition, found: Option<&serde_json::Value>, response: &Response) -> bool {
     let Response {
         client,
@@ -195,8 +195,9 @@ fn counts(condition: &Condition, found: Option<&serde_json::Value>, response: &R
         .filter(|it| !it.is_empty());
     let tells_of_error =
         |field| is_outcome(field) || client.file.error.as_ref().is_some_and(|it| it.reads(field));
-    found.is_some()
-        && field.is_some_and(|field| is_unknown(client, answer) || tells_of_error(field))
+    let is_shown =
+        |(found, field)| is_set(found) || is_unknown(client, answer) || tells_of_error(field);
+    found.zip(field).is_some_and(is_shown)
 }
 
 fn unknown(seen: String) -> Tested {

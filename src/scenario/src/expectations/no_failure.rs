@@ -3,15 +3,12 @@
 use std::fmt;
 
 use quick_async_trait::async_trait;
-use trellis_apps::__private::doubtful_successes;
 use trellis_domain::{Evidence, VerdictKind};
-use trellis_runtime::__private::all_nodes;
 
 use super::latency::unasked_target;
 use crate::{
     Context, Expectation, StepError, StepResult,
     latency::{FirstFailure, Tally, micros},
-    workloads::requests::taken_for_successes,
 };
 
 /// Each of the [`Requests`](crate::Requests) has succeeded. No fault excuses a failure.
@@ -33,11 +30,6 @@ impl NoFailedRequest {
                 VerdictKind::of_unmet(is_certain),
                 describe(context, &tally),
             ));
-        }
-        let nodes = all_nodes(&context.cluster);
-        let doubtful = nodes.iter().map(|node| doubtful_successes(node, None));
-        if let Some(count @ 1..) = doubtful.max() {
-            return Err(taken_for_successes(count));
         }
         let answers = tally.nodes.iter().map(|node| (&node.name, node.answered()));
         let evidence = Evidence::of_answers(answers, tally.duration);

@@ -131,12 +131,6 @@ impl Delivery {
         self.may_be_met(share, 0, 0)
     }
 
-    /// Whether it is still met if so many `doubtful` successes were failures.
-    pub(super) fn is_met_without(&self, share: Share, doubtful: u64) -> bool {
-        let (succeeded, unexplained) = self.counts();
-        doubtful == 0 || share.is_met(succeeded.saturating_sub(doubtful), succeeded + unexplained)
-    }
-
     /// Whether it is met if so many `unknown` failures were successes, and the `skipped` operations too.
     pub(super) fn may_be_met(&self, share: Share, unknown: u64, skipped: u64) -> bool {
         let (succeeded, unexplained) = self.counts();

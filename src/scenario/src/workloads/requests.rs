@@ -13,9 +13,7 @@ use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
-    __private::{
-        always_looks_like_error, check_functions, doubtful_successes, misspelling_of_load,
-    },
+    __private::{check_functions, misspelling_of_load, took_error_for_data},
     AppFile, NodeClient, RepeatedRequest, Request,
 };
 use trellis_domain::{NodeName, VerdictKind};
@@ -36,7 +34,7 @@ use crate::{
 /// How often the measurements are checked for a complete second.
 const RECORD_EVERY: Duration = Duration::from_millis(100);
 
-const TAKEN_FOR_DATA: &str = "every response had an error beside its data, and counted as a success; if that is wrong, set `error` in the application file";
+const TAKEN_FOR_DATA: &str = "responses with an error beside their data counted as successes; if that is wrong, set `error` in the application file";
 
 /// Sends a request to the running nodes that have its port, round-robin at a constant rate, whether or not earlier ones were answered.
 ///
@@ -63,13 +61,6 @@ pub struct Requests {
 /// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
 pub fn failure_without_success(requests: &Requests, text: String) -> StepError {
     requests.excused(StepError::of(requests.blame().kind(), text))
-}
-
-/// The failure of a claim that depends on so many [`doubtful_successes`].
-pub(crate) fn taken_for_successes(count: u64) -> StepError {
-    StepError::inconclusive(format!(
-        "the first {count} responses to load had a sign of an error, and later ones had none; `error` in the application file defines what counts as one"
-    ))
 }
 
 /// `requests` with a request that a step has built, which may have cookies, a form and recorded values.
@@ -224,15 +215,7 @@ impl Requests {
         if let Some(doubt) = misspelling_of_load(&any_client, &request) {
             return Err(StepError::inconclusive(doubt));
         }
-        self.report(
-            context,
-            judged?,
-            always_looks_like_error(&any_client, &request),
-        );
-        let doubtful = doubtful_successes(any_client.node(), Some(&request));
-        if !delivery.is_met_without(context.latencies().required(), doubtful) {
-            return Err(taken_for_successes(doubtful));
-        }
+        self.report(context, judged?, took_error_for_data(&any_client, &request));
         let confirmed = delivery
             .confirm(context, recovery(stopped_us), attempt)
             .await;
@@ -261,7 +244,7 @@ impl Requests {
         {
             cluster.journal().note(format!("{self}: {note}"));
         }
-        for note in remarks.without_success {
+        for note in doubt.iter().chain(&remarks.without_success) {
             cluster.progress().note(&format!("note: {self}: {note}"));
         }
     }

@@ -1,12 +1,12 @@
 //! The last answer, for the phrases about `the answer`.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use quick_async_trait::async_trait;
 use serde_json::Value;
 use trellis_apps::{
     __private::{Part, Response, Section, is_only_denial, is_unknown, looks_like_error},
-    ValueRef,
+    Request, ValueRef,
 };
 use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
@@ -24,6 +24,8 @@ struct LastAnswer {
     /// The same, once a step has claimed that the answer lacks something.
     failure_of_absence: Option<(VerdictKind, String)>,
     is_read: OnceLock<()>,
+    /// The request of a later wait that has not replaced it, until a note has said so.
+    skipped: Mutex<Option<String>>,
 }
 
 #[async_trait]
@@ -108,8 +110,18 @@ pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<Arc<Res
 pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
     let missing = "there is no answer yet; send a request to one node or run a command before, or await one with `the answer arrives`";
     let last = world.extension::<LastAnswer>();
-    last.and_then(|it| it.response.clone())
-        .ok_or_else(|| StepError::mistake(missing))
+    let response = last.and_then(|it| it.response.clone());
+    let response = response.ok_or_else(|| StepError::mistake(missing))?;
+    if let Some(skipped) = last.and_then(|it| it.skipped.lock().ok()?.take()) {
+        let judged = response.request.text();
+        world.report(&format!("note: `the answer` is still that to {judged}; to judge the response of the wait for {skipped}, write `with status = ..` there"));
+    }
+    Ok(response)
+}
+
+/// For a wait that does not keep the response to `request`, although a later step may seem to be about that.
+pub(super) fn note_skipped_response(world: &mut TrellisWorld, request: &Request) {
+    world.extension_mut::<LastAnswer>().skipped = Some(request.text().to_owned()).into();
 }
 
 /// For a step that accepts an error with a successful status as the last answer. Such an error still proves no absence.

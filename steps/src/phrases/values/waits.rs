@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use cucumber::{gherkin::Step, then};
-use trellis_apps::{__private::claim_of_responses, Claim, Quantifier, Request, Variables};
+use trellis_apps::{
+    __private::{Section, claim_of_responses},
+    Claim, Quantifier, Request, Variables,
+};
 use trellis_clock::Instant;
 
 use super::{
@@ -11,7 +14,9 @@ use super::{
     await_claim,
     effects::{answers, answers_with, body},
     exchanges::keep_exchange,
-    last_answer::{forget_answer, keep_answer, require_reading_before_absence},
+    last_answer::{
+        forget_answer, keep_answer, note_skipped_response, require_reading_before_absence,
+    },
     outgoing::request_of,
 };
 use crate::{
@@ -46,6 +51,9 @@ async fn answer_within(
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let request = request_of(world, &request, None)?;
+    if matches!(nodes, Quantifier::Node(_)) {
+        note_skipped_response(world, &request);
+    }
     let claim = Claim::answers(
         nodes,
         request,
@@ -126,6 +134,7 @@ pub(super) async fn await_response(
     let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
     let condition = condition_of(world, &condition.to_string())?;
+    let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) = claim_of_responses(
         quantifier,
         request,
@@ -148,7 +157,9 @@ pub(super) async fn await_response(
         // Of several nodes, a later step would judge whichever has responded last.
         if is_one_node {
             keep_answer(world, response).await;
-            require_reading_before_absence(world);
+            if !reads_body {
+                require_reading_before_absence(world);
+            }
         }
     }
     Ok(passed)

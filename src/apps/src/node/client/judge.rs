@@ -2,64 +2,38 @@
 //!
 //! What the user wrote comes first, and then the standard of JSON-RPC. A guess comes last, and makes a response unknown.
 
-use std::time::Duration;
-
-use trellis_domain::NodeHandle;
+use std::{sync::MutexGuard, time::Duration};
 
 use super::{NodeClient, RequestError};
 use crate::{
     data::json,
-    node::cluster::ClusterState,
     request::{
         Request, RequestKind,
         answer::{Answer, Received},
-        guess::signs::{Fields, Sign, is_empty},
+        guess::{
+            Guess, Purpose,
+            signs::{Fields, Sign, is_empty, is_only_error},
+        },
         rpc,
     },
 };
-
-/// What a response is used for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Ready,
-    Setup,
-    /// A single request, whose response the caller looks at.
-    Step,
-    Watch,
-    Load,
-    /// A write of a client, a fault, or a request about a chain.
-    Operation,
-    /// A read, a poll or a dequeue of a client.
-    Lookup,
-}
 
 /// Whether only a guess keeps `answer` from being a success, so that nobody can be blamed for it.
 pub fn is_unknown(client: &NodeClient, answer: &Answer) -> bool {
     client.guesses() && answer.is_error_in_body() && !answer.is_rpc_error()
 }
 
-/// Whether `answer` has any sign of an error, even one that counts as data.
+/// Whether `answer` is unknown, or is a text about an error. A step may ask for such a text, but it proves no absence.
 pub fn looks_like_error(client: &NodeClient, answer: &Answer) -> bool {
-    let is_ordinary_page = |sign: Sign| sign == Sign::Page && !sign.is_all_of(&answer.text);
-    client.guesses() && Sign::of(&answer.text).is_some_and(|it| !is_ordinary_page(it))
+    is_unknown(client, answer) || client.guesses() && is_only_error(&answer.text)
 }
 
-/// Whether all responses to `request` had a sign of an error, which therefore counted as data.
-pub fn always_looks_like_error(client: &NodeClient, request: &Request) -> bool {
+/// Whether a response to `request` had an error beside its data, and counted as a success.
+pub fn took_error_for_data(client: &NodeClient, request: &Request) -> bool {
     let text = client.own(request).unwrap_or(request).text();
-    let usual = client.cluster.usual.of(client.node.kind.as_ref(), text);
-    matches!(
-        usual.and_then(|it| it.sign),
-        Some(Sign::Message | Sign::Flag)
-    )
-}
-
-/// How many responses to load in the cluster of `node` looked like errors, and counted as successes only because they came first.
-///
-/// With a `request`, only those to that request.
-pub fn doubtful_successes(node: &NodeHandle, request: Option<&Request>) -> u64 {
-    let cluster = node.context.get::<ClusterState>();
-    cluster.map_or(0, |it| it.usual.refuted(request.map(Request::text)))
+    client
+        .guess()
+        .is_some_and(|it| it.took_error_for_data(text))
 }
 
 /// Whether `answer` is unknown only because of a false flag, which may mean that there was nothing to do.
@@ -71,6 +45,11 @@ impl NodeClient {
     /// Whether its file leaves open what an error looks like.
     pub(crate) fn guesses(&self) -> bool {
         self.file.error.is_none()
+    }
+
+    /// The guess about errors, which a file with `error` does not have.
+    pub(crate) fn guess(&self) -> Option<MutexGuard<'_, Guess>> {
+        self.guesses().then(|| self.cluster.guess())
     }
 
     /// Makes `received` a failure if its body is an error, or may be one.
@@ -115,40 +94,13 @@ impl NodeClient {
         Ok(())
     }
 
-    /// Whether `body` has a sign of an error that is not known to be data. Learns from the responses that have none.
     fn is_suspect(&self, request: &Request, body: &str, purpose: Purpose) -> bool {
-        if !self.guesses() || request.expected.is_some() || purpose == Purpose::Setup {
-            return false;
-        }
-        let kind = self.node.kind.as_ref();
-        let sign = Sign::of(body);
-        if let Some(sign) = sign {
-            let usual = self.cluster.usual.of(kind, request.text());
-            let fields = Fields::of(body);
-            match (
-                purpose,
-                sign,
-                usual.filter(|it| !it.includes(sign, &fields)),
-            ) {
-                // Probes and steps may ask for any text.
-                (Purpose::Ready | Purpose::Step, Sign::Page | Sign::Line, _) => return false,
-                // Taken for a value or for a missing key, even the first error would blame the store.
-                (Purpose::Lookup, Sign::Message | Sign::Flag, _) => return true,
-                // A scenario that only reads may find pages that were stored before it.
-                (Purpose::Lookup, Sign::Page, _) if self.cluster.missing_keys().has_written() => {
-                    return true;
-                }
-                _ if sign.is_all_of(body) => return true,
-                (Purpose::Ready, ..) => return false,
-                // A node may add its troubles to its status, as etcd does while it has no leader.
-                (Purpose::Watch, _, Some(other)) => return !other.outweighs_sign(&fields),
-                (_, _, Some(_)) => return true,
-                (_, _, None) => {}
-            }
-        }
-        let usual = &self.cluster.usual;
-        usual.learn(kind, request.text(), body, sign, purpose == Purpose::Load);
-        false
+        let guess = self
+            .guess()
+            .filter(|_| request.expected.is_none() && purpose != Purpose::Setup);
+        guess.is_some_and(|mut it| {
+            it.is_suspect(self.node.kind.clone(), request.text(), body, purpose)
+        })
     }
 }
 
@@ -174,6 +126,7 @@ async fn filter_decides(
         return false;
     }
     let result = received.value(request, within).await;
+    let is_lookup = matches!(purpose, Purpose::Lookup { .. });
     // An error may come with the empty value of each field, which is no stored value.
-    result.is_ok_and(|it| !(json::has_missing(&it) || purpose == Purpose::Lookup && is_empty(&it)))
+    result.is_ok_and(|it| !(json::has_missing(&it) || is_lookup && is_empty(&it)))
 }

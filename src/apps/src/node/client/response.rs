@@ -22,6 +22,8 @@ use crate::{
         condition::Condition,
         cookies::{conceal_cookies, cookie_values, cookies_in, quotes},
         error::RequestError,
+        error_filter::is_set,
+        guess::signs::Fields,
     },
 };
 
@@ -62,6 +64,8 @@ pub struct Part {
     pub doubt: Option<String>,
     /// Whether a filter has computed it from an error that the filter does not read.
     pub hides_error: bool,
+    /// Whether that filter reads a plain value beside the error, such as the state of a failed job.
+    pub(crate) reads_data: bool,
 }
 
 impl Section {
@@ -377,6 +381,7 @@ impl Response {
                 value.pointer().unwrap_or_default(),
             ),
             hides_error: self.request.has_filter() && !self.answer.is_success,
+            reads_data: !self.answer.is_success && self.has_data_for(&self.request),
         }
     }
 
@@ -404,7 +409,17 @@ impl Response {
             value: value.find(&received.value(&request, DONE_WITHIN).await?),
             doubt: misspelling(client, &request, ""),
             hides_error: !was_success,
+            reads_data: !was_success && self.has_data_for(&request),
         })
+    }
+
+    fn has_data_for(&self, request: &Request) -> bool {
+        // A list or an object may consist of placeholders.
+        let is_data = |value: &Value| !value.is_object() && !value.is_array() && is_set(value);
+        let fields = Fields::of(self.received.body());
+        fields
+            .iter()
+            .any(|(name, value)| request.reads(name) && is_data(value))
     }
 }
 

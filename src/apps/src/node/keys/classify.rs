@@ -7,7 +7,6 @@ use crate::{
     file::keys::{Sign, Signs},
     node::driver::Reply,
     request::answer::Answer,
-    request::guess::signs::Sign as ErrorSign,
 };
 
 const NOT_FOUND: i32 = 404;
@@ -154,9 +153,6 @@ fn of_driver(operation: Operation, result: &str) -> Class {
     match (operation, serde_json::from_str(result)) {
         (Operation::Other, _) => json::read(result).map_or(expected("JSON"), Class::Value),
         (Operation::Write, Ok(Value::Bool(false))) => expected("true or null"),
-        (Operation::Write, _) if ErrorSign::of(result).is_some_and(|it| it.is_all_of(result)) => {
-            expected("true or null")
-        }
         (Operation::Write, _) => Class::Value(true.into()),
         (Operation::Read, Ok(Value::Null)) => Class::Missing,
         (Operation::Read, Ok(value @ Value::String(_)))

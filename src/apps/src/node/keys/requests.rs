@@ -99,7 +99,7 @@ impl NodeClient {
             request, received, ..
         } = &exchange;
         if BUSY.contains(&received.answer.status) {
-            self.cluster.doubts().last_busy = Some(Instant::now());
+            *self.cluster.last_busy() = Some(Instant::now());
         }
         let (content, problem) = match content(request, received).await {
             Ok(content) => (content, String::new()),
@@ -150,10 +150,12 @@ impl NodeClient {
             received =
                 Box::pin(self.follow_redirects(request, &operands, within, received)).await?;
         }
-        let purpose = if call.is_lookup() {
-            Purpose::Lookup
-        } else {
-            Purpose::Operation
+        let purpose = match call {
+            Call::Write { .. } | Call::Delete { .. } if request.filter.is_none() => Purpose::Change,
+            _ if call.is_lookup() => Purpose::Lookup {
+                has_written: self.cluster.missing_keys().has_written(),
+            },
+            _ => Purpose::Operation,
         };
         self.judge(request, &mut received, purpose, ANSWER_WITHIN)
             .await?;
@@ -259,25 +261,25 @@ impl NodeClient {
         self.cluster
             .missing_keys()
             .note(self.node().name(), *call, request.text(), result);
+        let Some(mut guess) = self.guess() else {
+            return;
+        };
         match (call, result) {
             (Call::Write { value, .. } | Call::Enqueue { value, .. }, _)
-                if self.guesses() && request.filter.is_none() =>
+                if request.filter.is_none() =>
             {
-                self.cluster
-                    .doubts()
-                    .writes
-                    .note_write(call.key(), value, received.body());
+                guess.writes.note_write(call.key(), value, received.body());
             }
             (Call::Read { .. } | Call::Dequeue { .. }, Value::String(value)) => {
-                self.cluster.doubts().writes.note_read(call.key(), value);
+                guess.writes.note_read(call.key(), value);
             }
             _ => {}
         }
     }
 
     fn note_unknown(&self, error: &KeyError) {
-        if self.guesses() {
-            self.cluster.doubts().last_unknown = Some((Instant::now(), error.to_string()));
+        if let Some(mut guess) = self.guess() {
+            guess.last_unknown = Some((Instant::now(), error.to_string()));
         }
     }
 

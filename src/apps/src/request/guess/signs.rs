@@ -13,6 +13,8 @@ const FLAG_NAMES: [&str; 3] = ["ok", "success", "status"];
 const REASON_NAMES: &str = "code|message|msg|reason|detail|description";
 /// The beginnings of the fields that any response may have, whatever was asked.
 const METADATA_NAMES: &str = "request|trace|retry|timestamp|extensions";
+/// The fields that describe a single error. Beside a list of `errors`, they say what a report is about.
+const SUBJECT_NAMES: [&str; 2] = ["path", "type"];
 /// The fields of an envelope that an error leaves empty.
 const PAYLOAD_NAMES: [&str; 3] = ["data", "result", "value"];
 /// The first words of errors in line protocols, which clients such as `redis-cli` and `nc` print with the exit code 0.
@@ -81,12 +83,14 @@ impl Sign {
             ))
         });
         let fields = Fields::of(body);
+        let is_report = fields.has("errors") && !fields.has_flag(false);
+        let is_detail = |name| !is_data(name) || !is_report && is_among(name, &SUBJECT_NAMES);
         match self {
             Self::Page => OUTAGE.is_match(body),
             Self::Line => !body.trim_end().contains('\n'),
             // A flag by itself may answer a question.
             Self::Flag if fields.0.len() == 1 => false,
-            Self::Flag | Self::Message => !fields.names().any(is_data),
+            Self::Flag | Self::Message => fields.names().all(is_detail),
         }
     }
 }
@@ -134,6 +138,11 @@ impl Fields {
             is_among(name, &FLAG_NAMES) && !is_number && flag(value) == Some(expected)
         })
     }
+}
+
+/// Whether `body` tells of an error and of nothing else.
+pub(crate) fn is_only_error(body: &str) -> bool {
+    Sign::of(body).is_some_and(|it| it.is_all_of(body))
 }
 
 /// Whether a field with this name says how a request has ended, or why.
