@@ -22,10 +22,20 @@ const SECONDS: u32 = 5;
 /// The connections of `hey` and `wrk`; the default of `hey`.
 const CONNECTIONS: u32 = 50;
 const CONSTANT: &str = "request = 'GET /'";
+/// Its response has the field that the filter `error` reads.
+const CODED: &str = "request = 'GET /coded'";
+const APP: &str = "program = 'sleep'\nargs = ['{{ node.http.port }}']\nports = { http = 80 }";
 const VARYING: &str = r#"request = 'POST /{{ sequence % 100 }}', body = '{"id": {{ sequence }}}'"#;
 
 fn main() {
     let bench = Bench::start();
+    let keys = ["", "error = 'false'", "error = '.code > 0'"];
+    let costs = medians(|| keys.map(|key| bench.with_key(key).cpu_us));
+    for (key, cost) in keys.iter().zip(costs).skip(1) {
+        let plain = costs[0];
+        let ratio = cost / plain;
+        println!("CPU with {key}: {cost:.0} us, without {plain:.0} us, ratio {ratio:.2}");
+    }
     for rate in [5_000, 10_000] {
         let [constant, varying, hey] = medians(|| {
             [
@@ -81,10 +91,11 @@ impl Bench {
         let config = format!(
             "daemon off; master_process off; pid pid; events {{ worker_connections 12000; }}
             http {{ access_log off; default_type application/json;
-                server {{ listen {address} backlog=4096; return 200 '{{\"healthy\":true}}'; }} }}"
+                server {{ listen {address} backlog=4096;
+                    location = /coded {{ return 200 '{{\"code\":0,\"healthy\":true}}'; }}
+                    location / {{ return 200 '{{\"healthy\":true}}'; }} }} }}"
         );
-        let app = "program = 'sleep'\nargs = ['{{ node.http.port }}']\nports = { http = 80 }";
-        for (file, text) in [("nginx.conf", &*config), ("nginx.toml", app)] {
+        for (file, text) in [("nginx.conf", &*config), ("nginx.toml", APP)] {
             fs::write(folder.path().join(file), text).expect("the folder is writable");
         }
         let mut nginx = Command::new("/usr/sbin/nginx");
@@ -126,6 +137,15 @@ impl Bench {
     fn trellis(&self, request: &str, rate: u32, expectation: &str) -> Measured {
         let mut command = self.trellis_command(request, rate, SECONDS, expectation);
         measure(&mut command, " requests answered")
+    }
+
+    /// With a further `key` in the application file.
+    fn with_key(&self, key: &str) -> Measured {
+        let file = self.folder.path().join("nginx.toml");
+        fs::write(&file, format!("{APP}\n{key}")).expect("the folder is writable");
+        let measured = self.trellis(CODED, 5_000, "");
+        fs::write(file, APP).expect("the folder is writable");
+        measured
     }
 
     /// A rate is kept if the run passes, and 99 % of the requests are answered within 50 ms of when they were due.

@@ -3,6 +3,7 @@
 mod bytes;
 mod interpreter;
 mod keys;
+mod predicate;
 mod selection;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -13,6 +14,7 @@ use trellis_clock::{Instant, timeout};
 
 pub(crate) use interpreter::Interpreter;
 pub(crate) use keys::{Key, keys_in};
+pub(crate) use predicate::Predicate;
 use selection::Selection;
 
 use crate::data::{

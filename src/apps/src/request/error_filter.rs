@@ -13,7 +13,7 @@ use super::{
     guess::signs::{Fields, is_empty, is_only_error},
 };
 use crate::data::{
-    filter::{Filter, keys_in},
+    filter::{Filter, Predicate, keys_in},
     json,
     text::{TextForm, shortened},
 };
@@ -24,6 +24,8 @@ const SHOWN_CHARS_MAX: usize = 300;
 #[derive(Debug)]
 pub(crate) struct ErrorFilter {
     written: Filter,
+    /// The same filter, if it needs no worker process.
+    predicate: Option<Predicate>,
     /// Gives a list with each `result`, and with the `problem` at which it has stopped, if any.
     lenient: Filter,
 }
@@ -34,6 +36,7 @@ impl ErrorFilter {
     pub(crate) fn new(code: &str) -> Result<Self, String> {
         Ok(Self {
             written: Filter::new(code)?,
+            predicate: Predicate::parse(code),
             // The line break ends a comment.
             lenient: Filter::new(&format!(
                 "[try (({code}\n) | {{result: .}}) catch {{problem: tostring}}]"
@@ -61,7 +64,11 @@ impl ErrorFilter {
         if !has_seen_keys.load(Ordering::Relaxed) && self.finds_keys_in(body) {
             has_seen_keys.store(true, Ordering::Relaxed);
         }
-        if self.is_set_for(body, form, within).await? {
+        let is_error = match self.predicate.as_ref().and_then(|it| it.apply(body, form)) {
+            Some(result) => is_set(&result),
+            None => Box::pin(self.is_set_for(body, form, within)).await?,
+        };
+        if is_error {
             return Ok(true);
         }
         if !has_seen_keys.load(Ordering::Relaxed)
@@ -87,11 +94,6 @@ impl ErrorFilter {
         form: TextForm,
         within: Duration,
     ) -> Result<bool, RequestError> {
-        // A plain path needs no worker process, which matters under load.
-        let selection = self.written.selection.as_ref();
-        if let Some(result) = selection.and_then(|it| it.apply(body)) {
-            return Ok(is_set(&result));
-        }
         let turn = timeout(within, self.lenient.turns.acquire()).await;
         let _turn = turn.map_err(|_| RequestError::FilterBusy(within))?;
         let list = self

@@ -67,7 +67,8 @@ impl NodeClient {
         let body = received.body();
         let has_seen_keys = &self.cluster.has_error_keys;
         if let Some(error) = &self.file.error
-            && Box::pin(error.matches(body, received.form_for(request), within, has_seen_keys))
+            && error
+                .matches(body, received.form_for(request), within, has_seen_keys)
                 .await?
         {
             // A filter can ask for the error itself. No filter makes an operation of it.
