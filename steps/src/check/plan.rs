@@ -178,7 +178,7 @@ impl Planner<'_> {
         let effects = effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?)));
         if let Ok((effects, own_effect)) = &effects {
             self.follow_faults(effects, own_effect.as_ref(), step);
-            self.plan_marks(definition, own_effect.as_ref(), &arguments);
+            self.plan_marks(definition, effects, own_effect.as_ref(), &arguments);
             if let Some(against) = &lookup.against
                 && self.plan_against(against, effects, own_effect.as_ref(), step)
             {

@@ -157,6 +157,7 @@ impl TrellisWorld {
                 .map(UndeclaredFaults::watch);
         }
         self.attempt.has_other_senders |= !definition.is_shipped();
+        let fault_changes = (!definition.is_shipped()).then(|| self.fault_changes());
         let focus = self.focus_on(definition.focus(values));
         let run = (definition.function)(self, definition.context(step.clone()));
         let run = UndeclaredFaults::of_step(is_declared, run);
@@ -173,9 +174,22 @@ impl TrellisWorld {
             }
             error => error,
         });
+        if fault_changes.is_some_and(|before| before != self.fault_changes()) {
+            self.attempt.steps.windows.note_fault(index);
+        }
         self.attempt.steps.windows.end(index);
         stated_time::judged(definition, &arguments, begun, ran)?;
         Box::pin(self.confirm_restored()).await
+    }
+
+    /// How often a fault has begun or ended so far.
+    fn fault_changes(&self) -> usize {
+        self.cluster().map_or(0, |cluster| {
+            let view = cluster.timeline().view();
+            view.during(0, u64::MAX)
+                .map(|it| 1 + usize::from(it.end_us.is_some()))
+                .sum()
+        })
     }
 
     /// Looks at the nodes before `step` changes them. Returns its index in the windows.
@@ -199,11 +213,11 @@ impl TrellisWorld {
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
         }
         note_unrecorded(self, in_assertion(definition, step));
-        let effect = definition.own_effect_of(step).ok().flatten();
-        let claim = effect.and_then(|it| it.claim());
+        let effects = definition.effects_of(step).unwrap_or_default();
+        let own = definition.own_effect_of(step).ok().flatten();
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
         let windows = &mut self.attempt.steps.windows;
-        Ok(windows.begin(definition, &arguments, claim, marks))
+        Ok(windows.begin(definition, &arguments, &effects, own.as_ref(), marks))
     }
 
     /// Settles the background work before `step` acts on the system.

@@ -3,9 +3,11 @@
 //! The check uses it to plan where values are read, and the run to choose among its marks.
 
 use cucumber::gherkin::{Step, StepType};
+use trellis_apps::Quantifier;
+use trellis_domain::Operation;
 
 use super::Definition;
-use crate::phrase::{EffectClaim, NodesRef};
+use crate::phrase::{Effect, EffectClaim, NodesRef, OwnEffect};
 
 /// The steps of a scenario so far, each with a `T`. An own phrase counts as its steps.
 pub(crate) struct Windows<T> {
@@ -22,7 +24,11 @@ struct Entry<T> {
     opens: bool,
     /// Whether it has ended. A step in Rust may run others.
     has_ended: bool,
+    /// Whether it begins or ends a fault.
+    is_fault: bool,
     claim: Option<EffectClaim>,
+    /// The text that it looks for in logs.
+    text: Option<String>,
     /// The value or the condition that it names.
     value: Option<String>,
     nodes: Option<NodesRef>,
@@ -71,10 +77,11 @@ impl<T> Windows<T> {
         &mut self,
         definition: &Definition,
         arguments: &[String],
-        claim: Option<EffectClaim>,
+        effects: &[Effect],
+        own: Option<&OwnEffect>,
         data: T,
     ) -> usize {
-        let role = Role::of(definition);
+        let role = Role::of(definition, own);
         let section = self.section.as_ref().map_or(StepType::Given, |(ty, _)| *ty);
         let can_open = section == StepType::When && !matches!(role, Role::Asks | Role::Passive);
         let argument = |wanted: &str| {
@@ -86,7 +93,9 @@ impl<T> Windows<T> {
             section,
             opens: can_open && std::mem::take(&mut self.is_due),
             has_ended: false,
-            claim,
+            is_fault: role != Role::Passive && effects.iter().any(is_fault),
+            claim: own.and_then(OwnEffect::claim),
+            text: argument("string").cloned(),
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),
             count: argument("count").and_then(|it| it.parse().ok()),
@@ -101,6 +110,11 @@ impl<T> Windows<T> {
         self.entries[index].has_ended = true;
     }
 
+    /// Notes that a step in Rust has begun or ended a fault, which it need not declare.
+    pub(crate) fn note_fault(&mut self, index: usize) {
+        self.entries[index].is_fault = true;
+    }
+
     /// The actions in the window of the current step, which begins before the first of them.
     pub(crate) fn actions(&self) -> Vec<&T> {
         let Some((current, earlier)) = self.entries.split_last() else {
@@ -111,27 +125,41 @@ impl<T> Windows<T> {
             Some(EffectClaim::Logs | EffectClaim::LogsNowhere)
         );
         let mut actions = Vec::new();
+        let mut has_beginning = false;
+        let mut stops_at_fault = current.denies();
         for entry in earlier.iter().rev() {
-            if counts_lines {
-                // A line stays logged, so it counts whatever was asserted since.
-                let has_waited = entry.role == Role::Waits && entry.section == StepType::When;
-                if entry.opens || has_waited && current.denies() {
-                    return vec![&entry.data];
-                }
-                continue;
-            }
-            // An action among the assertions is like a new `When`.
-            let precedes_action =
-                !actions.is_empty() && entry.section == StepType::Then && entry.role != Role::Acts;
-            if entry.has_ended && (precedes_action || entry.ends_window_of(current)) {
+            let has_acted = !actions.is_empty();
+            // "Exactly once" limits a rise that was seen, and a retry after a fault is what it must count.
+            stops_at_fault &= entry.denies() || !entry.is_rise() || !entry.has_seen(current);
+            let is_fault = entry.is_fault && stops_at_fault;
+            let is_before = if counts_lines {
+                // A line stays logged, so other assertions do not matter.
+                has_acted && entry.has_used_line_of(current)
+            } else {
+                // An action among the assertions is like a new `When`.
+                let precedes_action =
+                    has_acted && entry.section == StepType::Then && entry.role != Role::Acts;
+                precedes_action || entry.ends_window_of(current)
+            };
+            if entry.has_ended && (is_before || is_fault && has_acted) {
+                has_beginning = true;
                 break;
             }
-            if entry.opens || entry.role == Role::Acts && entry.section != StepType::Given {
+            let has_waited = entry.role == Role::Waits && entry.section == StepType::When;
+            has_beginning =
+                entry.opens || is_fault || counts_lines && has_waited && current.denies();
+            if has_beginning
+                || entry.role == Role::Acts && (counts_lines || entry.section != StepType::Given)
+            {
                 actions.push(&entry.data);
             }
-            if entry.opens {
+            if has_beginning {
                 break;
             }
+        }
+        // Without a `When`, such a claim reads the whole log.
+        if counts_lines && !has_beginning {
+            actions.clear();
         }
         actions.reverse();
         actions
@@ -159,6 +187,17 @@ impl<T> Entry<T> {
             }
             Role::Asks => claim.denies() || self.has_seen(claim),
         }
+    }
+
+    /// Whether it has found the text of `claim` on the nodes of that claim.
+    fn has_used_line_of(&self, claim: &Self) -> bool {
+        let is_of_all = |nodes: &NodesRef| {
+            nodes.kind().is_none() && nodes.quantifier() == Ok(Quantifier::Every)
+        };
+        self.claim == Some(EffectClaim::Logs)
+            && self.claim == claim.claim
+            && self.text == claim.text
+            && (self.nodes == claim.nodes || self.nodes.as_ref().is_some_and(is_of_all))
     }
 
     /// Whether it claims that something does not happen.
@@ -191,7 +230,7 @@ impl<T> Entry<T> {
 }
 
 impl Role {
-    fn of(definition: &Definition) -> Self {
+    fn of(definition: &Definition, own: Option<&OwnEffect>) -> Self {
         let takes_time = definition.parameters().any(|it| it == "duration");
         if definition.declaration.is_some_and(|it| it.is_passive) {
             if takes_time {
@@ -204,10 +243,22 @@ impl Role {
         } else if takes_time && !definition.is_shipped() {
             // A step of the user, such as `I wait 5 seconds`.
             Self::Waits
-        } else if definition.expression.ends_with(" for {duration}") {
+        } else if matches!(own, Some(OwnEffect::InjectsRandom(_)))
+            || definition.expression.ends_with(" for {duration}")
+        {
             Self::ActsForLong
         } else {
             Self::Acts
         }
+    }
+}
+
+fn is_fault(effect: &Effect) -> bool {
+    match effect {
+        Effect::Does(operation, _) | Effect::DoesToAll(operation) => !matches!(
+            operation,
+            Operation::Query | Operation::Submit | Operation::ReadLogs
+        ),
+        other => matches!(other, Effect::Starts(_) | Effect::StartsAll(_)),
     }
 }

@@ -7,6 +7,7 @@ use std::{
 
 use serde_json::json;
 use tokio::time::Instant;
+use trellis_steps::{StepResult, TrellisWorld};
 
 use crate::{
     play::{
@@ -27,6 +28,8 @@ const WORDS: &[(&str, &str)] = &[
     ("RECORD", "I record /id of the answer as 'id'"),
     ("HANG", "I send POST /hang to NODE_3"),
     ("WAIT", "the cluster runs for 1 second"),
+    ("BROWSE", "I send GET /other to NODE_1"),
+    ("NOWHERE", "exactly 0 nodes log 'sold' within 1 second"),
     ("ONCE", "metric orders RISES"),
     (
         "TWICE",
@@ -150,7 +153,6 @@ fn a_step_between_hides_no_effect() {
         Violation,
         "When ORDER; And RECORD; Then NEVER
         When ORDER; Then the answer has /id; And QUIET
-        When ORDER; And I restart NODE_2; Then QUIET
         When ORDER; And RECORD; Then exactly 0 nodes log 'sold' within 1 second
         When ORDER; Then ONCE; And exactly 0 nodes log 'sold' within 1 second
         When ORDER; Then for 1 second, no node logs 'other'; And QUIET
@@ -174,6 +176,54 @@ fn an_effect_counts_once_and_only_in_its_window() {
 }
 
 #[test]
+fn a_claim_that_nothing_happens_does_not_reach_across_a_fault() {
+    for claim in ["QUIET", "NEVER", "NOWHERE"] {
+        check(
+            Pass,
+            &format!(
+                "When I stop NODE_2; And ORDER; And I start NODE_2; Then {claim}
+            When ORDER; And I stop NODE_2; Then {claim}
+            When ORDER; And I restart NODE_1; Then {claim}
+            When ORDER; And my own code restarts a node; Then {claim}
+            When I pause NODE_2; And ORDER; And I resume NODE_2; And BROWSE; Then {claim}"
+            ),
+        );
+        check(
+            Violation,
+            &format!("When I restart NODE_2; And ORDER; And BROWSE; Then {claim}"),
+        );
+    }
+}
+
+#[cucumber::when("my own code restarts a node")]
+async fn restart(world: &mut TrellisWorld) -> StepResult {
+    world.run("When I restart NODE_2").await
+}
+
+#[test]
+fn a_log_claim_that_is_repeated_after_an_action_needs_a_new_line() {
+    check(
+        Violation,
+        "When ORDER; Then LOGS; And BROWSE; And LOGS
+        And ORDER; And LOGS; And BROWSE; Then LOGS",
+    );
+    check(Pass, "When ORDER; Then LOGS; And ORDER; And BROWSE; And LOGS
+        When ORDER; Then LOGS; And RECORD; And WAIT; And LOGS
+        When ORDER; Then NODE_1 logs 'so' within 1 second; And BROWSE; And LOGS
+        When ORDER; And I send POST /orders to NODE_2; Then LOGS; And BROWSE; And NODE_2 logs 'sold' within 1 second");
+}
+
+#[test]
+fn claims_after_random_faults_are_about_the_time_after_them() {
+    let faults = "When ORDER; And I inject random pauses for 5 seconds, only on NODE_2";
+    check(Violation, &format!("{faults}; Then ONCE"));
+    check(
+        Pass,
+        &format!("{faults}; And ORDER; Then ONCE\n{faults}; Then QUIET"),
+    );
+}
+
+#[test]
 fn true_claims_of_earlier_releases_still_pass() {
     check(Pass, "And ORDER; Then QUIET; And NEVER; And LOGS
         When ORDER; Then ONCE; And NEVER
@@ -193,7 +243,6 @@ fn true_claims_of_earlier_releases_still_pass() {
 #[test]
 fn a_rise_that_a_restart_or_a_pause_hides_is_unknown() {
     check(Inconclusive, "When ORDER; And I restart NODE_1; Then ONCE
-        When ORDER; And I restart NODE_1; Then NEVER
         And I send POST /later to NODE_1; And I pause NODE_1; And WAIT; When I resume NODE_1; Then ONCE");
 }
 
@@ -215,7 +264,6 @@ fn a_stop_does_not_undo_a_rise() {
         Pass,
         "When ORDER; And I stop NODE_1; Then metric orders rises by 1 on exactly 1 nodes within 2 seconds",
     );
-    check(Violation, "When ORDER; And I stop NODE_1; Then NEVER");
 }
 
 #[test]
@@ -226,7 +274,8 @@ fn several_claims_can_describe_one_rise() {
     );
     check(
         Violation,
-        "When ORDER; And ORDER; Then ONCE; And metric orders rises by 2 on exactly 0 nodes within 2 seconds",
+        "When ORDER; And ORDER; Then ONCE; And metric orders rises by 2 on exactly 0 nodes within 2 seconds
+        When ORDER; And I restart NODE_2; And ORDER; Then ONCE; And metric orders rises by 2 on exactly 0 nodes within 2 seconds",
     );
 }
 

@@ -92,11 +92,11 @@ fn a_rise_counts_once_from_before_its_command() {
 }
 
 #[test]
-fn the_actions_of_one_phrase_count_as_one_step() {
+fn a_window_has_the_actions_of_an_own_phrase() {
     let file = r#"watch.n = "run sh -c 'ls $0 | wc -l' {{ node.data }}"
 requests.add = "run mktemp -p {{ node.data }}"
 phrases."I add two" = ["I send add to NODE_1", "I send add to NODE_1"]
-phrases."I bounce it" = ["I restart NODE_1", "I send add to NODE_1"]
+phrases."I bounce it" = ["I send add to NODE_1", "I restart NODE_1"]
 phrases."it starts quietly" = ["I restart NODE_1", "for 1 second, no node logs 'up'"]"#;
     check(
         file,

@@ -63,6 +63,7 @@ impl Planner<'_> {
     pub(super) fn plan_marks(
         &mut self,
         definition: &Definition,
+        effects: &[Effect],
         own: Option<&OwnEffect>,
         step: &StepArguments,
     ) {
@@ -70,7 +71,7 @@ impl Planner<'_> {
         let key = (self.step_number, step.value.clone());
         let index = self
             .windows
-            .begin(definition, step.values, claim.clone(), key);
+            .begin(definition, step.values, effects, own, key);
         if matches!(
             claim,
             Some(EffectClaim::Logs | EffectClaim::LogsNowhere | EffectClaim::NeverLogs)

@@ -183,6 +183,7 @@ fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
 
 /// Waits until the given nodes have logged the text.
 /// Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// If you repeat the assertion after a new action, it needs a new line.
 /// With `exactly`, Trellis watches for the whole time, unless the number covers all nodes.
 ///
 /// ```gherkin
@@ -328,7 +329,7 @@ fn pattern(text: &str) -> Result<Regex, String> {
 
 /// Reads the logs for this long, and fails as soon as a node logs the text.
 /// Lines count from [before the preceding `When` and its `And` steps](../explanation/effects.md).
-/// If another step has waited or asked the nodes since then, only later lines count.
+/// The step does not look back across a fault, a wait, or an assertion that asks the nodes.
 ///
 /// ```gherkin
 /// When I restart a follower
