@@ -24,7 +24,10 @@ pub fn all_nodes(cluster: &Cluster) -> Vec<NodeHandle> {
 /// Enters the alarms and the summaries of the logs into the journal without stopping the nodes.
 pub async fn report_logs(cluster: &Cluster) {
     for part in all_clusters(cluster) {
-        part.inner.logs.report_so_far(part.journal()).await;
+        part.inner
+            .logs
+            .report_so_far(part.journal(), &part.running())
+            .await;
     }
 }
 

@@ -50,8 +50,8 @@ pub(crate) static CHAIN: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Matches the last line of any Python traceback.
-static EXCEPTION: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"^[\w.]*[a-z]\w*(?:: |$)").expect("the expression is valid"));
+pub(crate) static EXCEPTION: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"^[\w.<>]*[a-z]\w*(?:: |$)").expect("the expression is valid"));
 
 /// Whether `line` is the first frame of an exception that has ended a Python thread.
 pub(crate) fn is_thread_entry(line: &str) -> bool {

@@ -27,8 +27,8 @@ impl Cluster {
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
         let mut nodes = self.managed_names();
-        nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         self.read_log_files_of(&nodes).await;
+        nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         for node in nodes {
             if let Some(reason) = unread_reason(&log_file(&logs.folder, &node)) {
                 let text = format!("cannot tell whether {node} logged an alarm: {reason}");

@@ -17,7 +17,7 @@ use trellis_bootstrap::{
 use trellis_report::{EventLog, LogExcerpt};
 
 use super::{LogDigest, contains_any, times::LogTimes};
-use crate::panics::{CHAIN, ERROR, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
+use crate::panics::{CHAIN, ERROR, EXCEPTION, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -49,6 +49,8 @@ pub(super) struct LogReader {
     is_chained: bool,
     /// The index of the alarm with which the last chain begins.
     chain_start: usize,
+    /// The number of tracebacks whose last line, which says whether they are alarms, is still to come.
+    pub(super) unfinished: usize,
     /// The number of recorded alarms.
     pub(super) recorded: usize,
     /// Alarms with one of these texts do not count towards the maximum.
@@ -72,6 +74,7 @@ impl LogReader {
         self.read_to_end(path, alarms, is_last);
         if self.is_excused {
             self.digest.alarms.truncate(earlier);
+            self.unfinished = 0;
             self.is_open = false;
         }
     }
@@ -91,6 +94,7 @@ impl LogReader {
         if is_last {
             let partial = std::mem::take(&mut self.partial);
             self.scan(&partial, alarms);
+            self.drop_unfinished(alarms);
         }
     }
 
@@ -183,10 +187,31 @@ impl LogReader {
         }
     }
 
-    /// Searches complete lines, without their colours.
+    /// Searches complete lines.
     fn scan(&mut self, lines: &[u8], alarms: &LogAlarms) {
-        self.has_lost_file |= !alarms.fails.is_empty()
-            && node_log::parts(lines).any(|(_, marker)| marker == Some(LOST_FILE));
+        for (output, marker) in node_log::parts(lines) {
+            self.scan_output(output, alarms);
+            self.has_lost_file |= marker == Some(LOST_FILE) && !alarms.fails.is_empty();
+            if let Some(Marker::Start(_)) = marker {
+                self.drop_unfinished(alarms);
+            }
+        }
+    }
+
+    /// After the end of a process. A traceback that a kill has cut off may have been about a hang-up, and a crash is reported anyway.
+    fn drop_unfinished(&mut self, alarms: &LogAlarms) {
+        self.is_open = false;
+        for _ in 0..std::mem::take(&mut self.unfinished) {
+            self.withdraw_traceback(alarms);
+        }
+    }
+
+    fn count_last_lines(&mut self, text: &str) {
+        let last_lines = text.lines().filter(|it| EXCEPTION.is_match(it));
+        self.unfinished -= last_lines.take(self.unfinished).count();
+    }
+
+    fn scan_output(&mut self, lines: &[u8], alarms: &LogAlarms) {
         let lines = node_log::without_escapes(lines);
         let text = String::from_utf8_lossy(&lines);
         let mut rest = self.continue_alarm(&text, alarms);
@@ -207,7 +232,9 @@ impl LogReader {
                 self.chain_start = self.digest.alarms.len();
             }
             if self.digest.alarms.len() < ALARMS_MAX {
-                self.digest.alarms.push(vec![shown(line)]);
+                let alarm = vec![shown(line)];
+                self.unfinished += usize::from(may_be_hang_up(&alarm));
+                self.digest.alarms.push(alarm);
                 self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
                 rest = self.continue_alarm(rest, alarms);
             }
@@ -232,6 +259,7 @@ impl LogReader {
             if line.trim().is_empty() || PANIC.is_match(line) {
                 return rest;
             }
+            self.count_last_lines(line);
             if HANG_UP.is_match(line)
                 && !is_declared(line, alarms)
                 && self.withdraw_traceback(alarms)
@@ -282,6 +310,7 @@ impl LogReader {
 
     /// Searches the `text` between two alarms.
     fn scan_between(&mut self, text: &str, alarms: &LogAlarms) {
+        self.count_last_lines(text);
         if !self.digest.alarms.is_empty() {
             self.is_chained |= CHAIN.is_match(text);
             // Threads mix their lines, which separates a traceback from its last line.

@@ -107,6 +107,19 @@ fn a_client_that_hangs_up_is_no_panic() {
 }
 
 #[test]
+fn a_traceback_that_the_end_of_its_process_cuts_off_is_no_panic() {
+    let begin = format!("{TRACEBACK}\n f\n");
+    for end in [String::new(), format!("{}\nup\n", Marker::Start(2))] {
+        check(&format!("{begin}{end}"), &[]);
+        check(&format!("{begin}GET / 200\n{begin}{end}"), &[]);
+        check(
+            &format!("{begin}GET / 200\nKeyError: 1\n{begin}{end}"),
+            &[&[TRACEBACK, " f", "GET / 200"]],
+        );
+    }
+}
+
+#[test]
 fn a_hang_up_while_an_exception_is_handled_is_no_panic() {
     let caught = format!(
         "{TRACEBACK}\n f\nURLError: x\n\nDuring handling of the above exception, another exception occurred:\n\n"

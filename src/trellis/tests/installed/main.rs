@@ -1,6 +1,7 @@
 //! The `trellis` command as users install it, in empty folders.
 
 mod administration;
+mod alarms;
 mod answers;
 mod anvil;
 mod canned_chains;
