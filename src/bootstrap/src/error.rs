@@ -255,6 +255,15 @@ pub enum BootstrapError {
         /// The reason and the end of its log.
         report: Box<ExitReport>,
     },
+    /// A node logged a panic or an alarm while it was starting.
+    #[error("{node} logged a panic or an alarm during its start: {line}")]
+    #[non_exhaustive]
+    Alarm {
+        /// The node.
+        node: NodeName,
+        /// The first line of the alarm.
+        line: String,
+    },
 }
 
 impl BootstrapError {
@@ -265,7 +274,7 @@ impl BootstrapError {
             Self::Dependency { source, .. } => source
                 .downcast_ref()
                 .map_or(VerdictKind::Mistake, Self::verdict_kind),
-            Self::Membership { .. } => VerdictKind::Violation,
+            Self::Membership { .. } | Self::Alarm { .. } => VerdictKind::Violation,
             // Until a cluster has run, a broken node looks the same as a wrong command line or probe.
             Self::Exited { .. }
             | Self::NotReady { .. }
@@ -312,6 +321,11 @@ impl BootstrapError {
     /// The error of a probe that can never succeed. It ends the wait for `node` at once.
     pub fn probe(node: NodeName, source: DynError) -> Self {
         Self::Probe { node, source }
+    }
+
+    /// The error of a start during which `node` has logged the alarm `line`.
+    pub fn alarm(node: NodeName, line: String) -> Self {
+        Self::Alarm { node, line }
     }
 
     /// The error of the dependency `name` of `app`.

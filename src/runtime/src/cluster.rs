@@ -11,9 +11,9 @@ use opaque::Opaque;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, Fleet, MissingNode, NodeOperations,
-    PlannedOperation, Progress, ProviderError, ReadinessBarrier, SavedData, SharedInventory,
-    UnknownField, assign_kind, bootstrap_with_data,
+    Application, BootstrapError, BootstrapRequest, Bootstrapped, Fleet, MissingNode,
+    NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier, SavedData,
+    SharedInventory, UnknownField, assign_kind, bootstrap_with_data,
 };
 use trellis_domain::{
     Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
@@ -114,7 +114,7 @@ impl Cluster {
             journal.set_output(request.cluster.logs.clone());
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
-        let bootstrapped = match bootstrap_with_data(request, data).await {
+        let bootstrapped = match bootstrap_until_alarm(request, data, &logs, &journal).await {
             Ok(bootstrapped) => bootstrapped,
             Err(error) => {
                 journal.note(format!("the cluster did not start: {error}"));
@@ -401,6 +401,28 @@ impl Cluster {
             self.inner.tasks.spawn(format!("monitor of {name}"), watch);
         }
     }
+}
+
+async fn bootstrap_until_alarm(
+    mut request: BootstrapRequest,
+    data: Option<SavedData>,
+    logs: &NodeLogs,
+    journal: &Journal,
+) -> Result<Bootstrapped, BootstrapError> {
+    let cancel = request.cancel.child_token();
+    request.cancel = cancel.clone();
+    let mut start = Box::pin(bootstrap_with_data(request, data));
+    let alarm = tokio::select! {
+        biased;
+        started = &mut start => return started,
+        alarm = logs.await_alarm(journal, None) => alarm,
+    };
+    // A dropped start would leave its folders.
+    cancel.cancel();
+    start.await.map_err(|error| match error {
+        BootstrapError::Cancelled(_) => alarm,
+        other => other,
+    })
 }
 
 async fn end(tasks: &Tasks) {

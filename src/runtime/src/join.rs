@@ -41,15 +41,16 @@ impl Cluster {
         let _turn = self.turn_to_join(&node.name).await;
         let is_new = self.node(&node.name).is_err();
         self.timeline().set(FaultKind::Join, &node.name, is_new);
-        let joined = join(JoinRequest {
+        let joined = Box::pin(join(JoinRequest {
             fleet,
             barrier: self.barrier(ready_within),
             node,
             data,
             planned: &self.inner.planned,
             opt_ins: &self.inner.spec.opt_ins,
-        })
-        .await;
+        }));
+        let logs = &self.inner.logs;
+        let joined = logs.unless_alarm(self.journal(), &node.name, joined).await;
         self.record_nodes();
         // Also if it has failed.
         self.timeline().set(FaultKind::Join, &node.name, false);

@@ -58,6 +58,8 @@ struct State {
     /// The reported exits by node, instance and incarnation. A container keeps its name when it restarts.
     exits: BTreeSet<(NodeName, Option<String>, u32)>,
     allowed_alarms: Vec<String>,
+    /// Whether no further alarm will be allowed.
+    has_all_allowed_alarms: bool,
     /// The last incarnation of each node that may end by itself.
     may_end: BTreeMap<NodeName, u32>,
     allows_refusals: bool,

@@ -60,7 +60,10 @@ impl Cluster {
         let name = permit.name();
         let failed = OperationError::bootstrap(permit.operation(), name);
         self.inventory().started(name, instance).map_err(failed)?;
-        let ready = self.barrier(self.spec().ready_within).admit_one(name).await;
+        let barrier = self.barrier(self.spec().ready_within);
+        let logs = &self.inner.logs;
+        let ready = Box::pin(barrier.admit_one(name));
+        let ready = logs.unless_alarm(self.journal(), name, ready).await;
         self.record_nodes();
         let how = match ready {
             Ok(node) => {

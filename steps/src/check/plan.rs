@@ -187,6 +187,7 @@ impl Planner<'_> {
             }
         }
         if !definition.is_shipped() {
+            self.plan.last_allowance = self.step_number;
             self.kinds.clear();
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
@@ -217,6 +218,7 @@ impl Planner<'_> {
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
         match effect {
             OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
+            OwnEffect::AllowsAlarms => self.plan.last_allowance = self.step_number,
             OwnEffect::Isolates => self.has_isolated = true,
             OwnEffect::ChoosesVictim => self.has_victim = true,
             OwnEffect::Partitions => self.check_partition(step),

@@ -28,6 +28,8 @@ pub(crate) enum OwnEffect {
     InjectsRandom(Vec<FaultKind>),
     /// Claims an effect of earlier steps.
     Claims(EffectClaim),
+    /// Allows alarms, also those before it.
+    AllowsAlarms,
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.

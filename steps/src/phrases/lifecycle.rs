@@ -17,7 +17,8 @@ pub(crate) use self::several::kill_nodes;
 use super::chain::await_online;
 use crate::{
     phrase::{
-        Effect, NodeRef, OwnEffectFn, Reach, SnapshotEffect, StepArguments, Topic, Within, declare,
+        Effect, NodeRef, OwnEffect, OwnEffectFn, Reach, SnapshotEffect, StepArguments, Topic,
+        Within, declare,
     },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
@@ -60,7 +61,8 @@ declare! {
     "{node} is stopped",
     "{node} is paused",
     "{node} ends by itself within {duration}",
-    "log lines with {string} are allowed" => effects(|step| log_text(step, 0).map(|_| Vec::new())),
+    "log lines with {string} are allowed" => effects(|step| log_text(step, 0).map(|_| Vec::new()))
+        .also(|_| Ok(OwnEffect::AllowsAlarms)),
 }
 
 /// Starts a node, and waits until it is ready.

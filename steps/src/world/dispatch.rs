@@ -39,6 +39,9 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<Ru
     let text = format!("{} {}", step.keyword.trim(), step.value);
     world.attempt.journal.begin_step(text);
     world.attempt.steps.begun += 1;
+    if world.attempt.steps.begun > world.attempt.plan.last_allowance {
+        world.attempt.journal.allow_no_further_alarms();
+    }
     world.attempt.steps.begun_us = world.attempt.journal.elapsed_us();
     world.attempt.steps.windows.begin_step(step);
     Ok(RunningStep::begin(world))

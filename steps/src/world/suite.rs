@@ -25,6 +25,8 @@ use crate::phrase::{Absence, Rise};
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ScenarioPlan {
+    /// The number of the last step that may allow alarms, as any step in Rust can.
+    pub(crate) last_allowance: u64,
     /// The application that it names.
     pub(crate) app: Option<AppName>,
     /// The cluster that it borrows in place of the nodes that it would start.

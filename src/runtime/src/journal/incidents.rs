@@ -230,6 +230,21 @@ impl Journal {
         self.0.state.borrow().allowed_alarms.clone()
     }
 
+    /// Promises that no call of [`Journal::allow_alarm`] follows. An alarm then ends the wait for a start.
+    pub fn allow_no_further_alarms(&self) {
+        self.0
+            .state
+            .send_modify(|state| state.has_all_allowed_alarms = true);
+    }
+
+    /// The texts of [`Journal::allow_alarm`]; `None` while more may follow.
+    pub(crate) fn all_allowed_alarms(&self) -> Option<Vec<String>> {
+        let state = self.0.state.borrow();
+        state
+            .has_all_allowed_alarms
+            .then(|| state.allowed_alarms.clone())
+    }
+
     /// The unexpected incidents, oldest first. They are never dropped.
     pub fn incidents(&self) -> Vec<ClusterEvent> {
         self.failures().into_iter().map(|(_, it)| it).collect()

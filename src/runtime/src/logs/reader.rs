@@ -51,6 +51,8 @@ pub(super) struct LogReader {
     chain_start: usize,
     /// The number of tracebacks whose last line, which says whether they are alarms, is still to come.
     pub(super) unfinished: usize,
+    /// The number of alarms before the latest start.
+    pub(super) earlier: usize,
     /// The number of recorded alarms.
     pub(super) recorded: usize,
     /// Alarms with one of these texts do not count towards the maximum.
@@ -194,6 +196,7 @@ impl LogReader {
             self.has_lost_file |= marker == Some(LOST_FILE) && !alarms.fails.is_empty();
             if let Some(Marker::Start(_)) = marker {
                 self.drop_unfinished(alarms);
+                self.earlier = self.digest.alarms.len();
             }
         }
     }
