@@ -6,6 +6,7 @@
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
 compile_error!("Trellis runs on Linux and macOS; use a Linux container or virtual machine");
 
+mod orphans;
 pub mod own_process;
 mod socket_path;
 pub mod sockets;
@@ -37,4 +38,10 @@ pub fn kernel() -> String {
     [names.sysname(), names.release()]
         .map(std::ffi::CStr::to_string_lossy)
         .join(" ")
+}
+
+/// For the other crates of Trellis. It can change in any release.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::orphans::{adopt_orphans, children, reap};
 }

@@ -1,7 +1,7 @@
 //! Trials: each is one call of `trellis test`, in a process and a folder of its own.
 
 use std::{
-    cell::Cell,
+    cell::{Cell, RefCell},
     env, fmt,
     fs::{self, File},
     io,
@@ -15,6 +15,7 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
+use trellis_os::__private::{children, reap};
 use trellis_sessions::__private::{SEARCHING, TRIAL};
 
 use crate::{Arguments, SearchError, Surroundings, error::cannot_write};
@@ -42,6 +43,8 @@ pub(crate) struct Trials {
     /// The folder with the run ledgers, if the command line names it.
     state: Option<PathBuf>,
     count: Cell<usize>,
+    /// The trials that have not been waited for.
+    running: RefCell<Vec<Pid>>,
     /// Whether a run has passed after a likely loss. All later ones then wait as usual.
     pub(crate) has_late_writes: Cell<bool>,
 }
@@ -85,6 +88,7 @@ impl Trials {
             progress: surroundings.progress,
             state: surroundings.state.clone(),
             count: Cell::new(0),
+            running: RefCell::default(),
             has_late_writes: Cell::new(false),
         };
         // Found now, and not after the search.
@@ -176,15 +180,17 @@ impl Trials {
             .stderr(output)
             .spawn()
             .map_err(cannot_run)?;
+        let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
+        let pid = pid.expect("it was not waited for");
+        self.running.borrow_mut().push(pid);
         let status = if let Some(status) = stop.run_until_cancelled(child.wait()).await {
             status?
         } else {
-            if let Some(pid) = child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
-                // It may have ended meanwhile.
-                let _ = kill_process(pid, Signal::TERM);
-            }
+            // It may have ended meanwhile.
+            let _ = kill_process(pid, Signal::TERM);
             child.wait().await?
         };
+        self.reap_after(pid);
         let record = match status.code() {
             _ if stop.is_cancelled() => Some(Record::default()),
             Some(code @ (0 | 1)) if path.join("latest").exists() => {
@@ -230,6 +236,15 @@ impl Trials {
             // Ctrl-C would reach it twice, and the second signal skips its cleanup.
             .process_group(0);
         Ok(command)
+    }
+
+    /// As the first process of a container, the search inherits the helper processes that end with each trial.
+    fn reap_after(&self, trial: Pid) {
+        let mut running = self.running.borrow_mut();
+        running.retain(|it| *it != trial);
+        for orphan in children().filter(|it| !running.contains(it)) {
+            reap(orphan);
+        }
     }
 
     fn next_number(&self) -> usize {

@@ -22,6 +22,11 @@ pub(crate) trait Table {
     /// The running processes with `label`.
     fn labelled(&self, label: &Label) -> io::Result<Vec<Member>>;
 
+    /// The ended processes with `label` that the harness has adopted, or started, and not reaped.
+    fn zombies(&self, _label: &Label) -> Vec<Pid> {
+        Vec::new()
+    }
+
     /// `None` for a process that is gone.
     fn open(&self, pid: Pid) -> io::Result<Option<Member>>;
 

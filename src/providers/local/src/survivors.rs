@@ -7,11 +7,12 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal};
+use trellis_os::__private::reap;
 
 use crate::{
     label::Label,
     members::{find, signal_all},
-    processes::{Member, describe},
+    processes::{Member, describe, table},
 };
 
 /// The processes with a label, as text.
@@ -58,6 +59,17 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
                 ended: ended.into_values().collect(),
                 left: left.into_values().collect(),
             };
+        }
+    }
+}
+
+/// Reaps the ended processes with `label`. Their leaders must have been reaped before. Blocks up to `within`.
+pub(crate) fn reap_all(label: &Label, within: Duration) {
+    let deadline = Instant::now() + within;
+    for zombie in table().zombies(label) {
+        // The supervisor sees the end of a traced process first.
+        while !reap(zombie) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use test_support::trellis_command::is_alive;
 
-use super::{SLEEPER, eventually, with_file};
+use super::{SLEEPER, assert_steps, eventually, with_file};
 
 #[test]
 fn a_node_that_was_just_killed_is_not_running() {
@@ -45,4 +45,30 @@ fn a_command_and_its_children_end_with_the_harness() {
         run.wait();
         eventually(&format!("the end after {signal}"), || alive() == 0);
     }
+}
+
+#[test]
+fn the_orphans_of_a_node_are_adopted_and_leave_no_zombie() {
+    // The portable path leaves orphans to the system.
+    if std::env::var_os("TRELLIS_PORTABLE").is_some() {
+        return;
+    }
+    // Like a lock file, `pids` keeps the node from starting while one of its earlier processes exists.
+    let trellis = with_file(&SLEEPER.replace("echo up", ". {{ app.dir }}/start.sh"));
+    trellis.write(
+        "apps/start.sh",
+        r#"for pid in $(cat data/pids); do ! kill -0 $pid || exit 1; done
+        sleep 1000 & echo $! >data/pids
+        (setsid sleep 1000 & echo $! >>data/pids)
+        grep -x "PPid:.$PPID" /proc/$(tail -n 1 data/pids)/status || exit 2
+        brief=$(sleep 0.1 & echo $!)
+        while kill -0 $brief; do sleep 0.1; done
+        echo up"#,
+    );
+    let steps = "Given a cluster of 1 node
+        When I kill NODE_1
+        And I start NODE_1
+        And I restart NODE_1
+        Then NODE_1 is running";
+    assert_steps(&trellis, steps, 0, &[]);
 }

@@ -73,7 +73,9 @@ impl Node {
                 .blocking(move |node| Ok(node.stop_others(&process)?))
                 .await;
         }
-        Ok((watched.reap().await?, orphans))
+        let status = watched.reap().await?;
+        self.reap_orphans().await;
+        Ok((status, orphans))
     }
 
     /// Stops the processes that outlive the leader, within the grace period: a start script may end without stopping its server. Blocks.
@@ -151,6 +153,15 @@ impl Node {
     pub(super) async fn end_survivors(self: &Arc<Self>) -> Sweep {
         let sweep = self.blocking(|node| Ok(survivors::end_all(&node.label, KILLED_WITHIN)));
         sweep.await.unwrap_or_default()
+    }
+
+    /// Call after its leader was reaped. A zombie would keep the lock file of a server valid.
+    pub(super) async fn reap_orphans(self: &Arc<Self>) {
+        let reaped = self.blocking(|node| {
+            survivors::reap_all(&node.label, KILLED_WITHIN);
+            Ok(())
+        });
+        reaped.await.unwrap_or_default();
     }
 
     /// Waits for the report of an end that was not requested. Cancel-safe.

@@ -107,6 +107,7 @@ impl Node {
             return Err(format!("it had already ended by itself ({})", describe(status)).into());
         }
         let left = self.end_survivors().await.left;
+        self.reap_orphans().await;
         self.reclaim_ports();
         if !left.is_empty() {
             return Err(still_running(&left.join(", ")));

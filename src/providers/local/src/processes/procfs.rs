@@ -19,7 +19,10 @@ use rustix::{
     },
 };
 use tokio::process::Child;
-use trellis_os::Tether;
+use trellis_os::{
+    __private::{adopt_orphans, children},
+    Tether,
+};
 
 use super::{Handle, Member, Table};
 use crate::label::Label;
@@ -37,6 +40,7 @@ struct Stat {
 
 impl Table for Procfs {
     fn start(&self, mut command: Command, mark: Option<u64>) -> io::Result<(Child, Tether)> {
+        adopt_orphans();
         let harness = getpid();
         let maximum = getrlimit(Resource::Locks).maximum;
         // Under a hard limit, only the variables of the label identify the process.
@@ -87,6 +91,13 @@ impl Table for Procfs {
             }
         }
         Ok(found)
+    }
+
+    fn zombies(&self, label: &Label) -> Vec<Pid> {
+        let ended = children().filter(|pid| matches!(self.is_alive(*pid), Ok(false)));
+        ended
+            .filter(|pid| matches!(has_label(*pid, label), Ok(true)))
+            .collect()
     }
 
     fn open(&self, pid: Pid) -> io::Result<Option<Member>> {
