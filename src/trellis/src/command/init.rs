@@ -156,6 +156,12 @@ ports = {{ http = 8080 }}
 # When a node is ready. Without this line: when all of its ports are open.
 # ready = ["GET /health"]
 
+# What an error with status 200 looks like, as a jq filter. Write "false" if all errors have an error status.
+# error = ".error"
+
+# The files that it logs to, beside its output. Write [] if there are none.
+# logs = ["{{{{ node.data }}}}/server.log"]
+
 # Values that features can check, as in `every node has status/role within 5 seconds`.
 # watch = {{ status = "GET /status" }}
 
@@ -211,8 +217,14 @@ mod tests {
                 text.contains(&format!("program = \"{expected}\"")),
                 "{text}"
             );
-            fs::write(&file, text).unwrap();
-            AppFile::load(&file).unwrap();
+            let with_keys = text
+                .replace("# error =", "error =")
+                .replace("# logs =", "logs =");
+            assert_eq!(text.len(), with_keys.len() + 4);
+            for text in [text, with_keys] {
+                fs::write(&file, text).unwrap();
+                AppFile::load(&file).unwrap();
+            }
         }
     }
 }
