@@ -1,6 +1,6 @@
-//! Suites that 0.1.1 rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
+//! Suites that a release rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
 
-use crate::{V0_1_1, read, trellis_of};
+use crate::{V0_1_1, V0_1_2, V0_1_3, read, trellis_of};
 
 /// A file of the sample, a text in it, and the replacement.
 type Edit<'a> = (&'a str, &'a str, &'a str);
@@ -10,7 +10,7 @@ const REPLICA: &str = "apps/replica.sh";
 
 #[test]
 fn data_that_looks_like_an_error_passes() {
-    assert_run("responses", &[], 0, &["10 passed, 0 failed"]);
+    assert_run(V0_1_1, "responses", &[], 0, &["10 passed, 0 failed"]);
 }
 
 #[test]
@@ -49,12 +49,12 @@ fn errors_in_place_of_that_data_fail() {
             .iter()
             .map(|(new, old)| (feature, old.as_str(), new.as_str())),
     );
-    assert_run("responses", &edits, 1, &["0 passed, 10 failed"]);
+    assert_run(V0_1_1, "responses", &edits, 1, &["0 passed, 10 failed"]);
 }
 
 #[test]
 fn load_needs_no_value_of_its_responses() {
-    assert_run("load", &[], 0, &["3 passed, 0 failed"]);
+    assert_run(V0_1_1, "load", &[], 0, &["3 passed, 0 failed"]);
 }
 
 #[test]
@@ -69,6 +69,7 @@ fn load_fails_on_endless_redirects_cut_json_and_a_condition_without_its_key() {
         ),
     ];
     assert_run(
+        V0_1_1,
         "load",
         &edits,
         1,
@@ -78,9 +79,10 @@ fn load_fails_on_endless_redirects_cut_json_and_a_condition_without_its_key() {
 
 #[test]
 fn own_phrases_compare_digits_and_are_nested_deeply() {
-    assert_run("phrases", &[], 0, &["2 passed, 0 failed"]);
+    assert_run(V0_1_1, "phrases", &[], 0, &["2 passed, 0 failed"]);
     let edits = [(SERVER, r#"7, "code": "007""#, r#"8, "code": "7""#)];
     assert_run(
+        V0_1_1,
         "phrases",
         &edits,
         1,
@@ -91,6 +93,7 @@ fn own_phrases_compare_digits_and_are_nested_deeply() {
 #[test]
 fn inherited_keys_that_no_node_reports_are_dropped() {
     assert_run(
+        V0_1_1,
         "extends",
         &[],
         0,
@@ -137,6 +140,7 @@ fn inherited_keys_that_a_node_reports_are_checked() {
         (REPLICA, r#""applied": 4"#, r#""applied": 5"#),
     ];
     assert_run(
+        V0_1_1,
         "extends",
         &edits,
         1,
@@ -146,7 +150,7 @@ fn inherited_keys_that_a_node_reports_are_checked() {
 
 #[test]
 fn a_fault_may_leave_no_state_and_damage_may_be_found_late() {
-    assert_run("faults", &[], 0, &["2 passed, 0 failed"]);
+    assert_run(V0_1_1, "faults", &[], 0, &["2 passed, 0 failed"]);
 }
 
 #[test]
@@ -172,6 +176,7 @@ fn a_new_error_confirms_no_heal_and_damage_excuses_no_other_node() {
         ),
     ];
     assert_run(
+        V0_1_1,
         "faults",
         &edits,
         1,
@@ -183,9 +188,163 @@ fn a_new_error_confirms_no_heal_and_damage_excuses_no_other_node() {
     );
 }
 
+#[test]
+fn data_files_and_caught_exceptions_pass() {
+    assert_run(V0_1_2, "files", &[], 0, &["4 passed, 0 failed"]);
+}
+
+#[test]
+fn the_same_lines_fail_in_the_output_or_in_an_unnamed_log() {
+    let edits = [
+        (SERVER, ">builds/4.out", ">&3"),
+        (SERVER, ">>service.log", ">&3"),
+        (SERVER, ">>invoices.jsonl", ">>service.log"),
+        (SERVER, "| gzip >log/0007.gz", "FATAL >>service.log"),
+    ];
+    assert_run(
+        V0_1_2,
+        "files",
+        &edits,
+        1,
+        &["0 passed, 4 failed", "Traceback", "service.log", "FATAL"],
+    );
+}
+
+#[test]
+fn a_claim_that_nothing_happens_does_not_reach_back_across_a_fault() {
+    assert_run(V0_1_2, "windows", &[], 0, &["3 passed, 0 failed"]);
+}
+
+#[test]
+fn a_claim_that_nothing_happens_counts_the_last_actions() {
+    let feature = "features/windows.feature";
+    let edits = [
+        (feature, "And I start NODE_2", ""),
+        (feature, "And I send GET /stock to NODE_1", ""),
+        (
+            feature,
+            "And I stop NODE_2",
+            "And I send POST /sales to NODE_1",
+        ),
+        (feature, "rises by 1", "rises by 2"),
+    ];
+    assert_run(
+        V0_1_2,
+        "windows",
+        &edits,
+        1,
+        &["0 passed, 3 failed", "kind: violation"],
+    );
+}
+
+#[test]
+fn records_with_all_their_data_may_list_errors() {
+    assert_run(V0_1_2, "records", &[], 0, &["3 passed, 0 failed"]);
+}
+
+#[test]
+fn errors_without_the_data_of_those_records_fail() {
+    let edits = [
+        (
+            SERVER,
+            r#""build": 4, "state": "failed", "author": "bob", "#,
+            "",
+        ),
+        (
+            SERVER,
+            r#""scanned": 40, "folders": 3, "errors": ["a file is locked"]"#,
+            r#""error": "db down", "shard": 2"#,
+        ),
+    ];
+    assert_run(
+        V0_1_2,
+        "records",
+        &edits,
+        1,
+        &["0 passed, 3 failed", "db down"],
+    );
+}
+
+#[test]
+fn the_record_of_a_failed_job_is_a_success() {
+    assert_run(V0_1_3, "records", &[], 0, &["2 passed, 0 failed"]);
+}
+
+#[test]
+fn an_error_with_a_path_or_a_type_is_no_success() {
+    let edits = [
+        (
+            SERVER,
+            r#""id": 4, "state": "failed""#,
+            r#""success": false, "path": "/builds/4""#,
+        ),
+        (
+            SERVER,
+            r#""id": 5, "state": "failed""#,
+            r#""type": "DiskError""#,
+        ),
+    ];
+    assert_run(
+        V0_1_3,
+        "records",
+        &edits,
+        1,
+        &["0 passed, 2 failed", "disk is full"],
+    );
+}
+
+#[test]
+fn a_wait_for_a_status_keeps_the_earlier_answer() {
+    assert_run(V0_1_3, "answers", &[], 0, &["1 passed, 0 failed"]);
+    let edits = [("features/answers.feature", "with 200", "with status = 200")];
+    assert_run(
+        V0_1_3,
+        "answers",
+        &edits,
+        1,
+        &["0 passed, 1 failed", "kind: violation"],
+    );
+}
+
+#[test]
+fn a_log_claim_accepts_a_line_that_no_earlier_claim_has_used() {
+    assert_run(V0_1_3, "lines", &[], 0, &["2 passed, 0 failed"]);
+}
+
+#[test]
+fn a_repeated_log_claim_needs_a_new_line() {
+    let feature = "features/lines.feature";
+    let edits = [
+        // Only the first guest gets a ticket.
+        (SERVER, "echo ", "mkdir printed && echo "),
+        (
+            feature,
+            "the answer has /state = booked",
+            r#"NODE_1 logs "ticket printed" within 30 seconds"#,
+        ),
+        (feature, "GET /health", "POST /bookings/ben"),
+        (feature, "within 30", "within 3"),
+        ("apps/server.toml", "within 30", "within 3"),
+    ];
+    assert_run(
+        V0_1_3,
+        "lines",
+        &edits,
+        1,
+        &["0 passed, 2 failed", "kind: violation"],
+    );
+}
+
+#[test]
+fn a_rise_during_random_faults_does_not_count_after_them() {
+    assert_run(V0_1_3, "rises", &[], 0, &["1 passed, 0 failed"]);
+    let edits = [("features/rises.feature", "And I restart NODE_1", "")];
+    assert_run(V0_1_3, "rises", &edits, 1, &["kind: violation"]);
+}
+
 #[track_caller]
-fn assert_run(feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
-    let trellis = trellis_of(V0_1_1, "suites");
+fn assert_run(release: &str, feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
+    let trellis = trellis_of(release, "suites");
     for (file, old, new) in edits {
         let text = read(&trellis.path(file));
         assert!(text.contains(old), "{file} lacks {old}");
