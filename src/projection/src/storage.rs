@@ -12,6 +12,7 @@
 mod checkpoint;
 mod error;
 mod legacy;
+mod log;
 mod snapshot;
 
 use std::{
@@ -143,6 +144,7 @@ impl ViewStore {
         fs::create_dir_all(folder)
             .map_err(|source| StorageError::Folder(folder.to_owned(), source))?;
         legacy::check(folder)?;
+        log::install();
         let flags = EnvironmentFlags {
             mode: Mode::ReadWrite {
                 sync_mode: SyncMode::Durable,
