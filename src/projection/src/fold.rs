@@ -146,6 +146,7 @@ impl FoldWorker {
                 self.feeds.detach(&mut self.generations, feed);
                 self.publish_status();
             }
+            Input::PlanPublished(view_type) => self.send(Job::RemovePendingPlan(view_type)),
             Input::Committed => self.mark_committed(),
             Input::Cleared(table, clearing) => {
                 if let Some(generation) = self.generations.get_mut(&table) {

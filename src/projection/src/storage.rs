@@ -7,6 +7,8 @@
 //! Without a transaction MDBX answers `stat`, `sync` and the like from the write transaction that is open, whichever thread has it: the binding sets `MDBX_NOSTICKYTHREADS`, and then every thread counts as the owner.
 //! Reading pages while another thread changes them ends the process by an assertion, or worse. So everything here goes through a transaction, and the size is that of the file.
 //!
+//! Only one thread of a node writes. After a failed commit the binding aborts the transaction again, which could hit the transaction of another writer.
+//!
 //! The environment is opened without the write map, because there a full disk is a signal that kills, and as the only one of its folder: a second node is refused.
 
 mod checkpoint;

@@ -19,7 +19,7 @@ use crate::{
     metrics::Metrics,
     node::NodeStatus,
     storage::{Clearing, Part, StorageError, ViewStore},
-    types::ViewTable,
+    types::{ViewTable, ViewType},
 };
 
 /// How many views one clearing transaction scans. Batches are written in between.
@@ -30,6 +30,7 @@ pub(super) enum Job {
     Commit(Batch),
     /// Answer queries from this generation.
     Serve(ViewTable),
+    RemovePendingPlan(ViewType),
     /// Remove views, and report it with this number.
     Clear(Clearing, u64),
 }
@@ -70,6 +71,9 @@ impl Committer {
             let done = match job {
                 Ok(Job::Commit(closed)) => self.commit(closed),
                 Ok(Job::Serve(table)) => self.persist(|| self.store.serve(&table)),
+                Ok(Job::RemovePendingPlan(view_type)) => {
+                    self.persist(|| self.store.set_pending_plan(&view_type, None))
+                }
                 Ok(Job::Clear(views, number)) => {
                     clearing.push_back((views, number));
                     Ok(())

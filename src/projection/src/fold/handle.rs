@@ -26,7 +26,7 @@ use crate::{
     shards::ShardSet,
     storage::ViewStore,
     stream::{Delivery, StreamState},
-    types::ViewTable,
+    types::{ViewTable, ViewType},
 };
 
 /// The settings of the fold thread.
@@ -76,6 +76,8 @@ pub(crate) enum Input {
     Attach(StreamState, oneshot::Sender<Vec<Feed>>),
     /// A feed has ended.
     Detach(u64),
+    /// The pending plan of this type is in the bucket. It is removed from the store before any later assignment is written.
+    PlanPublished(ViewType),
     Committed,
     /// The clearing with this number has ended.
     Cleared(ViewTable, u64),

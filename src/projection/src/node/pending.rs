@@ -2,13 +2,12 @@
 //!
 //! Otherwise the node would remove the migrated generations, because no plan names them.
 
-use std::{collections::BTreeMap, sync::Arc};
-
-use tokio::task::spawn_blocking;
+use std::collections::BTreeMap;
 
 use super::{Node, plan_key};
 use crate::{
     decisions::ViewPlan,
+    fold::Input,
     manifest::ProjectionManifest,
     storage::{Snapshot, StorageError},
     types::{ViewTable, ViewType},
@@ -58,10 +57,7 @@ impl Node {
                 return Ok(());
             }
             tracing::info!(%view_type, served = plan.served, "stored the decisions of the migrated store");
-            let store = Arc::clone(&self.store);
-            let removed = spawn_blocking(move || store.set_pending_plan(&view_type, None)).await;
-            let removed = removed.expect("writing does not panic");
-            removed.map_err(|error| readable::in_one_line(&error))?;
+            self.fold.send(Input::PlanPublished(view_type));
             entry.remove();
         }
         Ok(())
