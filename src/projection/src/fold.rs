@@ -17,7 +17,6 @@ mod views;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Arc, mpsc},
-    thread,
     time::{Duration, Instant},
 };
 
@@ -38,13 +37,9 @@ pub(crate) use self::{
 use crate::{
     metrics::Metrics,
     node::{GenerationStatus, NodeStatus},
-    storage::{Snapshot, StorageError, ViewStore},
+    storage::{StorageError, ViewStore},
     types::ViewTable,
 };
-
-/// The pause after the first storage failure. It doubles up to [`PAUSE_MAX`].
-const PAUSE: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Batches are larger while more events than this are waiting, since a commit writes at least a page for every changed view.
 const FAR: u64 = 10_000;
@@ -180,13 +175,14 @@ impl FoldWorker {
                 status.stream_last = status.stream_last.max(last);
             });
             // Taken after `evict`, so that it has the views that were removed from memory.
-            let snapshot = self.snapshot();
+            // A later snapshot is as good, because the views of uncommitted batches stay in memory.
+            let mut reader = self.store.reader();
             let begun = Instant::now();
             // One event at a time: its memory is reused while it is still in the CPU cache.
             for delivery in events {
                 let event = decode(delivery, &self.options.tenancy);
                 for generation in self.generations.values_mut() {
-                    generation.fold(feed, &event, self.batch, &snapshot)?;
+                    generation.fold(feed, &event, self.batch, &mut reader)?;
                 }
             }
             let took = begun.elapsed();
@@ -203,21 +199,6 @@ impl FoldWorker {
         self.open.pending = self.open.pending.max(pending);
         self.open.at_the_end |= is_live && pending == 0;
         Ok(())
-    }
-
-    /// A snapshot of the store. Retries until the store can be read.
-    fn snapshot(&self) -> Snapshot {
-        let mut pause = PAUSE;
-        loop {
-            match self.store.snapshot() {
-                Ok(snapshot) => return snapshot,
-                Err(error) => {
-                    tracing::warn!(%error, "the store cannot be read; trying again");
-                    thread::sleep(pause);
-                    pause = (pause * 2).min(PAUSE_MAX);
-                }
-            }
-        }
     }
 
     fn is_cache_full(&self) -> bool {

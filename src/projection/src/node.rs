@@ -103,9 +103,9 @@ impl Node {
         };
         let store = spawn_blocking(move || open_or_migrate(&target)).await;
         let store = Arc::new(store.expect("opening the store does not panic")?);
-        let pending = pending::load(&store.snapshot()?, &manifest)?;
-        let head_starts = head_starts(&store.snapshot()?)?;
-        let status = watch::Sender::new(NodeStatus::stored(&store.snapshot()?)?);
+        let pending = store.reader().read(|it| pending::load(it, &manifest))?;
+        let head_starts = store.reader().read(head_starts)?;
+        let status = watch::Sender::new(store.reader().read(NodeStatus::stored)?);
         let committing = watch::Sender::new(0);
         let committed = committing.subscribe();
         let fold = FoldHandle::start(
@@ -182,6 +182,14 @@ impl Node {
         while committed.changed().await.is_ok() {}
         self.status
             .send_modify(|status| status.state = NodeState::Stopped);
+    }
+
+    /// Reads the store, and repeats a failed read once.
+    pub(crate) fn read_store<T>(
+        &self,
+        read: impl FnMut(&Snapshot) -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        self.store.reader().read(read)
     }
 
     fn checks(&self) -> MutexGuard<'_, BTreeMap<ViewTable, ViewTable>> {

@@ -15,6 +15,7 @@ mod checkpoint;
 mod error;
 mod legacy;
 mod log;
+mod reader;
 mod snapshot;
 
 use std::{
@@ -28,8 +29,11 @@ use signet_libmdbx::{
     WriteFlags, tx::aliases::RwTxUnsync,
 };
 
-pub(crate) use self::legacy::{Target, open as open_or_migrate};
 pub use self::{checkpoint::Checkpoint, error::StorageError, snapshot::Snapshot};
+pub(crate) use self::{
+    legacy::{Target, open as open_or_migrate},
+    reader::StoreReader,
+};
 use crate::{
     decisions::ViewPlan,
     quarantine::{Record, RecordKey},
@@ -246,13 +250,11 @@ impl ViewStore {
         };
         let prefix = of_table(&clearing.table, &[]);
         let from = clearing.next.as_deref().unwrap_or_default();
-        let snapshot = self.snapshot()?;
-        let entries = snapshot
-            .range(table, prefix.clone(), from)?
-            .take(entries_max + 1);
-        let keys = entries.map(|entry| entry.map(|(key, _)| key));
-        let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
-        drop(snapshot);
+        let mut keys: Vec<_> = self.reader().read(|snapshot| {
+            let entries = snapshot.range(table, prefix.clone(), from)?;
+            let keys = entries.map(|entry| entry.map(|(key, _)| key));
+            keys.take(entries_max + 1).collect()
+        })?;
         let next = keys.get(entries_max).cloned();
         keys.truncate(entries_max);
         keys.retain(|key| clearing.shards.contains(clearing.shard_of(key)));

@@ -1,22 +1,26 @@
 //! Assignment: changes which generations and shards are kept, after a decision or a change of the group.
 
-use std::collections::{BTreeSet, btree_map};
+use std::{
+    collections::{BTreeSet, btree_map},
+    sync::Arc,
+};
 
 use super::{Assignment, Batch, FoldWorker, Generation, Job};
 use crate::{
     node::Role,
     shards::ShardSet,
-    storage::{Clearing, Part, StorageError},
+    storage::{Clearing, Part, Snapshot, StorageError},
     types::ViewTable,
 };
 
 impl FoldWorker {
     /// Adds and removes generations and shards to match `wanted`. All folded events must be committed.
     pub(super) fn assign(&mut self, wanted: Vec<Assignment>) -> Result<(), StorageError> {
-        let snapshot = self.snapshot();
+        let store = Arc::clone(&self.store);
+        let mut reader = store.reader();
         let (mut parts, mut jobs) = (Vec::new(), Vec::new());
         // Also those that are only in the store, from an earlier run.
-        let mut surplus: BTreeSet<_> = snapshot.tables()?.into_iter().collect();
+        let mut surplus: BTreeSet<_> = reader.read(Snapshot::tables)?.into_iter().collect();
         surplus.extend(self.generations.keys().cloned());
         for one in &wanted {
             surplus.remove(&one.projection.table);
@@ -34,20 +38,20 @@ impl FoldWorker {
                     &one,
                     &self.options,
                     &self.metrics,
-                    &snapshot,
+                    &mut reader,
                 )?),
             };
-            let surplus = generation.assign(&one, self.batch, &snapshot)?;
+            let surplus = generation.assign(&one, self.batch, &mut reader)?;
             parts.extend(generation.close());
             if !surplus.is_empty() {
                 jobs.push(self.clear(table.clone(), surplus));
             }
-            let served = snapshot.served(&table.view_type)?;
+            let served = reader.read(|it| it.served(&table.view_type))?;
             if one.role == Role::Served && served.as_ref() != Some(&table) {
                 jobs.push(Job::Serve(table));
             }
         }
-        drop(snapshot);
+        drop(reader);
         // The checkpoints are written before views are removed, so that a crash leaves no checkpoint of incomplete views.
         self.batch += 1;
         self.is_writing = true;

@@ -8,12 +8,12 @@ use std::{
         mpsc::{self, Receiver},
     },
     thread,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use tokio::sync::watch;
 
-use super::{Input, PAUSE, PAUSE_MAX};
+use super::Input;
 use crate::{
     health::age,
     metrics::Metrics,
@@ -22,6 +22,9 @@ use crate::{
     types::{ViewTable, ViewType},
 };
 
+/// The pause after the first failed write. It doubles up to [`PAUSE_MAX`].
+const PAUSE: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// How many views one clearing transaction scans. Batches are written in between.
 const CLEARED_AT_ONCE: usize = 10_000;
 

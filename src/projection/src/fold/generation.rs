@@ -24,7 +24,7 @@ use crate::{
     node::{GenerationStatus, Role},
     quarantine::{Record, RecordKey},
     shards::ShardSet,
-    storage::{Checkpoint, Part, Snapshot, StorageError},
+    storage::{Checkpoint, Part, StorageError, StoreReader},
     stream::StreamState,
     types::{StoredView, Text, ViewKey},
 };
@@ -68,13 +68,13 @@ impl Generation {
         wanted: &Assignment,
         options: &FoldOptions,
         metrics: &Arc<Metrics>,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<Self, StorageError> {
         let projection = wanted.projection.clone();
         let table = &projection.table;
         let program = projection.program.hash();
         // Views of another program are from another group, and are built again.
-        let mut stored = snapshot.checkpoints(table)?;
+        let mut stored = reader.read(|it| it.checkpoints(table))?;
         stored.retain(|checkpoint| checkpoint.program == program);
         Ok(Self {
             program: program.into(),
@@ -109,7 +109,7 @@ impl Generation {
         &mut self,
         wanted: &Assignment,
         batch: u64,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<ShardSet, StorageError> {
         self.role = wanted.role;
         let has = self.shards();
@@ -145,7 +145,7 @@ impl Generation {
         }
         // Also without a new decision: events may have been dropped while the node was stopped.
         let kept = has - surplus - self.shards_in_clearing();
-        self.load_quarantine(kept, batch, snapshot)?;
+        self.load_quarantine(kept, batch, reader)?;
         Ok(cleared)
     }
 
@@ -214,7 +214,7 @@ impl Generation {
         feed: u64,
         decoded: &Decoded,
         batch: u64,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<(), StorageError> {
         let sequence = decoded.delivery.sequence;
         let mut shards = ShardSet::NONE;
@@ -234,7 +234,7 @@ impl Generation {
             self.counted.1 += u64::from(is_read);
             return Ok(());
         }
-        let blocked = self.apply(decoded, shards, batch, snapshot)?;
+        let blocked = self.apply(decoded, shards, batch, reader)?;
         self.counted.0 += u64::from(blocked.is_none());
         self.is_moved = true;
         for share in &mut self.shares {

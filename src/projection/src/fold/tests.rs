@@ -1,6 +1,6 @@
 //! The views equal a clean replay after any sequence of interrupted feeds, restarts, moved shards, new generations and dropped events.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, thread};
 
 use proptest::prelude::*;
 use tokio::sync::oneshot;

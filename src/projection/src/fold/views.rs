@@ -5,7 +5,7 @@ use std::{collections::HashMap, mem::size_of};
 use super::memory::heap_bytes;
 use crate::{
     shards::{ShardId, ShardSet},
-    storage::{Snapshot, StorageError},
+    storage::{StorageError, StoreReader},
     types::{StoredView, ViewKey, ViewTable},
 };
 
@@ -50,12 +50,12 @@ impl Views {
         &mut self,
         key: ViewKey,
         table: &ViewTable,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<usize, StorageError> {
         if let Some(at) = self.positions.get(&key) {
             return Ok(*at);
         }
-        let view = snapshot.view(table, &key)?;
+        let view = reader.read(|it| it.view(table, &key))?;
         let bytes = bytes_of(view.as_ref());
         self.bytes += bytes;
         let at = self.entries.len();

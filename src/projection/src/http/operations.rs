@@ -24,7 +24,6 @@ use crate::{
     node::{Member, Verified},
     quarantine::Record,
     shards::ShardSet,
-    storage::StorageError,
     types::ViewType,
 };
 
@@ -74,21 +73,20 @@ pub(crate) async fn quarantine(
     headers: HeaderMap,
     Path(view_type): Path<ViewType>,
 ) -> Result<Json<Vec<Quarantined>>, ApiError> {
-    let (store, of) = (api.node.store(), view_type.clone());
+    let node = api.node.clone();
+    let of = view_type.clone();
     let reading = spawn_blocking(move || {
-        let snapshot = store.snapshot()?;
-        let Some(table) = snapshot.served(&of)? else {
-            return Ok(Vec::new());
-        };
-        let records = snapshot.records(&table)?.into_iter();
-        let records = records.map(|(key, record)| Quarantined {
-            sequence: key.sequence,
-            record,
-        });
-        Ok(records.collect::<Vec<_>>())
+        node.read_store(|snapshot| match snapshot.served(&of)? {
+            Some(table) => snapshot.records(&table),
+            None => Ok(Vec::new()),
+        })
     });
-    let here = reading.await.expect("reading does not panic");
-    let here = here.map_err(|error: StorageError| ApiError::unavailable(error.to_string()))?;
+    let records = reading.await.expect("reading does not panic");
+    let records = records.map_err(|error| ApiError::unavailable(error.to_string()))?;
+    let here = records.into_iter().map(|(key, record)| Quarantined {
+        sequence: key.sequence,
+        record,
+    });
     let path = format!("/v1/quarantine/{view_type}");
     let there: Vec<Vec<_>> = api.forward_to_peers(&headers, Method::GET, &path).await?;
     // Copies of a view have the same records.

@@ -89,7 +89,7 @@ fn family(line: &str) -> &str {
 fn oldest_record(node: &Node, table: &str) -> Option<f64> {
     let (view_type, generation) = table.rsplit_once('@')?;
     let table = ViewTable::new(&view_type.into(), generation.parse().ok()?);
-    let first = node.store().snapshot().ok()?.first_record(&table).ok()?;
+    let first = node.read_store(|it| it.first_record(&table)).ok()?;
     Some(first.map_or(0.0, |record| age(record.published).as_secs_f64()))
 }
 

@@ -141,7 +141,7 @@ impl Node {
             return Some(ViewTable::new(view_type, plan.served));
         }
         // Without the NATS server, use the generation that was served last.
-        self.store.snapshot().ok()?.served(view_type).ok()?
+        self.read_store(|it| it.served(view_type)).ok()?
     }
 
     /// The other live members.

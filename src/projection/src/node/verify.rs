@@ -14,7 +14,7 @@ use super::{Node, NodeStatus, Role};
 use crate::{
     fold::Assignment,
     shards::{ShardId, ShardSet},
-    storage::{StorageError, ViewStore},
+    storage::{Snapshot, StorageError},
     stream::BlockedReason,
     types::{ViewTable, ViewType},
 };
@@ -89,7 +89,7 @@ impl Node {
     /// # Errors
     /// The views are not served here, or cannot be rebuilt.
     pub async fn verify(&self, view_type: &ViewType) -> Result<Verified, VerifyError> {
-        let served = self.store.snapshot()?.served(view_type)?;
+        let served = self.read_store(|it| it.served(view_type))?;
         let served = served.ok_or_else(|| VerifyError::NothingServed(view_type.clone()))?;
         if self.status.borrow().of(&served).next().is_none() {
             // Other nodes have all of them.
@@ -121,7 +121,7 @@ impl Node {
             };
             let store = Arc::clone(&self.store);
             let compared = tokio::task::spawn_blocking(move || {
-                let compared = comparison.compare(&store, shards);
+                let compared = store.reader().read(|it| comparison.compare(it, shards));
                 compared.map(|is_over| (is_over, comparison))
             });
             let (is_over, next) = compared.await.expect("comparing does not panic")?;
@@ -180,8 +180,7 @@ impl Comparison {
     }
 
     /// Compares the next views. Returns whether they were the last.
-    fn compare(&mut self, store: &ViewStore, shards: ShardSet) -> Result<bool, StorageError> {
-        let snapshot = store.snapshot()?;
+    fn compare(&mut self, snapshot: &Snapshot, shards: ShardSet) -> Result<bool, StorageError> {
         let checkpoint = snapshot.checkpoint(&self.verified.table, shards)?;
         let second = snapshot.checkpoint(&self.check, shards)?;
         if checkpoint != second || checkpoint.is_none() {
@@ -220,7 +219,7 @@ impl Comparison {
 mod tests {
     use super::*;
     use crate::{
-        storage::{Checkpoint, Part},
+        storage::{Checkpoint, Part, ViewStore},
         types::ViewKey,
     };
 
@@ -255,7 +254,10 @@ mod tests {
         let [served, check] = tables.clone();
         let mut comparison = Comparison::new(served, check);
         let mut chunks = 1;
-        while !comparison.compare(&store, ShardSet::ALL).unwrap() {
+        while !comparison
+            .compare(&store.snapshot().unwrap(), ShardSet::ALL)
+            .unwrap()
+        {
             chunks += 1;
             commit(chunks, 1_000..3_000);
         }

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     settings::Settings,
     shards::ShardSet,
-    storage::{StorageError, ViewStore},
+    storage::{Snapshot, StorageError, ViewStore},
     types::{StoredView, TenantId, TenantScope, ViewId, ViewTable, escape},
 };
 
@@ -75,7 +75,22 @@ pub fn read(
     query: &Query,
     limits: QueryLimits,
 ) -> Result<Answer, QueryError> {
-    let snapshot = store.snapshot()?;
+    store.reader().read(|snapshot| {
+        // Only an error of the store is a reason to read again.
+        match read_snapshot(snapshot, shards, tenant, query, limits) {
+            Err(QueryError::Storage(error)) => Err(error),
+            answer => Ok(answer),
+        }
+    })?
+}
+
+fn read_snapshot(
+    snapshot: &Snapshot,
+    shards: ShardSet,
+    tenant: &TenantId,
+    query: &Query,
+    limits: QueryLimits,
+) -> Result<Answer, QueryError> {
     let not_stored = || QueryError::NotStored(query.view.clone());
     let view_type = query.view_type();
     let table = match query.generation() {

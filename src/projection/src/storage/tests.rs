@@ -1,5 +1,7 @@
 //! Tests of the store. Those that kill processes are in `tests/projection/kills.rs`.
 
+use std::{iter, sync::mpsc, time::Duration};
+
 use serde_json::json;
 
 use super::*;
@@ -185,4 +187,43 @@ fn a_full_store_reports_it_and_continues_with_more_room() {
         .checkpoint(&table(1), ShardSet::ALL);
     assert_eq!(found.unwrap(), Some(last));
     store.commit(&mut large(last + 1)).unwrap();
+}
+
+#[test]
+fn a_failed_read_is_repeated_once_on_a_new_snapshot() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
+    let commit = |bytes: Vec<u8>| {
+        let mut part = Part::new(table(1), vec![checkpoint(ShardSet::ALL, 1)]);
+        part.put(&key("", "a"), Some(bytes));
+        store.commit(&mut [part]).unwrap();
+    };
+    let read_view = |snapshot: &Snapshot| snapshot.view(&table(1), &key("", "a"));
+    commit(b"damaged".to_vec());
+    let mut reader = store.reader();
+    let mut attempts = 0;
+    let failed = reader.read(|snapshot| {
+        attempts += 1;
+        read_view(snapshot)
+    });
+    assert!(failed.is_err());
+    assert_eq!(attempts, 2);
+
+    // The snapshot of the reader still has the damaged view.
+    commit(view(7));
+    assert_eq!(reader.read(read_view).unwrap().unwrap().last_seq, 7);
+}
+
+#[test]
+fn a_read_waits_while_all_snapshot_slots_are_taken() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
+    let (sender, results) = mpsc::channel();
+    std::thread::scope(|scope| {
+        let snapshots: Vec<_> = iter::from_fn(|| store.snapshot().ok()).collect();
+        scope.spawn(|| sender.send(store.reader().read(Snapshot::tables).is_ok()));
+        assert!(results.recv_timeout(Duration::from_millis(100)).is_err());
+        drop(snapshots);
+        assert_eq!(results.recv(), Ok(true));
+    });
 }

@@ -1,6 +1,6 @@
 //! Applying one event to the views of a generation, or putting it into quarantine.
 
-use super::{Generation, Snapshot, StorageError};
+use super::{Generation, StorageError, StoreReader};
 use crate::{
     fold::decode::{Decoded, Rejection},
     program::{Meta, Outcome, ProgramError, depth, weight},
@@ -39,7 +39,7 @@ impl Generation {
         decoded: &Decoded,
         shards: ShardSet,
         batch: u64,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<Option<BlockedReason>, StorageError> {
         let sequence = decoded.delivery.sequence;
         let mut drafts = std::mem::take(&mut self.drafts);
@@ -55,7 +55,7 @@ impl Generation {
                         drafts.faults.push((Some(key), rejection));
                         continue;
                     }
-                    let at = self.views.find(key, &self.projection.table, snapshot)?;
+                    let at = self.views.find(key, &self.projection.table, reader)?;
                     match self.project(at, sequence, event) {
                         Ok(Change::None) => {}
                         Ok(Change::To(view)) => drafts.changes.push((at, view)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Generation, Snapshot, StorageError, apply::Change};
+use super::{Generation, StorageError, StoreReader, apply::Change};
 use crate::{
     fold::decode::{Rejection, envelope},
     quarantine::{Fault, Record, RecordKey},
@@ -18,9 +18,9 @@ impl Generation {
         &mut self,
         shards: ShardSet,
         batch: u64,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<(), StorageError> {
-        let mut records = snapshot.records(&self.projection.table)?;
+        let mut records = reader.read(|it| it.records(&self.projection.table))?;
         records.retain(|(key, _)| shards.contains(key.shard()));
         self.quarantined = records.len();
         let mut waiting: BTreeMap<ViewKey, Vec<_>> = BTreeMap::new();
@@ -33,7 +33,7 @@ impl Generation {
         }
         self.parked = waiting.keys().cloned().collect();
         for (view, events) in waiting {
-            self.release_view(&view, events, batch, snapshot)?;
+            self.release_view(&view, events, batch, reader)?;
         }
         Ok(())
     }
@@ -55,7 +55,7 @@ impl Generation {
         key: &ViewKey,
         events: Vec<(RecordKey, Record)>,
         batch: u64,
-        snapshot: &Snapshot,
+        reader: &mut StoreReader<'_>,
     ) -> Result<(), StorageError> {
         let mut events = events.into_iter().peekable();
         // Only the first event has failed; the others wait for it.
@@ -72,7 +72,7 @@ impl Generation {
         self.parked.remove(key);
         let at = self
             .views
-            .find(key.clone(), &self.projection.table, snapshot)?;
+            .find(key.clone(), &self.projection.table, reader)?;
         for (waiting, mut record) in events {
             let sequence = waiting.sequence;
             let event = envelope(&record.body.bytes(), &record.subject, &self.options.tenancy);

@@ -22,13 +22,13 @@ fn stored(view: Value) -> StoredView {
 fn uncommitted_views_are_never_evicted() {
     let folder = tempfile::tempdir().unwrap();
     let store = ViewStore::open(folder.path(), 1 << 20).unwrap();
-    let snapshot = store.snapshot().unwrap();
+    let mut reader = store.reader();
     let table = ViewTable::new(&"account".into(), 1);
     let mut views = Views::default();
     for batch in 1..=3 {
         for id in 0..100 {
             let at = views
-                .find(key(batch * 100 + id), &table, &snapshot)
+                .find(key(batch * 100 + id), &table, &mut reader)
                 .unwrap();
             views.set(at, Some(stored(json!({ "id": id }))), batch);
         }
@@ -40,7 +40,7 @@ fn uncommitted_views_are_never_evicted() {
     views.evict(1);
     assert_eq!((views.entries.len(), views.changed()), (200, 100));
     for id in 200..400 {
-        let at = views.find(key(id), &table, &snapshot).unwrap();
+        let at = views.find(key(id), &table, &mut reader).unwrap();
         assert!(views.view(at).is_some(), "{id}");
     }
     assert_eq!(views.entries.len(), 200);
