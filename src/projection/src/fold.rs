@@ -80,9 +80,8 @@ struct FoldWorker {
 impl FoldWorker {
     fn run(mut self, inputs: &mpsc::Receiver<Input>) {
         if let Err(error) = self.fold_all(inputs) {
-            tracing::error!(%error, "the store cannot be read; nothing is folded any more");
             self.status
-                .send_modify(|status| status.failed = Some(error.to_string()));
+                .send_modify(|status| status.fail_reading(&error));
         }
     }
 

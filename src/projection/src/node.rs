@@ -4,6 +4,7 @@
 //! Nodes announce themselves in the bucket of the group (see `members`), and each derives from them which shards it keeps (see `control`).
 
 mod control;
+mod failure;
 mod members;
 mod pending;
 mod planning;
@@ -142,6 +143,7 @@ impl Node {
         });
         node.tasks
             .spawn(Arc::clone(&node).run_control_loop(pending));
+        node.tasks.spawn(Arc::clone(&node).stop_after_failure());
         node.tasks.close();
         Ok(node)
     }
@@ -184,12 +186,13 @@ impl Node {
             .send_modify(|status| status.state = NodeState::Stopped);
     }
 
-    /// Reads the store, and repeats a failed read once.
+    /// Reads the store, and repeats a failed read once. After a second error, the node fails.
     pub(crate) fn read_store<T>(
         &self,
         read: impl FnMut(&Snapshot) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        self.store.reader().read(read)
+        let result = self.store.reader().read(read);
+        result.inspect_err(|error| self.fail_reading(error))
     }
 
     fn checks(&self) -> MutexGuard<'_, BTreeMap<ViewTable, ViewTable>> {

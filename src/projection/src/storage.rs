@@ -17,6 +17,7 @@ mod legacy;
 mod log;
 mod reader;
 mod snapshot;
+mod space;
 
 use std::{
     fs,

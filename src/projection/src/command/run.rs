@@ -1,4 +1,4 @@
-//! `run`: starts a node, and shuts it down after a signal.
+//! `run`: starts a node, and shuts it down after a signal or a failure.
 
 use std::{
     process::{self, ExitCode},
@@ -29,6 +29,7 @@ const LATE: i32 = 4;
 const INTERRUPTED: i32 = 130;
 /// The grace period for requests in progress at shutdown.
 const REQUESTS_END_WITHIN: Duration = Duration::from_secs(1);
+const AFTER_FAILURE: &str = "restart the node to continue at its checkpoint; if it fails again, check the disk, or set storage_path to an empty folder to rebuild the views from the events that the stream still has";
 
 pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Outcome {
     let mut terminate = signal(SignalKind::terminate())?;
@@ -51,6 +52,7 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
     let code = tokio::select! {
         _ = terminate.recv() => ExitCode::SUCCESS,
         _ = interrupt.recv() => ExitCode::SUCCESS,
+        () = node.failed() => ExitCode::FAILURE,
         () = all_blocked(&node), if serving.is_none() => {
             let problems = api.health.report().problems().join("; ");
             tracing::error!(problems, "all projections have stopped");
@@ -59,7 +61,9 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
     };
     // First not ready, so that no new requests come.
     api.health.stop();
-    tracing::info!("stopping: committing the last batch");
+    if node.failure().is_none() {
+        tracing::info!("stopping: committing the last batch");
+    }
     tokio::select! {
         stopped = timeout(settings.shutdown_timeout, node.stop()) => {
             if stopped.is_err() {
@@ -74,6 +78,12 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
     stop.cancel();
     if let Some(serving) = serving {
         let _ = timeout(REQUESTS_END_WITHIN, serving).await;
+    }
+    // Also after a signal, because the last commit may have failed.
+    if let Some(reason) = node.failure() {
+        let folder = settings.storage_path.display();
+        tracing::error!(reason, %folder, advice = AFTER_FAILURE, "stopped");
+        return Ok(ExitCode::FAILURE);
     }
     tracing::info!("stopped");
     Ok(code)

@@ -1,4 +1,4 @@
-//! The committer: one thread that writes batches in their order, and retries after storage errors. It never skips one.
+//! The committer: one thread that writes batches in their order, and retries while the disk or the store is full. It never skips one.
 
 use std::{
     collections::VecDeque,
@@ -48,7 +48,7 @@ pub(super) struct Batch {
     pub(super) published: Vec<(ViewTable, i128)>,
 }
 
-/// The node is stopping, and the store cannot be written.
+/// The store has failed, or is full while the node stops.
 struct GivenUp;
 
 pub(super) struct Committer {
@@ -128,12 +128,13 @@ impl Committer {
         let _ = self.inputs.send(input);
     }
 
-    /// Retries with pauses until `attempt` succeeds or the node stops.
+    /// Repeats `attempt` with pauses while the disk or the store is full, until the node stops. Any other error fails the node.
     fn persist<T>(
         &self,
         mut attempt: impl FnMut() -> Result<T, StorageError>,
     ) -> Result<T, GivenUp> {
         let mut pause = PAUSE;
+        let mut was_full = false;
         loop {
             let error = match attempt() {
                 Err(error) => error,
@@ -145,8 +146,17 @@ impl Committer {
                     return Ok(value);
                 }
             };
-            tracing::warn!(%error, "cannot write to the store; trying again");
             self.metrics.commit_failed();
+            let is_full = self.store.is_full(&error);
+            // Space may have been freed between the attempt and this check. The next attempt decides.
+            if !is_full && !was_full {
+                let error = readable::in_one_line(&error);
+                let reason = format!("cannot write to the store: {error}");
+                self.status.send_modify(|status| status.fail(reason));
+                return Err(GivenUp);
+            }
+            was_full = is_full;
+            tracing::warn!(%error, "cannot write to the store; trying again");
             let trouble = Some(error.to_string());
             self.status
                 .send_modify(|status| status.storage_error = trouble);

@@ -81,7 +81,7 @@ pub(crate) enum Input {
     Committed,
     /// The clearing with this number has ended.
     Cleared(ViewTable, u64),
-    /// The committer has given up, because the node is stopping and the store cannot be written.
+    /// The committer has given up, because the store has failed, or is full while the node stops.
     GivenUp,
     /// Commit the folded events, and end.
     Stop,

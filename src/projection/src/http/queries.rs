@@ -189,11 +189,19 @@ impl Api {
         let reader = timeout(limits.timeout, reader).await;
         let reader = reader.map_err(|_| QueryError::Busy)?;
         let reader = reader.expect("the semaphore is never closed");
-        let (store, tenant, query) = (self.node.store(), tenant.clone(), query.clone());
+        if let Some(reason) = self.node.failure() {
+            // With this code, a node that has forwarded the query asks another copy.
+            return Err(ApiError::unavailable(reason));
+        }
+        let (node, tenant, query) = (Arc::clone(&self.node), tenant.clone(), query.clone());
         // The permit is held until the read ends, even if the caller has gone.
         let reading = spawn_blocking(move || {
             let _reader = reader;
-            read(&store, shards, &tenant, &query, limits)
+            let answer = read(&node.store(), shards, &tenant, &query, limits);
+            if let Err(QueryError::Storage(error)) = &answer {
+                node.fail_reading(error);
+            }
+            answer
         });
         Ok(reading.await.expect("reading does not panic")?)
     }

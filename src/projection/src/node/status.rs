@@ -24,9 +24,9 @@ pub struct NodeStatus {
     pub received: u64,
     /// How often a subscription ended, by the reason.
     pub restarts: BTreeMap<Interruption, u64>,
-    /// The last storage error, while commits fail.
+    /// The last storage error, while commits wait for free space.
     pub storage_error: Option<String>,
-    /// The error that ended folding; the node must be restarted.
+    /// The error that stopped the node. It serves no views any more, and must be restarted.
     pub failed: Option<String>,
     /// The size of the store on disk.
     pub used_bytes: u64,

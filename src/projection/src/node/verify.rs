@@ -124,7 +124,8 @@ impl Node {
                 let compared = store.reader().read(|it| comparison.compare(it, shards));
                 compared.map(|is_over| (is_over, comparison))
             });
-            let (is_over, next) = compared.await.expect("comparing does not panic")?;
+            let compared = compared.await.expect("comparing does not panic");
+            let (is_over, next) = compared.inspect_err(|error| self.fail_reading(error))?;
             comparison = next;
             if is_over {
                 return Ok(comparison.verified);

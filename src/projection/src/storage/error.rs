@@ -44,7 +44,7 @@ fn format_advice(format: &str) -> &'static str {
 }
 
 // MDBX passes on errors of the system, by their numbers on Linux.
-const EIO: i32 = 5;
+pub(super) const EIO: i32 = 5;
 pub(super) const EAGAIN: i32 = 11;
 const ENOSPC: i32 = 28;
 const EROFS: i32 = 30;

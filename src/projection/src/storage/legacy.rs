@@ -23,7 +23,7 @@ use signet_libmdbx::MdbxError;
 
 pub(crate) use self::migration::{Target, open};
 use self::reader::Mdbx;
-use super::{DATA_FILE, FORMAT, StorageError, open_error};
+use super::{DATA_FILE, FORMAT, StorageError, open_error, space};
 
 const REDB_FILE: &str = "views.redb";
 const LOCK_FILE: &str = "mdbx.lck";
@@ -90,14 +90,7 @@ fn detect(folder: &Path) -> Result<Found, StorageError> {
 /// Fails if `folder` has no room for the lock file of MDBX, which is mapped: there a full disk is a signal that kills.
 fn check_space(folder: &Path) -> Result<(), StorageError> {
     const BYTES: usize = 64 << 10;
-    let probe = folder.join("space.tmp");
-    let written = fs::write(&probe, vec![1; BYTES]);
-    let _ = fs::remove_file(probe);
-    match written {
-        Err(error) if error::is_full(&error) => Err(StorageError::Folder(folder.to_owned(), error)),
-        // Opening the store reports other problems.
-        _ => Ok(()),
-    }
+    space::check(folder, BYTES).map_err(|source| StorageError::Folder(folder.to_owned(), source))
 }
 
 fn is_busy(error: MdbxError) -> bool {

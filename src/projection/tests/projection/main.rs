@@ -15,4 +15,5 @@ mod migration;
 mod peers;
 mod quarantine;
 mod released;
+mod store_errors;
 mod stream;

@@ -9,6 +9,7 @@ use std::{
     io::{BufRead, BufReader},
     path::Path,
     process::{Child, Command, ExitStatus, Output, Stdio},
+    sync::mpsc,
     thread,
     time::{Duration, Instant},
 };
@@ -22,16 +23,22 @@ pub(crate) const WITHIN: Duration = Duration::from_mins(2);
 pub(crate) struct Node {
     child: Child,
     url: String,
+    log: mpsc::Receiver<String>,
 }
 
 impl Node {
     /// Starts `program run` with these settings, at a port that the system chooses, and waits until it listens.
-    pub(crate) fn start(program: &Path, folder: &Path, mut settings: Value) -> Self {
+    pub(crate) fn start(program: &Path, folder: &Path, settings: Value) -> Self {
+        Self::start_with(Command::new(program), folder, settings)
+    }
+
+    /// Like [`Node::start`], for a program with its own environment.
+    pub(crate) fn start_with(mut program: Command, folder: &Path, mut settings: Value) -> Self {
         settings["http_listen"] = "127.0.0.1:0".into();
         settings["log_format"] = "json".into();
         let file = folder.join("settings.json");
         fs::write(&file, settings.to_string()).expect("a file");
-        let mut child = Command::new(program)
+        let mut child = program
             .args(["run", "--settings"])
             .arg(&file)
             .stderr(Stdio::piped())
@@ -45,9 +52,15 @@ impl Node {
             line["address"].as_str().map(str::to_owned)
         });
         let url = format!("http://{}", address.expect("the node listens"));
+        let (sender, log) = mpsc::channel();
         // The node would block on a full pipe.
-        thread::spawn(move || lines.for_each(|line| eprintln!("{line}")));
-        Self { child, url }
+        thread::spawn(move || {
+            for line in lines {
+                eprintln!("{line}");
+                let _ = sender.send(line);
+            }
+        });
+        Self { child, url, log }
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -76,6 +89,34 @@ impl Node {
                 "{arguments:?}: no {wanted:?} in {output:?}"
             );
             thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Waits for a line of the log that has `wanted` in it. All lines up to it must be JSON.
+    #[track_caller]
+    pub(crate) fn logs(&self, wanted: &str) -> String {
+        let until = Instant::now() + WITHIN;
+        loop {
+            let left = until.saturating_duration_since(Instant::now());
+            let Ok(line) = self.log.recv_timeout(left) else {
+                panic!("the node did not log {wanted:?}");
+            };
+            assert!(serde_json::from_str::<Value>(&line).is_ok(), "{line}");
+            if line.contains(wanted) {
+                return line;
+            }
+        }
+    }
+
+    /// Waits until the process has ended by itself.
+    pub(crate) fn exits(mut self) -> ExitStatus {
+        let until = Instant::now() + WITHIN;
+        loop {
+            if let Some(status) = self.child.try_wait().expect("it is a child") {
+                return status;
+            }
+            assert!(Instant::now() < until, "the node did not exit");
+            thread::sleep(Duration::from_millis(10));
         }
     }
 

@@ -5,7 +5,7 @@ use std::{io, path::PathBuf};
 use thiserror::Error;
 
 use crate::{
-    storage::StorageError,
+    storage::{StorageError, space::is_full},
     stream::StreamError,
     types::{ViewTable, ViewType},
 };
@@ -109,11 +109,4 @@ impl Failed {
             source,
         }
     }
-}
-
-pub(super) fn is_full(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-    )
 }
