@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -11,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use readable::__private::panic_text;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot, watch};
 
 use super::{
@@ -119,7 +121,7 @@ impl FoldHandle {
             store,
             options,
             metrics,
-            status,
+            status: status.clone(),
             wake,
             jobs,
             waiting: VecDeque::new(),
@@ -130,16 +132,33 @@ impl FoldHandle {
             is_writing: false,
             clearings: 0,
         };
-        let spawn = |name: &str, run: Box<dyn FnOnce() + Send>| {
-            let thread = thread::Builder::new().name(name.to_owned()).spawn(run);
-            thread.expect("the system can start a thread");
-        };
-        spawn("commit", Box::new(move || committer.run(&taken)));
-        spawn("fold", Box::new(move || worker.run(&received)));
-        Self {
+        let handle = Self {
             inputs,
             is_stopping,
-        }
+        };
+        handle.spawn("commit", status.clone(), move || committer.run(&taken));
+        handle.spawn("fold", status, move || worker.run(&received));
+        handle
+    }
+
+    /// Starts a thread. Its panic fails the node, because the views would never advance again.
+    fn spawn(
+        &self,
+        name: &'static str,
+        status: watch::Sender<NodeStatus>,
+        run: impl FnOnce() + Send + 'static,
+    ) {
+        let handle = self.clone();
+        let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            if let Err(panic) = catch_unwind(AssertUnwindSafe(run)) {
+                let text = panic_text(&*panic);
+                let reason = format!("the {name} thread panicked: {text}");
+                status.send_modify(|status| status.fail(reason));
+                // The fold thread may be waiting for the committer.
+                handle.send(Input::GivenUp);
+            }
+        });
+        thread.expect("the system can start a thread");
     }
 
     /// Commits the folded events, and ends both threads. If the store cannot be written, they end without the commit.
@@ -151,5 +170,25 @@ impl FoldHandle {
     /// Sends `input`. After the thread has ended it is lost, like all events that were not committed.
     pub(crate) fn send(&self, input: Input) {
         let _ = self.inputs.send(input);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_of_a_thread_fails_the_node() {
+        let (inputs, received) = mpsc::channel();
+        let handle = FoldHandle {
+            inputs,
+            is_stopping: Arc::default(),
+        };
+        let status = watch::Sender::new(NodeStatus::default());
+        handle.spawn("commit", status.clone(), || panic!("a bug"));
+        drop(handle);
+        assert!(matches!(received.recv(), Ok(Input::GivenUp)));
+        let failed = status.borrow().failed.clone();
+        assert_eq!(failed.unwrap(), "the commit thread panicked: a bug");
     }
 }
