@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
     sync::Arc,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -23,6 +24,29 @@ async fn failure(request: BootstrapRequest) -> BootstrapError {
         Err(error) => error,
         Ok(_) => panic!("the cluster came up"),
     }
+}
+
+/// Gives the nodes of `app` this many `seconds`. The clock stands still until one is ready, so a slow launch uses none of them.
+async fn failure_within(
+    seconds: u64,
+    app: Sleeper,
+    mut request: BootstrapRequest,
+) -> BootstrapError {
+    request.spec.ready_within = Duration::from_secs(seconds);
+    tokio::time::pause();
+    // Paused time does not advance while a blocking task runs.
+    let launched = tokio::task::spawn_blocking(move || {
+        let begun = Instant::now();
+        while !app.events().iter().any(|it| it.starts_with("ready")) {
+            assert!(begun.elapsed() < Duration::from_mins(1), "no node is ready");
+            thread::sleep(Duration::from_millis(10));
+        }
+    });
+    let resume = async {
+        launched.await.unwrap();
+        tokio::time::resume();
+    };
+    tokio::join!(failure(request), resume).0
 }
 
 async fn tear_down(cluster: Bootstrapped) {
@@ -73,13 +97,14 @@ async fn a_node_starts_after_its_configured_peers() {
     test_folder.assert_clean();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn a_node_that_is_never_ready_fails_at_the_deadline() {
     let test_folder = TestFolder::new("never");
     let app = Sleeper::default();
     app.never_ready("B");
-    let begun = Instant::now();
-    let error = failure(test_folder.request(app, vec![node("A", &[]), node("B", &[])])).await;
+    let begun = tokio::time::Instant::now();
+    let request = test_folder.request(app.clone(), vec![node("A", &[]), node("B", &[])]);
+    let error = failure_within(2, app, request).await;
     let took = begun.elapsed();
     let text = error.to_string();
     assert!(
@@ -100,14 +125,13 @@ async fn a_node_that_is_never_ready_fails_at_the_deadline() {
     test_folder.assert_clean();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn identification_has_the_deadline_of_the_start() {
     let test_folder = TestFolder::new("silent");
     let app = Sleeper::default();
     app.silent("B");
-    let mut request = test_folder.request(app, vec![node("A", &[]), node("B", &[])]);
-    request.spec.ready_within = Duration::from_secs(6);
-    let error = failure(request).await;
+    let request = test_folder.request(app.clone(), vec![node("A", &[]), node("B", &[])]);
+    let error = failure_within(6, app, request).await;
     let BootstrapError::Identify { node, source } = &error else {
         panic!("{error}")
     };
@@ -127,13 +151,15 @@ async fn waiting_nodes_share_one_deadline() {
         app.slow(name, Duration::from_millis(900));
     }
     let nodes = nodes.map(|(name, peers)| node(name, peers)).into();
+    let mut request = test_folder.request(app, nodes);
+    request.spec.ready_within = Duration::from_secs(2);
     // With a deadline of its own, each would be in time. Which one is late depends on the machine.
-    let text = failure(test_folder.request(app, nodes)).await.to_string();
+    let text = failure(request).await.to_string();
     assert!(text.contains("not ready within 2s"), "{text}");
     test_folder.assert_clean();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn a_quorum_does_not_hide_a_managed_node_without_an_answer() {
     for readiness in [
         ReadinessPolicy::Quorum(2),
@@ -145,10 +171,12 @@ async fn a_quorum_does_not_hide_a_managed_node_without_an_answer() {
         let test_folder = TestFolder::new("hangs");
         let app = Sleeper::default();
         app.hangs("C");
-        let mut request =
-            test_folder.request(app, vec![node("A", &[]), node("B", &[]), node("C", &[])]);
+        let mut request = test_folder.request(
+            app.clone(),
+            vec![node("A", &[]), node("B", &[]), node("C", &[])],
+        );
         request.spec.readiness = readiness;
-        let text = failure(request).await.to_string();
+        let text = failure_within(2, app, request).await.to_string();
         assert!(text.contains("not ready within 2s (at least 2"), "{text}");
         assert!(
             text.contains("B: ready") && text.contains("C: not ready; last seen:"),

@@ -50,7 +50,10 @@ impl Node {
         let rpc = self.source.rpc();
         let wallet = rpc.open_wallet("miner").await.unwrap();
         let address = wallet.new_address().await.unwrap();
-        rpc.generate_to_address(blocks, &address).await.unwrap();
+        // The time limit of one call for all blocks would demand a rate of mining.
+        for _ in 0..blocks {
+            rpc.generate_to_address(1, &address).await.unwrap();
+        }
         self.source.head().await.unwrap().tip
     }
 }

@@ -199,7 +199,7 @@ async fn a_joining_node_gets_its_peers() {
     let test_folder = TestFolder::new("joins-running");
     let app = Sleeper::default();
     let cluster = cluster(&test_folder, &app, &["A"]).await;
-    let ready = Duration::from_secs(5);
+    let ready = cluster.spec().ready_within;
     let joined = cluster.join(&node("B", &[]), ready).await.unwrap();
     assert_eq!(joined.state, NodeState::Running);
     let again = cluster.join(&node("B", &[]), ready).await.unwrap_err();

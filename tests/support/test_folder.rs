@@ -1,6 +1,6 @@
 //! A temporary folder with a run ledger, for tests that start clusters, and a check that nothing is left in it.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc};
 
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
@@ -36,14 +36,13 @@ impl TestFolder {
         }
     }
 
-    /// A request for `nodes` of `app`, with two seconds to become ready.
+    /// A request for `nodes` of `app`, with the default time to become ready.
     pub fn request(&self, app: impl Application, nodes: Vec<ManagedNode>) -> BootstrapRequest {
         let sources = ScenarioSources::Managed {
             nodes,
             external: Vec::new(),
         };
-        let mut spec = ScenarioSpec::new(app.name().clone(), sources);
-        spec.ready_within = Duration::from_secs(2);
+        let spec = ScenarioSpec::new(app.name().clone(), sources);
         BootstrapRequest {
             spec,
             app: Arc::new(app),

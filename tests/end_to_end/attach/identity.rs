@@ -64,7 +64,9 @@ async fn a_node_gets_only_its_own_credential() {
         (None, false),
     ] {
         let mut request = request(&test_folder, attached("static", &listing, Vec::new()));
-        request.spec.ready_within = Duration::from_secs(1);
+        if !wanted {
+            request.spec.ready_within = Duration::from_secs(1);
+        }
         request.spec.attached_credential =
             token.map(|token| Credential::Bearer(token.parse().unwrap()));
         let journal = Journal::default();
