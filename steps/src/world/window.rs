@@ -2,6 +2,8 @@
 //!
 //! The check uses it to plan where values are read, and the run to choose among its marks.
 
+use std::collections::VecDeque;
+
 use cucumber::gherkin::{Step, StepType};
 use trellis_apps::Quantifier;
 use trellis_domain::Operation;
@@ -117,56 +119,55 @@ impl<T> Windows<T> {
 
     /// The actions in the window of the current step, which begins before the first of them.
     pub(crate) fn actions(&self) -> Vec<&T> {
-        let Some((current, earlier)) = self.entries.split_last() else {
+        let Some((claim, earlier)) = self.entries.split_last() else {
             return Vec::new();
         };
-        let counts_lines = matches!(
-            current.claim,
-            Some(EffectClaim::Logs | EffectClaim::LogsNowhere)
-        );
-        let mut actions = Vec::new();
-        let mut has_beginning = false;
-        let mut stops_at_fault = current.denies();
-        for entry in earlier.iter().rev() {
+        let mut actions = VecDeque::new();
+        let mut stops_at_faults = claim.denies();
+        for step in earlier.iter().rev() {
+            // "Exactly once" limits a rise that was seen, and must count a retry after a fault.
+            stops_at_faults &= !step.has_seen_rise_of(claim);
+            let is_limit = step.is_fault && stops_at_faults;
             let has_acted = !actions.is_empty();
-            // "Exactly once" limits a rise that was seen, and a retry after a fault is what it must count.
-            stops_at_fault &= entry.denies() || !entry.is_rise() || !entry.has_seen(current);
-            let is_fault = entry.is_fault && stops_at_fault;
-            let is_before = if counts_lines {
-                // A line stays logged, so other assertions do not matter.
-                has_acted && entry.has_used_line_of(current)
-            } else {
-                // An action among the assertions is like a new `When`.
-                let precedes_action =
-                    has_acted && entry.section == StepType::Then && entry.role != Role::Acts;
-                precedes_action || entry.ends_window_of(current)
-            };
-            if entry.has_ended && (is_before || is_fault && has_acted) {
-                has_beginning = true;
-                break;
+            if step.has_ended && (is_limit && has_acted || step.precedes(claim, has_acted)) {
+                return actions.into();
             }
-            let has_waited = entry.role == Role::Waits && entry.section == StepType::When;
-            has_beginning =
-                entry.opens || is_fault || counts_lines && has_waited && current.denies();
-            if has_beginning
-                || entry.role == Role::Acts && (counts_lines || entry.section != StepType::Given)
+            if is_limit || step.begins_window_of(claim) {
+                actions.push_front(&step.data);
+                return actions.into();
+            }
+            if step.role == Role::Acts && (claim.counts_lines() || step.section != StepType::Given)
             {
-                actions.push(&entry.data);
-            }
-            if has_beginning {
-                break;
+                actions.push_front(&step.data);
             }
         }
         // Without a `When`, such a claim reads the whole log.
-        if counts_lines && !has_beginning {
+        if claim.counts_lines() {
             actions.clear();
         }
-        actions.reverse();
-        actions
+        actions.into()
     }
 }
 
 impl<T> Entry<T> {
+    /// Whether the window of `claim` begins after this step. `has_acted` says whether an action lies between them.
+    fn precedes(&self, claim: &Self, has_acted: bool) -> bool {
+        if claim.counts_lines() {
+            // A line stays logged, so other assertions do not matter.
+            return has_acted && self.has_used_line_of(claim);
+        }
+        // An action among the assertions is like a new `When`.
+        let precedes_action =
+            has_acted && self.section == StepType::Then && self.role != Role::Acts;
+        precedes_action || self.ends_window_of(claim)
+    }
+
+    /// Whether this is the first step in the window of `claim`.
+    fn begins_window_of(&self, claim: &Self) -> bool {
+        let is_wait = self.role == Role::Waits && self.section == StepType::When;
+        self.opens || is_wait && claim.counts_lines() && claim.denies()
+    }
+
     /// Whether `claim` is about the time after this step.
     fn ends_window_of(&self, claim: &Self) -> bool {
         match self.role {
@@ -198,6 +199,17 @@ impl<T> Entry<T> {
             && self.claim == claim.claim
             && self.text == claim.text
             && (self.nodes == claim.nodes || self.nodes.as_ref().is_some_and(is_of_all))
+    }
+
+    fn has_seen_rise_of(&self, claim: &Self) -> bool {
+        matches!(self.claim, Some(EffectClaim::Rises(_))) && self.has_seen(claim)
+    }
+
+    fn counts_lines(&self) -> bool {
+        matches!(
+            self.claim,
+            Some(EffectClaim::Logs | EffectClaim::LogsNowhere)
+        )
     }
 
     /// Whether it claims that something does not happen.
