@@ -238,8 +238,8 @@ fn a_claim_that_nothing_happens_counts_the_last_actions() {
 }
 
 #[test]
-fn records_with_all_their_data_may_list_errors() {
-    assert_run(V0_1_2, "records", &[], 0, &["3 passed, 0 failed"]);
+fn records_with_data_may_list_errors() {
+    assert_run(V0_1_2, "records", &[], 0, &["4 passed, 0 failed"]);
 }
 
 #[test]
@@ -250,6 +250,7 @@ fn errors_without_the_data_of_those_records_fail() {
             r#""build": 4, "state": "failed", "author": "bob", "#,
             "",
         ),
+        (SERVER, r#""build": 5, "state": "failed""#, r#""build": 5"#),
         (
             SERVER,
             r#""scanned": 40, "folders": 3, "errors": ["a file is locked"]"#,
@@ -261,7 +262,7 @@ fn errors_without_the_data_of_those_records_fail() {
         "records",
         &edits,
         1,
-        &["0 passed, 3 failed", "db down"],
+        &["0 passed, 4 failed", "db down"],
     );
 }
 

@@ -104,8 +104,12 @@ fn may_be_error(sign: Sign, body: &str, usual: Option<&Usual>, purpose: Purpose)
     let lacks_fields = |usual: &Usual| {
         let fields = Fields::of(body);
         let kept = usual.fields.iter().filter(|it| fields.has(it)).count();
-        // Text and bare acknowledgements have no fields to lose.
-        kept * 2 <= usual.fields.len() && (is_new || !usual.fields.is_empty())
+        if usual.fields.is_empty() {
+            // Text and bare acknowledgements have no fields to lose.
+            return is_new;
+        }
+        // An error may repeat one field of its request, such as an id.
+        kept <= 1 && kept < usual.fields.len()
     };
     match (purpose, sign) {
         // Probes and steps may ask for any text.

@@ -13,6 +13,13 @@ case "$method $path" in
     "POST /sales") echo tea >>sales; stored ;;
     "GET /stock") json "{\"sold\": $(cat sales | wc -l)}" ;;
     "GET /builds/4") json '{"build": 4, "state": "failed", "author": "bob", "error": "disk is full"}' ;;
+    "GET /builds/5")
+        if mkdir started; then
+            json '{"build": 5, "state": "running", "worker": 2, "percent": 10, "seconds_left": 30}'
+        else
+            json '{"build": 5, "state": "failed", "error": "disk is full"}'
+        fi
+        ;;
     "POST /scans")
         if mkdir scanned; then
             json '{"scanned": 41, "folders": 3, "errors": []}'

@@ -8,6 +8,11 @@ Feature: Records with a field for errors
     When I send GET /builds/4 to NODE_1
     Then the answer does not contain "token"
 
+  Scenario: A job loses the fields about its progress when it fails
+    When I send GET /builds/5 to NODE_1
+    And I send GET /builds/5 to NODE_1
+    Then the answer does not contain "token"
+
   Scenario: Only the second report lists an error
     When I send POST /scans to NODE_1
     And I send POST /scans to NODE_1
