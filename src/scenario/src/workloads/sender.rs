@@ -379,7 +379,8 @@ impl Sender {
         lines.extend(error.map(|error| format!("the last error: {error}")));
         let unknown = self.last_unknown.as_ref().filter(|it| Some(*it) != error);
         lines.extend(unknown.map(|error| format!("an earlier one: {error}")));
-        if answered > 0 {
+        // A lower rate does not help if responses are taken for errors.
+        if answered > 0 && self.last_unknown.is_none() {
             let claim = match self.job.mode {
                 Mode::Background => "`the slowest of`",
                 Mode::Workload => "a latency expectation",
