@@ -58,7 +58,8 @@ fn load_that_turns_into_errors_is_unknown_until_the_file_defines_them() {
         (PAGE, r#"startswith("<html")"#),
     ] {
         let app = format!("error = '{filter}'");
-        check("", [HEALTHY, error], &steps, Inconclusive);
+        let unknown = check("", [HEALTHY, error], &steps, Inconclusive);
+        assert!(!unknown.message.contains("lower the rate"), "{unknown:?}");
         check(&app, [HEALTHY, error], &steps, Violation);
         check(&app, [HEALTHY; 2], &steps, Pass);
     }
@@ -119,7 +120,7 @@ fn steps_waits_watches_and_load_have_one_rule() {
     ] {
         for steps in &uses {
             let steps = format!("Then every node has it/new\n{CHANGE}\n{steps}");
-            let first = r#"{"id": 7, "state": "new", "new": true}"#;
+            let first = r#"{"id": 7, "state": "new", "new": true, "worker": 2, "eta": 9}"#;
             check("watch.it = 'GET /it'", [first, later], &steps, expected);
         }
     }
@@ -155,6 +156,20 @@ fn a_wait_can_expect_a_declared_error_but_not_its_empty_fields() {
             And the answer does not contain 'password'"
         );
         check("error = '.error'", [FAILED_JOB; 2], &steps, expected);
+    }
+}
+
+#[test]
+fn a_note_says_when_a_declared_error_meets_a_wait_that_is_not_about_it() {
+    for (body, condition, notes) in [
+        (FAILED_JOB, "/id = 7", 1),
+        (FAILED_JOB, "/error containing disk", 0),
+        (HEALTHY, "/role = leader", 0),
+    ] {
+        let step = format!("Then NODE_1 answers GET /it with {condition} within 2 seconds");
+        let events = check("error = '.error'", [body; 2], &step, Pass).events;
+        let is_note = |it: &&String| it.contains("calls an error");
+        assert_eq!(events.iter().filter(is_note).count(), notes, "{events:?}");
     }
 }
 

@@ -86,6 +86,12 @@ impl Expectation {
         })
     }
 
+    /// Whether `response` is a declared error, and the condition is about a field beside that error.
+    pub fn overlooks_error(&self, response: &Response) -> bool {
+        let field = self.condition.as_ref().and_then(top_field);
+        is_declared_error(response) && field.is_some_and(|it| !tells_of_error(it, response))
+    }
+
     fn test_filter(&self, response: &Response) -> Tested {
         let Response {
             client,
@@ -112,7 +118,7 @@ impl Expectation {
         if section != Some(Section::Status) && !response.answer.has_good_status() {
             return self.failed(response);
         }
-        let is_declared_error = !response.client.guesses() && response.answer.is_error_in_body();
+        let is_declared_error = is_declared_error(response);
         if section != Some(Section::Body) && is_declared_error {
             return self.failed(response);
         }
@@ -171,6 +177,10 @@ impl fmt::Debug for Expectation {
     }
 }
 
+fn is_declared_error(response: &Response) -> bool {
+    !response.client.guesses() && response.answer.is_error_in_body()
+}
+
 /// Whether what was `found` in the body is data. The empty fields of an error may only be placeholders.
 fn counts(condition: &Condition, found: Option<&serde_json::Value>, response: &Response) -> bool {
     let Response {
@@ -188,16 +198,21 @@ fn counts(condition: &Condition, found: Option<&serde_json::Value>, response: &R
             && looks_like_error(client, answer);
         return !is_suspect || found.is_some_and(|it| condition.finds_text_in(it));
     }
-    let field = condition
-        .value
-        .pointer()
-        .and_then(|it| it.split('/').nth(1))
-        .filter(|it| !it.is_empty());
-    let tells_of_error =
-        |field| is_outcome(field) || client.file.error.as_ref().is_some_and(|it| it.reads(field));
-    let is_shown =
-        |(found, field)| is_set(found) || is_unknown(client, answer) || tells_of_error(field);
-    found.zip(field).is_some_and(is_shown)
+    let is_shown = |(found, field)| {
+        is_set(found) || is_unknown(client, answer) || tells_of_error(field, response)
+    };
+    found.zip(top_field(condition)).is_some_and(is_shown)
+}
+
+/// The field at the top of the body that `condition` is about.
+fn top_field(condition: &Condition) -> Option<&str> {
+    let field = condition.value.pointer()?.split('/').nth(1);
+    field.filter(|it| !it.is_empty())
+}
+
+fn tells_of_error(field: &str, response: &Response) -> bool {
+    let declared = response.client.file.error.as_ref();
+    is_outcome(field) || declared.is_some_and(|it| it.reads(field))
 }
 
 fn unknown(seen: String) -> Tested {

@@ -146,6 +146,10 @@ pub(super) async fn await_response(
     let begun = Instant::now();
     let passed = await_claim(world, &values, claim.among(nodes.kind()), within).await?;
     if let Some(response) = expectation.take_response() {
+        if expectation.overlooks_error(&response) {
+            let request = response.request.text();
+            world.report(&format!("note: the wait for {request} has ended at a response that `error` in the application file calls an error; if you expect a success, wait for a value that only a success has"));
+        }
         keep_exchange(
             world,
             &response.client,
