@@ -345,3 +345,23 @@ fn only_a_fault_that_excuses_failures_explains_a_missing_message() {
         assert_eq!(outcome.verdict, expected, "{}", outcome.message);
     }
 }
+
+#[test]
+fn many_slow_writes_pass_until_one_is_never_acknowledged() {
+    let steps = "Given a cluster of 1 node\nWhen I write 40 keys";
+    for (accepted, expected) in [(usize::MAX, Pass), (35, Violation)] {
+        let mut store = Store {
+            missing: "{}",
+            ..Store::default()
+        };
+        let mut writes = 0;
+        let outcome = play(steps, CLIENT, move |request| {
+            writes += usize::from(request.path.starts_with("/write"));
+            if writes > accepted {
+                return Response::new(500, "");
+            }
+            Response::ok(store.respond(request)).after(Duration::from_secs(1))
+        });
+        assert_eq!(outcome.verdict, expected, "{}", outcome.message);
+    }
+}

@@ -30,7 +30,7 @@ use crate::{
     },
 };
 
-/// How long writes may take to be acknowledged unless a phrase has a time; much longer than an election.
+/// How long a write may take to be acknowledged unless a phrase has a time; much longer than an election.
 const WRITE_WITHIN: Duration = Duration::from_secs(30);
 /// How long replicas may take to be equal after the last write.
 const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
@@ -69,8 +69,7 @@ fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
 }
 
 /// Writes this many new keys, one after the other.
-/// Each write is retried until a node acknowledges it.
-/// The timeout for the whole step is 30 seconds.
+/// Each write is retried for up to 30 seconds, until a node acknowledges it.
 ///
 /// ```gherkin
 /// When I write 20 keys
@@ -78,15 +77,14 @@ fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
 #[when(expr = "I write {count} key(s)")]
 async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     let kv = world.kv()?;
-    let writes = async {
-        for _ in 0..*count {
-            let key = kv.next_key();
-            let value = format!("value of {key}");
-            kv.put_until_acknowledged(&key, &value).await;
-        }
-    };
-    let goal = format!("{count} writes to be acknowledged");
-    kv.complete_within(&goal, WRITE_WITHIN, writes).await
+    for number in 1..=*count {
+        let key = kv.next_key();
+        let value = format!("value of {key}");
+        let goal = format!("write {number} of {count} to be acknowledged");
+        let write = kv.put_until_acknowledged(&key, &value);
+        kv.complete_within(&goal, WRITE_WITHIN, write).await?;
+    }
+    Ok(())
 }
 
 /// Writes a value to a key, and retries for up to 30 seconds until a node acknowledges it.
