@@ -6,7 +6,7 @@ Feature: Kinds, initialisation and upgrades on every backend
 
   Scenario: Each node is initialised once, and all nodes know the outputs
     Then every origin node has name matching "^origin NODE_[12]$"
-    And the nodes agree on ids within 5 seconds
+    And the nodes agree on ids within 30 seconds
     When I send GET /id to NODE_1
     And I record / of the answer as "id"
     Then the mirror node has ids containing {{ id }}

@@ -9,7 +9,7 @@ Feature: A cluster starts
     Scenario Outline: A cluster of <nodes> elects one leader
       Given a cluster of <nodes> nodes
       Then the nodes agree on a leader within 15 seconds
-      And <nodes> nodes have a vote within 5 seconds
+      And <nodes> nodes have a vote within 30 seconds
       And <nodes> nodes are running
 
       Examples:

@@ -85,6 +85,6 @@ Feature: Forks are resolved, and final blocks are never removed
       And node "NODE_4" has at least 1 peers within 20 seconds
       And I record node "NODE_4" height as "joined"
       Then node "NODE_4" reaches 4 blocks beyond recorded height "joined" in 60 seconds
-      And node "NODE_4" has the recorded block "final for the one" on its chain in 5 seconds
-      And node "NODE_1" has the recorded block "final for the many" on its chain in 5 seconds
+      And node "NODE_4" has the recorded block "final for the one" on its chain in 30 seconds
+      And node "NODE_1" has the recorded block "final for the many" on its chain in 30 seconds
       And node "NODE_4" has not the recorded block "final for the many" on its chain

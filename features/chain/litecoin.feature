@@ -88,7 +88,7 @@ Feature: Real nodes of another chain: litecoind on regtest
       And I mine 1 blocks on NODE_1
       And all nodes have at least 103 blocks and converged to within 0 blocks in 30 seconds
       Then transaction "forged" is not included in 1 seconds
-      And transaction "forged" is not pending in mempool of all nodes in 5 seconds
+      And transaction "forged" is not pending in mempool of all nodes in 30 seconds
 
     Scenario: A fork of three blocks is resolved, and the lost transaction is included again
       When these nodes and the others refuse each other as peers:

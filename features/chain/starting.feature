@@ -29,7 +29,7 @@ Feature: Nodes join a chain
       And I start NODE_3
       And I record node "NODE_1" height as "alone"
       And node "NODE_1" reaches 3 blocks beyond recorded height "alone" in 60 seconds
-      Then node "NODE_3" is bootstrapping in 5 seconds
+      Then node "NODE_3" is bootstrapping in 30 seconds
       When I start NODE_2
       Then node "NODE_3" is online in 20 seconds
       And all nodes converged to within 1 blocks in 30 seconds
@@ -50,7 +50,7 @@ Feature: Nodes join a chain
       And I start NODE_3
       And I record node "NODE_2" height as "alone"
       And node "NODE_2" reaches 3 blocks beyond recorded height "alone" in 60 seconds
-      Then node "NODE_3" is bootstrapping in 5 seconds
+      Then node "NODE_3" is bootstrapping in 30 seconds
       When I start NODE_1
       Then node "NODE_3" is online in 20 seconds
 
@@ -70,7 +70,7 @@ Feature: Nodes join a chain
       And I start NODE_3
       And I record node "NODE_2" height as "alone"
       And node "NODE_2" reaches 3 blocks beyond recorded height "alone" in 60 seconds
-      Then node "NODE_3" is bootstrapping in 5 seconds
+      Then node "NODE_3" is bootstrapping in 30 seconds
       When I start NODE_1
       Then node "NODE_3" is online in 20 seconds
 

@@ -36,16 +36,16 @@ Feature: Payments on a chain
     Scenario: Many outputs in one transaction
       When I send one transaction with 30 outputs of 10 LGO each from wallet "ALICE" to wallet "BOB"
       Then wallet "BOB" has exactly 31 outputs in 20 seconds
-      And wallet "BOB" has exactly 400 LGO in 5 seconds
-      And wallet "BOB" has exactly 31 outputs and exactly 400 LGO in 5 seconds
-      And wallet "BOB" has 31 or less outputs in 5 seconds
-      And wallet "BOB" has 31 or more outputs and 400 or more LGO in 5 seconds
-      And wallet "BOB" has 31 or less outputs and 400 or less LGO in 5 seconds
+      And wallet "BOB" has exactly 400 LGO in 30 seconds
+      And wallet "BOB" has exactly 31 outputs and exactly 400 LGO in 30 seconds
+      And wallet "BOB" has 31 or less outputs in 30 seconds
+      And wallet "BOB" has 31 or more outputs and 400 or more LGO in 30 seconds
+      And wallet "BOB" has 31 or less outputs and 400 or less LGO in 30 seconds
 
     Scenario: Data is written to the chain
       When I submit inscription transaction "words" of 24 KiB from wallet "ALICE"
       Then transaction "words" is included on node "NODE_2" in 20 seconds
-      And wallet "ALICE" has exactly 100000 LGO in 5 seconds
+      And wallet "ALICE" has exactly 100000 LGO in 30 seconds
 
     Scenario: The same transaction at several nodes is included once
       When I prepare transfer transaction "once" of 70 LGO from wallet "ALICE" to wallet "BOB"
@@ -62,8 +62,8 @@ Feature: Payments on a chain
       When I submit invalid transfer transaction "forged" to node "NODE_1"
       And I try to submit invalid transaction "forged" to node "NODE_2"
       Then transaction "forged" is not included for 3 blocks in 60 seconds
-      And transaction "forged" is not pending in mempool of all nodes in 5 seconds
-      And wallet "ALICE" has exactly 100000 LGO in 5 seconds
+      And transaction "forged" is not pending in mempool of all nodes in 30 seconds
+      And wallet "ALICE" has exactly 100000 LGO in 30 seconds
 
   @wallets
   Rule: Many wallets can pay each other

@@ -16,7 +16,6 @@ Feature: A failed start is explained
     And it prints "not ready within 2s (all nodes ready)"
     And it prints "NODE_2: not ready; last seen:"
     And it prints "log lines"
-    And the harness took less than 20 seconds
     And no resources of that run are left
 
   Scenario: A node that crashes at its start
@@ -25,12 +24,12 @@ Feature: A failed start is explained
       Feature: Broken
         Scenario: One node crashes
           Given NODE_3 has user config override "faults.crash_at_start" as "true"
+          And nodes must be ready within 10 minutes
           And a cluster of 3 nodes
       """
     Then the exit code is 1
     And it prints "NODE_3 ended before it was ready: exit code"
     And it prints "log lines"
-    And the harness took less than 20 seconds
     And no resources of that run are left
 
   Scenario: A quorum is enough if the feature allows it

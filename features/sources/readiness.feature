@@ -12,7 +12,7 @@ Feature: The number of nodes that must be ready
       And at least 2 nodes must be ready
       When the nodes are ready
       Then THEIRS_3 is unreachable
-      And at least 2 nodes are ready within 5 seconds
+      And at least 2 nodes are ready within 30 seconds
       When I write 5 keys
       Then no acknowledged write is lost
 

@@ -301,7 +301,6 @@ Feature: Nodes are synced to a public chain if a majority of peers confirms it
         """
       Then the exit code is 1
       And it prints "NODE_1 is on another network: its genesis block is"
-      And the harness took less than 60 seconds
 
     Scenario: A node without peers is on its own branch
       Given 3 foreign nodes

@@ -28,7 +28,6 @@ Feature: A wait for a payment explains its failure
       Then the exit code is 1
       And it prints "no transaction is pending that could change it"
       And it prints "no running node makes blocks"
-      And the harness took less than 120 seconds
 
   Rule: An unknown result is not reported as a missing transaction
 

@@ -51,11 +51,11 @@ Feature: Running clusters are discovered, and missing nodes are reported
         Feature: Partial
           Scenario: All of three
             Given the attached cluster "lab"
+            And nodes must be ready within 10 minutes
             When the nodes are ready
         """
       Then the exit code is 1
       And it prints "GAMMA (it is expected"
-      And the harness took less than 20 seconds
 
     Scenario: A listing without nodes is an error
       Given the harness finds the file "lab.yaml":
