@@ -2,6 +2,7 @@
 //!
 //! `TRELLIS_TEST_WORLDS=100000` runs more of them, from `TRELLIS_TEST_SEED` on, and `TRELLIS_TEST_WORLD=SEED` one.
 
+mod chain;
 mod node;
 mod truth;
 mod world;
@@ -11,7 +12,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::Notify, time::sleep};
 
 use self::{
-    node::{Access, Backend, Network, Progress, SimulatedNode},
+    chain::{Backend, Network, Progress},
+    node::{Access, SimulatedNode},
     truth::Outcome,
     world::World,
 };

@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use super::{
-    node::{Backend, Chain, Progress, SimulatedNode},
+    chain::{Backend, Chain, Progress},
+    node::SimulatedNode,
     world::World,
 };
 use crate::{agreement::majority_of, sync::facts::VALID_FOR};

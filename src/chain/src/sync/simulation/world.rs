@@ -4,7 +4,10 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use fastrand::Rng;
 
-use super::node::{Access, Backend, Network, Progress, SimulatedNode};
+use super::{
+    chain::{Backend, Network, Progress},
+    node::{Access, SimulatedNode},
+};
 use crate::{source::ChainSource, sync::SyncCheck};
 
 pub(super) struct World {
