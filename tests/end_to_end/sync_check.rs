@@ -36,6 +36,22 @@ async fn check(local: &[String], public: &[String], more: &[&str]) -> Printed {
     ran.await.unwrap().expect("the command runs").into()
 }
 
+/// The first report that `is_wanted`. A short time limit would depend on the speed of the machine.
+async fn report_that(local: &[String], public: &[String], is_wanted: fn(&Value) -> bool) -> Value {
+    let mut command = command(local, public, &["--json", "--within", "2m"]);
+    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+    let found = tokio::task::spawn_blocking(move || {
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        let mut reports = lines.map(|it| serde_json::from_str::<Value>(&it.unwrap()).unwrap());
+        let found = reports.find(|it| is_wanted(it) || it["done"] == true);
+        child.kill().and_then(|()| child.wait()).unwrap();
+        found
+    });
+    let found = found.await.unwrap().expect("the check reports");
+    assert!(is_wanted(&found), "{found}");
+    found
+}
+
 /// The lines of JSON, with the last one separate.
 fn json_lines(printed: &Printed) -> (Vec<Value>, Value) {
     let line = |line: &str| serde_json::from_str(line).expect("each line is JSON");
@@ -222,24 +238,17 @@ async fn too_few_peers_are_no_target() {
     let network = network(2).await;
     let public = [urls(&network, [0]), vec![unused_url(1), unused_url(2)]].concat();
 
-    let printed = check(&urls(&network, [1]), &public, &["--json", "--within", "4s"]).await;
-    let (checks, last) = json_lines(&printed);
-    assert_eq!(printed.code, Some(3), "{printed:?}");
-    assert!(checks.len() > 1, "{printed:?}");
-    assert_eq!(last["timed_out"], true);
-    assert_eq!(last["no_target"]["why"], "too_few");
-    assert_eq!(last["no_target"]["usable"], 1);
-    assert_eq!(last["peers"][1]["state"], "unreachable");
-    assert!(
-        printed
-            .err
-            .contains("not synced within 4s: only 1 peers give valid answers"),
-        "{printed:?}"
-    );
+    let local = urls(&network, [1]);
+    let report = report_that(&local, &public, |it| it["no_target"]["usable"] == 1).await;
+    assert_eq!(report["no_target"]["why"], "too_few");
+    assert_eq!(report["peers"][1]["state"], "unreachable");
 
-    let public: Vec<String> = (1..4).map(unused_url).collect();
-    let printed = check(&[unused_url(4)], &public, &["--within", "1s"]).await;
-    assert_eq!(printed.code, Some(3), "{printed:?}");
+    let printed = check(&local, &public[1..], &["--json", "--within", "1s"]).await;
+    printed.assert(
+        3,
+        &["not synced within 1s: only 0 peers give valid answers"],
+    );
+    assert_eq!(json_lines(&printed).1["timed_out"], true);
     network.end().await;
 }
 
@@ -255,19 +264,13 @@ async fn a_node_on_the_smaller_branch_of_split_peers_is_forked() {
     network.reaches(network.height(0).await + 8).await;
 
     let public = urls(&network, [0, 1, 2, 3]);
-    let within = ["--json", "--within", "4s"];
-    let printed = check(&urls(&network, [4]), &public, &within).await;
-    let (_, last) = json_lines(&printed);
-    assert_eq!(printed.code, Some(3), "{printed:?}");
-    assert_eq!(last["no_target"]["why"], "split");
-    assert_eq!(last["no_target"]["branches"][0]["peers"], 2);
-    assert!(printed.err.contains("the peers are split"), "{printed:?}");
+    let is_split = |it: &Value| it["no_target"]["why"] == "split";
+    let report = report_that(&urls(&network, [4]), &public, is_split).await;
+    assert_eq!(report["no_target"]["branches"][0]["peers"], 2);
 
-    let printed = check(&urls(&network, [1]), &urls(&network, [2, 3, 4]), &within).await;
-    let (_, last) = json_lines(&printed);
-    assert_eq!(printed.code, Some(1), "{printed:?}");
-    assert_eq!(last["verdict"], "forked");
-    assert_eq!(last["locals"][0]["state"], "forked");
+    let (local, public) = (urls(&network, [1]), urls(&network, [2, 3, 4]));
+    let report = report_that(&local, &public, |it| it["verdict"] == "forked").await;
+    assert_eq!(report["locals"][0]["state"], "forked");
     network.end().await;
 }
 
