@@ -1,6 +1,6 @@
 //! Constructors of HTTP clients.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, sync::OnceLock, time::Duration};
 
 use reqwest::{
     Client, ClientBuilder, StatusCode, Url,
@@ -20,6 +20,8 @@ const REDIRECTS_MAX: usize = 5;
 tokio::task_local! {
     /// Set while a request is sent whose caller wants to see a redirect.
     static SEES_REDIRECTS: ();
+    /// The client of [`on_a_new_connection`], from its first request on.
+    static OWN_CLIENT: OnceLock<Client>;
 }
 
 /// A client without a deadline for responses.
@@ -56,6 +58,24 @@ pub fn builder() -> ClientBuilder {
 /// Awaits `request`, for which the clients of this crate follow no redirect.
 pub async fn without_redirects<T>(request: impl Future<Output = T>) -> T {
     SEES_REDIRECTS.scope((), request).await
+}
+
+/// Awaits `requests` to one node, which share a connection with each other and with no others.
+///
+/// A balancer may choose one of its nodes for each connection, so responses over one connection are one sample.
+pub async fn on_a_new_connection<T>(requests: impl Future<Output = T>) -> T {
+    OWN_CLIENT.scope(OnceLock::new(), requests).await
+}
+
+/// Whether this is within [`on_a_new_connection`].
+pub fn needs_new_connection() -> bool {
+    OWN_CLIENT.try_with(|_| ()).is_ok()
+}
+
+/// The client for a request: within [`on_a_new_connection`] its own, and otherwise the `usual` one, which must be like [`client`].
+pub fn client_instead_of(usual: &Client) -> Client {
+    let own = OWN_CLIENT.try_with(|it| it.get_or_init(client).clone());
+    own.unwrap_or_else(|_| usual.clone())
 }
 
 /// The address to which a response of `from` redirects, if the clients of this crate would follow it.

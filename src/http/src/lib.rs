@@ -36,6 +36,7 @@ pub use rate_limit::RateLimit;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::client::{client_instead_of, needs_new_connection, on_a_new_connection};
     pub use crate::departure::{Departure, for_client};
     pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 }

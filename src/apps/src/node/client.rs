@@ -71,6 +71,7 @@ pub struct NodeClient {
     http: Opaque<Client>,
     /// Whether the user has given `http`, whose settings must then apply to each request.
     pub(crate) has_custom_http: bool,
+    has_private_tls: bool,
     pub(super) transport: Option<Transport>,
     pub(crate) connection: Option<KeyConnection>,
 }
@@ -106,6 +107,7 @@ impl NodeClient {
         let is_given = matches!(file.tls, Some(TlsSource::Given { .. }));
         let tls = (is_given || node.is_managed()).then(|| cluster.tls().ok().flatten());
         Self {
+            has_private_tls: tls.flatten().is_some(),
             http: tls.flatten().map_or(http, |tls| &tls.http).clone(),
             node: node.clone(),
             file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use node_http::__private::{Gateway, Refusal};
+use node_http::__private::{Gateway, Refusal, client_instead_of};
 use opaque::Opaque;
 use readable::NodeUrl;
 use reqwest::{Client, Response, header::CONTENT_TYPE};
@@ -99,7 +99,7 @@ impl HttpClient {
         json: Option<String>,
     ) -> Result<Response, SourceErrorKind> {
         let url = self.0.config.url.at(path).expose();
-        let client = &self.0.client;
+        let client = client_instead_of(&self.0.client);
         let request = match json {
             Some(json) => client
                 .post(url)

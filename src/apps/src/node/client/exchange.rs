@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use node_http::{__private::for_client, Connections, SendError};
+use node_http::{
+    __private::{client_instead_of, for_client, needs_new_connection},
+    Connections, SendError,
+};
 use readable::__private::conceal_all_of;
 use reqwest::{
     StatusCode,
-    header::{CONTENT_TYPE, HeaderMap},
+    header::{CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue},
 };
 use url::Url;
 
@@ -175,7 +178,16 @@ impl NodeClient {
         if let Some(connections) = route.connections {
             for_client(connections, &mut outgoing);
         }
-        let sent = self.http.execute(outgoing);
+        let sent = if self.has_custom_http || self.has_private_tls {
+            // Such a client cannot be made again, so each of its connections serves one of these requests.
+            if needs_new_connection() {
+                let close = HeaderValue::from_static("close");
+                outgoing.headers_mut().insert(CONNECTION, close);
+            }
+            self.http.execute(outgoing)
+        } else {
+            client_instead_of(&self.http).execute(outgoing)
+        };
         let response = if self.has_custom_http && request.follows_redirects {
             sent.await
         } else {
