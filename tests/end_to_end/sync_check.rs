@@ -2,6 +2,7 @@
 
 mod interfaces;
 mod properties;
+mod twins;
 
 use std::{
     io::{BufRead as _, BufReader, Read as _},

@@ -203,6 +203,10 @@ async fn ethereum(chain: Chain, call: Json<Value>) -> Json<Value> {
         ("eth_chainId", _) => json!(format!("{:#x}", chain.chain_id)),
         ("eth_blockNumber", _) => json!(format!("{:#x}", chain.tip())),
         ("eth_syncing", _) => json!(false),
+        ("hardhat_getAutomine", _) => {
+            let error = json!({"code": -32601, "message": "no such method"});
+            return Json(json!({"jsonrpc": "2.0", "id": call["id"], "error": error}));
+        }
         ("eth_getBlockByHash", id) => block(chain.height_of(id)),
         (_, "latest") => block(Some(chain.tip())),
         (_, "finalized") => block(Some(chain.lib())),

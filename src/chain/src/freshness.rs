@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A head is old after so many mean intervals. With random intervals, two gaps in a billion are longer.
+/// A head is old after so many usual intervals between blocks.
 pub(crate) const OLD_AFTER_INTERVALS: u32 = 20;
 /// Clocks may always differ by this much.
 const CLOCK_SKEW: Duration = Duration::from_mins(1);
@@ -13,7 +13,7 @@ const CLOCK_SKEW: Duration = Duration::from_mins(1);
 pub struct Freshness {
     /// The time since the tip was made.
     pub age: Option<Duration>,
-    /// The mean time between the blocks before it. Without it, only a tip of a steady chain can be old, as soon as it is not recent.
+    /// The usual time between the blocks before it. Without it, only a tip of a steady chain can be old, as soon as it is not recent.
     pub interval: Option<Duration>,
     /// The chain makes blocks all the time, so that an old tip is not its newest block.
     pub is_steady: bool,
@@ -39,6 +39,18 @@ impl Freshness {
         let usual = interval.saturating_mul(OLD_AFTER_INTERVALS);
         self.age.filter(|age| *age > least.max(usual))
     }
+
+    /// Whether the tip was already old when the `other` one was made.
+    pub(crate) fn is_much_older_than(&self, other: &Self) -> bool {
+        let age = self.age.zip(other.age);
+        let then = Self {
+            age: age.map(|(own, other)| own.saturating_sub(other)),
+            // Times rise with the height on any chain.
+            is_steady: true,
+            ..*self
+        };
+        then.old_age(CLOCK_SKEW).is_some()
+    }
 }
 
 /// Sets the age of a tip that was `made` at this time, which may be after `now` by the `tolerance`.
@@ -51,11 +63,6 @@ pub fn date_tip(freshness: &mut Freshness, made: Duration, now: Duration, tolera
     } else {
         freshness.age = Some(now.saturating_sub(made));
     }
-}
-
-/// The mean of the intervals of so many `blocks` within this `span`.
-pub fn mean_block_time(span: Duration, blocks: u64) -> Duration {
-    span / u32::try_from(blocks.max(1)).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

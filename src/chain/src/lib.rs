@@ -43,6 +43,7 @@ mod freshness;
 mod graph;
 mod id;
 mod inclusion;
+mod interval;
 mod ledger;
 mod model;
 mod observer;
@@ -90,7 +91,9 @@ pub mod __private {
     pub use node_http::__private::Refusal;
 
     pub use crate::{
-        freshness::{date_tip, mean_block_time},
+        freshness::date_tip,
+        interval::{BlockDate, BlockInterval},
+        logos::source::standing::with_block_time,
         model::NO_BLOCK,
         observer::TransactionSearch,
         optional_call::OptionalCall,

@@ -10,6 +10,6 @@
 
 mod block;
 mod info;
-mod source;
+pub(crate) mod source;
 
 pub use self::{info::LogosInfo, source::LogosSource};

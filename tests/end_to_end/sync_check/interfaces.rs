@@ -23,6 +23,11 @@ pub(super) struct Block {
 
 /// The blocks up to `top`, from the Unix time `start`. Those from `fork` on are a branch.
 pub(super) fn blocks(start: u64, top: u64, fork: u64) -> Arc<[Block]> {
+    dated_blocks(|height| start + height * INTERVAL, top, fork)
+}
+
+/// The same with the Unix time of each height.
+pub(super) fn dated_blocks(time: impl Fn(u64) -> u64, top: u64, fork: u64) -> Arc<[Block]> {
     let shown = |mut id: [u8; 32]| {
         id.reverse();
         hex::encode(id)
@@ -35,7 +40,7 @@ pub(super) fn blocks(start: u64, top: u64, fork: u64) -> Arc<[Block]> {
         Block {
             id: shown(id),
             parent: shown(parent),
-            time: start + height * INTERVAL,
+            time: time(height),
             raw: hex::encode(raw),
         }
     };
@@ -51,9 +56,35 @@ pub(super) struct Node {
     pub(super) is_downloading: bool,
     /// The time that each answer takes.
     pub(super) delay: Duration,
+    /// The top of a second node, to which a balancer leads three of every six connections.
+    pub(super) other_top: Option<usize>,
+    /// It has pruned the blocks below this height.
+    pub(super) lowest: usize,
 }
 
 impl Node {
+    pub(super) fn new(blocks: &Arc<[Block]>, peer_id: usize, top: usize) -> Self {
+        Self {
+            blocks: Arc::clone(blocks),
+            top,
+            chain_id: 1,
+            peer_id,
+            is_downloading: false,
+            delay: Duration::ZERO,
+            other_top: None,
+            lowest: 0,
+        }
+    }
+
+    /// The node that the connection with this `number` reaches.
+    pub(super) fn for_connection(&self, number: usize) -> Self {
+        let other = self.other_top.filter(|_| number % 6 >= 3);
+        Self {
+            top: other.unwrap_or(self.top),
+            ..self.clone()
+        }
+    }
+
     /// The answer of Logos or CometBFT; `None` is the status 404.
     pub(super) fn get(&self, path: &str, query: &BTreeMap<String, String>) -> Option<Value> {
         let (head, lib) = (&self.blocks[self.top], self.top.saturating_sub(FINAL_DEPTH));
@@ -112,6 +143,9 @@ impl Node {
             return calls.iter().map(|it| self.call(it)).collect();
         }
         let method = call["method"].as_str().unwrap();
+        if method == "hardhat_getAutomine" {
+            return json!({"id": call["id"], "error": {"code": -32601, "message": "no method"}});
+        }
         match self.result(method, &call["params"]) {
             None if method.starts_with("get") => {
                 json!({"id": call["id"], "error": {"code": -5, "message": "not found"}})
@@ -154,7 +188,9 @@ impl Node {
     }
 
     fn at(&self, height: usize) -> Option<&Block> {
-        self.blocks[..=self.top].get(height)
+        self.blocks[..=self.top]
+            .get(height)
+            .filter(|_| height >= self.lowest)
     }
 
     /// The block with whose id `text` ends, and its height.
@@ -162,6 +198,7 @@ impl Node {
         self.blocks[..=self.top]
             .iter()
             .enumerate()
+            .skip(self.lowest)
             .rfind(|(_, it)| text.ends_with(&it.id))
     }
 }

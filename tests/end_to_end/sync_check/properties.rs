@@ -1,10 +1,11 @@
-//! Two properties of the sync check through the real clients, in paused time.
+//! Properties of the sync check through the real clients, in paused time.
 
 use std::{
     collections::BTreeMap,
     env,
+    net::SocketAddr,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     time::{Duration, UNIX_EPOCH},
@@ -13,7 +14,7 @@ use std::{
 use axum::{
     Json, Router,
     body::Bytes,
-    extract::Query,
+    extract::{ConnectInfo, Query},
     http::{StatusCode, Uri},
     response::IntoResponse as _,
 };
@@ -26,8 +27,8 @@ use trellis_chain::{
 
 use super::interfaces::{INTERVAL, Node, blocks};
 
-const APPS: [&str; 5] = ["devchain", "litecoin", "ethereum", "substrate", "cometbft"];
-const TOP: usize = 200;
+pub(super) const APPS: [&str; 5] = ["devchain", "litecoin", "ethereum", "substrate", "cometbft"];
+pub(super) const TOP: usize = 200;
 
 const ERRORS: [(u16, &str); 16] = [
     (200, ""),
@@ -55,14 +56,7 @@ type Planted = Option<(usize, (u16, &'static str))>;
 fn worlds(app: &str) -> Vec<(&'static str, Vec<Node>, u8)> {
     let start = UNIX_EPOCH.elapsed().unwrap().as_secs() - TOP as u64 * INTERVAL;
     let [main, branch, other] = [u64::MAX, 190, 0].map(|fork| blocks(start, TOP as u64, fork));
-    let at = |peer_id, top| Node {
-        blocks: Arc::clone(&main),
-        top,
-        chain_id: 1,
-        peer_id,
-        is_downloading: false,
-        delay: Duration::ZERO,
-    };
+    let at = |peer_id, top| Node::new(&main, peer_id, top);
     let forked = Node {
         blocks: branch,
         ..at(0, TOP)
@@ -98,7 +92,7 @@ fn worlds(app: &str) -> Vec<(&'static str, Vec<Node>, u8)> {
 }
 
 /// The exit code, the last line, and the number of requests.
-async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usize) {
+pub(super) async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usize) {
     let has_times = app != "substrate";
     let app = trellis::applications().find(app).unwrap();
     let chain = app.chain.unwrap();
@@ -112,7 +106,16 @@ async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usiz
     });
     for (index, node) in nodes.iter().cloned().enumerate() {
         let requests = Arc::clone(&requests);
-        let answer = move |uri: Uri, Query(query): Query<BTreeMap<String, String>>, body: Bytes| async move {
+        let clients = Arc::new(Mutex::new(BTreeMap::new()));
+        let answer = move |ConnectInfo(client): ConnectInfo<SocketAddr>,
+                           uri: Uri,
+                           Query(query): Query<BTreeMap<String, String>>,
+                           body: Bytes| async move {
+            let node = {
+                let mut clients = clients.lock().unwrap();
+                let next = clients.len();
+                node.for_connection(*clients.entry(client).or_insert(next))
+            };
             let number = requests.fetch_add(1, Relaxed);
             if !node.delay.is_zero() {
                 sleep(node.delay).await;
@@ -131,7 +134,9 @@ async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usiz
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        tasks.spawn(async { axum::serve(listener, Router::new().fallback(answer)).await });
+        let router = Router::new().fallback(answer);
+        let service = router.into_make_service_with_connect_info::<SocketAddr>();
+        tasks.spawn(async { axum::serve(listener, service).await });
         let config = HttpConfig::new(
             format!("NODE_{index}"),
             url.parse().unwrap(),

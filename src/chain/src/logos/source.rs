@@ -1,7 +1,7 @@
 //! [`ChainSource`] for Logos nodes.
 
 mod comparing;
-mod standing;
+pub(crate) mod standing;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

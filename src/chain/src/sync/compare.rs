@@ -1,6 +1,8 @@
 //! Compares the chains of two nodes by block ids, and finds the block after which they differ.
 
-use super::heads::ATTEMPTS_IF_UNEVEN;
+use node_http::__private::on_a_new_connection;
+
+use super::heads::{ATTEMPTS_IF_UNEVEN, sample};
 use crate::{
     error::{SourceError, SourceErrorKind},
     graph::BlockRef,
@@ -46,11 +48,20 @@ impl Relation {
 pub(super) struct Chain<'a> {
     pub(super) source: &'a dyn ChainSource,
     pub(super) tip: BlockPosition,
-    /// The number of requests for a block. Behind one address, some reach a node that lacks it, or has another one.
-    pub(super) attempts: usize,
+    /// Whether unequal nodes answer at its address.
+    pub(super) is_uneven: bool,
 }
 
 impl Chain<'_> {
+    /// The number of requests for a block. Behind one address, some reach a node that lacks it, or has another one.
+    fn attempts(&self) -> usize {
+        if self.is_uneven {
+            ATTEMPTS_IF_UNEVEN
+        } else {
+            1
+        }
+    }
+
     /// Whether it has `block`; `None` if it is too short, or the node does not tell.
     pub(super) async fn has(&self, block: &BlockPosition) -> Result<Option<bool>, SourceError> {
         if block.is_empty() {
@@ -63,8 +74,14 @@ impl Chain<'_> {
             return Ok(Some(id == block.id));
         }
         let mut answer = Ok(None);
-        for _ in 0..self.attempts {
-            match (self.source.has_block(&self.tip, block).await, &answer) {
+        for _ in 0..self.attempts() {
+            let asked = self.source.has_block(&self.tip, block);
+            let told = if self.is_uneven {
+                on_a_new_connection(asked).await
+            } else {
+                asked.await
+            };
+            match (told, &answer) {
                 (Ok(Some(one)), Ok(Some(other))) if one != *other => {
                     return Err(SourceError {
                         node: self.source.name().into(),
@@ -88,7 +105,7 @@ impl Chain<'_> {
         &self,
         block: &BlockPosition,
     ) -> Result<Option<bool>, SourceError> {
-        for _ in self.attempts..ATTEMPTS_IF_UNEVEN {
+        for _ in self.attempts()..ATTEMPTS_IF_UNEVEN {
             if let told @ Some(_) = self.has(block).await? {
                 return Ok(told);
             }
@@ -100,7 +117,7 @@ impl Chain<'_> {
     pub(super) async fn again(mut self) -> Result<Self, SourceError> {
         let height = self.tip.height;
         for _ in 0..ATTEMPTS_IF_UNEVEN {
-            self.tip = self.source.tip_position().await?;
+            self.tip = sample(self.source).await?;
             if self.tip.height >= height {
                 break;
             }

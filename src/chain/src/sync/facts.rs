@@ -67,11 +67,15 @@ pub(super) struct PeerFacts {
     pub(super) dated: Option<BlockId>,
     /// Its height when the check began.
     pub(super) initial_height: u64,
+    /// Whether it has given a row of heads. Before that, a current node behind its address may not have answered yet.
+    pub(super) has_row: bool,
     pub(super) first_head: FirstHead,
     /// Whether it has answered requests that began at the time limit or later.
     pub(super) has_last_look: bool,
     /// For each local node, until when it counts as merely the faster of the two.
     pub(super) caught_until: Vec<Option<Instant>>,
+    /// For each local node, how many blocks more it had at its last answer.
+    pub(super) leads: Vec<u64>,
     /// Its last heads, newest first.
     pub(super) heads: VecDeque<BlockRef>,
     /// For each peer that gives a block another height: the block, and that height.
@@ -115,12 +119,17 @@ impl SharedFacts {
         let peer = |source| PeerFacts {
             node: NodeFacts::new(source),
             forged: None,
-            freshness: Freshness::default(),
+            freshness: Freshness {
+                is_steady: true,
+                ..Freshness::default()
+            },
             dated: None,
             initial_height: 0,
+            has_row: false,
             first_head: FirstHead::default(),
             has_last_look: false,
             caught_until: vec![None; locals.len()],
+            leads: vec![0; locals.len()],
             heads: VecDeque::new(),
             disputes: BTreeMap::new(),
             votes: vec![Vote::default(); locals.len()],

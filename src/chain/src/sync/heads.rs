@@ -1,14 +1,30 @@
-//! Tells from the heads of a peer whether unequal nodes answer at its address, as behind a balancer.
+//! Tells from the heads of an address whether unequal nodes answer there, as behind a balancer.
 
-use crate::{graph::BlockRef, id::BlockId, position::BlockPosition};
+use node_http::__private::on_a_new_connection;
 
-/// A peer confirms a node after this many heads in a row, since one could be that of a stale node.
+use crate::{BlockId, BlockPosition, BlockRef, ChainSource, SourceError};
+
+/// A peer confirms a node, or is given up as stale, after this many heads in a row, since one could be that of a stale node.
 const IN_A_ROW: usize = 8;
 const IN_A_ROW_IF_UNEVEN: usize = 16;
-/// The number of requests for one block to an uneven peer.
+/// The number of requests for one block to an uneven address.
 pub(super) const ATTEMPTS_IF_UNEVEN: usize = 4;
 /// After this many lower heads in a row, the peer itself has gone back.
 const LOWER_MAX: usize = 60;
+
+/// One more sample of the nodes behind the address of `source`.
+pub(super) async fn sample(source: &dyn ChainSource) -> Result<BlockPosition, SourceError> {
+    on_a_new_connection(source.tip_position()).await
+}
+
+/// The number of heads in a row that decide.
+pub(super) fn in_a_row(is_uneven: bool) -> usize {
+    if is_uneven {
+        IN_A_ROW_IF_UNEVEN
+    } else {
+        IN_A_ROW
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Heads {
@@ -38,7 +54,7 @@ pub(super) enum Move {
 impl Heads {
     pub(super) fn add(&mut self, head: &BlockPosition) -> Move {
         self.count += 1;
-        if self.count <= self.in_a_row() {
+        if self.count <= in_a_row(self.is_uneven) {
             self.initial_height = self.initial_height.max(head.height);
         }
         let highest = self.highest.unwrap_or(head.block_ref());
@@ -55,21 +71,8 @@ impl Heads {
         if is_back { Move::Back } else { Move::Forward }
     }
 
-    /// The number of heads in a row after which the peer confirms a node.
-    pub(super) fn in_a_row(&self) -> usize {
-        if self.is_uneven {
-            IN_A_ROW_IF_UNEVEN
-        } else {
-            IN_A_ROW
-        }
-    }
-
-    /// The number of requests for one block.
-    pub(super) fn attempts(&self) -> usize {
-        if self.is_uneven {
-            ATTEMPTS_IF_UNEVEN
-        } else {
-            1
-        }
+    /// Whether its first row of heads is complete.
+    pub(super) fn has_row(&self) -> bool {
+        self.count >= in_a_row(self.is_uneven)
     }
 }

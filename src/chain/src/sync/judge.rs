@@ -9,7 +9,9 @@ use super::{
     facts::{Facts, NodeFacts, PeerFacts},
     standing::Stale,
     standing::Standing,
-    verdict::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict},
+    verdict::{
+        FAR_ABOVE, LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict,
+    },
     voters::{Voter, are_apart, are_on_two_networks, are_together, branches, objection},
 };
 use crate::{agreement::majority_of, graph::BlockRef, id::BlockId, position::Difference};
@@ -50,7 +52,8 @@ impl<'a> Judge<'a> {
             .map(|index| check.standings(facts, index, &voters))
             .collect();
         let is_stale = |voter: &Voter| {
-            !standings.is_empty()
+            voter.facts.has_row
+                && !standings.is_empty()
                 && standings
                     .iter()
                     .all(|it| matches!(it[&voter.index], Standing::Stale(_)))
@@ -224,6 +227,15 @@ impl<'a> Judge<'a> {
         let node = &self.facts.peers[index].node;
         let voter = self.voters.iter().find(|voter| voter.index == index);
         let since = node.unchanged_for();
+        // A peer that is far above the target may have left its chain since they were compared.
+        let agrees = |voter: &Voter<'_>, target: &Voter<'_>| {
+            let is_far_above = voter.head.height.saturating_sub(target.head.height) >= FAR_ABOVE;
+            are_together(
+                voter,
+                target,
+                if is_far_above { target.head.height } else { 0 },
+            )
+        };
         let state = match (voter, target) {
             _ if node.head.is_none() => PeerState::Unreachable {
                 why: Arc::clone(&node.problem),
@@ -234,8 +246,10 @@ impl<'a> Judge<'a> {
             (None, _) => PeerState::Lying {
                 why: self.objections[index].clone().unwrap_or_default(),
             },
-            (Some(voter), Some(target)) if are_apart(voter, &target) => PeerState::Elsewhere,
-            (Some(voter), Some(target)) if are_together(voter, &target) => {
+            (Some(voter), Some(target)) if self.is_elsewhere(voter, &target) => {
+                PeerState::Elsewhere
+            }
+            (Some(voter), Some(target)) if agrees(voter, &target) => {
                 match target.head.height.saturating_sub(voter.head.height) {
                     0 => PeerState::Agrees,
                     _ if self.check.stall_after.is_some_and(|after| since >= after) => {
@@ -251,6 +265,17 @@ impl<'a> Judge<'a> {
             height: node.head.map(|head| head.height),
             state,
         }
+    }
+
+    /// Whether `voter` has left the chain of the `target`, by a comparison with that, or by its vote on a node that is on that chain.
+    fn is_elsewhere(&self, voter: &Voter<'_>, target: &Voter<'_>) -> bool {
+        let mut nodes = self.standings.iter().enumerate();
+        are_apart(voter, target)
+            || nodes.any(|(node, standings)| {
+                voter.facts.is_forked_from(node)
+                    && (matches!(standings[&target.index], Standing::Confirms(_))
+                        || self.confirmed(node).is_some())
+            })
     }
 
     fn local(&self, index: usize, target: Option<Voter<'_>>) -> LocalStatus {

@@ -11,6 +11,7 @@ use super::{
     SyncCheck,
     compare::Chain,
     facts::{SharedFacts, VALID_FOR},
+    heads::{Heads, sample},
 };
 use crate::{
     error::{SourceError, SourceErrorKind},
@@ -28,8 +29,14 @@ pub(super) struct Local<'a> {
     check: &'a SyncCheck,
     facts: &'a SharedFacts,
     index: usize,
+    answers: Mutex<Answers>,
+}
+
+#[derive(Default)]
+struct Answers {
     /// When the last request began, and its result. Peers that answer together share a request.
-    last: Mutex<Option<(Instant, Option<BlockPosition>)>>,
+    last: Option<(Instant, Option<BlockPosition>)>,
+    heads: Heads,
 }
 
 impl<'a> Local<'a> {
@@ -38,7 +45,7 @@ impl<'a> Local<'a> {
             check,
             facts,
             index,
-            last: Mutex::default(),
+            answers: Mutex::default(),
         }
     }
 
@@ -67,14 +74,17 @@ impl<'a> Local<'a> {
     /// Its chain, by a request that began at `moment` or later; `None` if that failed.
     pub(super) async fn chain_after(&self, moment: Instant) -> Option<Chain<'a>> {
         let source = &*self.check.local[self.index];
-        let mut last = self.last.lock().await;
+        let Answers { last, heads } = &mut *self.answers.lock().await;
         if last.is_none_or(|(began, _)| began < moment) {
             let began = Instant::now();
-            let answer = source.tip_position().await;
+            let answer = sample(source).await;
             let node = &mut self.facts.lock().locals[self.index];
             node.is_limited = answer.as_ref().is_err_and(is_rate_limit);
             match &answer {
-                Ok(tip) => node.answered(*tip),
+                Ok(tip) => {
+                    heads.add(tip);
+                    node.answered(*tip);
+                }
                 Err(error) if is_rate_limit(error) => node.failed(error, VALID_FOR),
                 Err(error) => node.failed(error, Duration::ZERO),
             }
@@ -83,7 +93,7 @@ impl<'a> Local<'a> {
         Some(Chain {
             source,
             tip: (*last)?.1?,
-            attempts: 1,
+            is_uneven: heads.is_uneven,
         })
     }
 }

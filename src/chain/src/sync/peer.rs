@@ -10,7 +10,7 @@ use super::{
     compare::{Chain, ForkSearch, Relation, is_contradiction},
     facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
     growth::Growth,
-    heads::{Heads, Move},
+    heads::{Heads, Move, in_a_row, sample},
     local::{IdentityRequest, Local},
     pursuit::Pursuit,
 };
@@ -123,7 +123,7 @@ impl<'a> Peer<'a> {
         }
     }
 
-    /// Asks for its head, and for what else is due. Returns whether it is in a row of heads that may confirm a node.
+    /// Asks for its head, and for what else is due. Returns whether it is in its first row of heads, or in one that may confirm a node.
     async fn look(&mut self) -> Result<bool, SourceError> {
         let (peer, moved) = self.ask_head().await?;
         // After the peer, so that the time of its answer does not count as lag.
@@ -146,9 +146,10 @@ impl<'a> Peer<'a> {
             }
             self.count(*index, local, &peer, moved).await;
         }
-        let row = 1..self.heads.in_a_row();
-        let mut streaks = locals.iter().map(|(index, _)| self.pairs[*index].streak);
-        let is_counting = streaks.any(|streak| row.contains(&streak));
+        let is_in_row = |(index, local): &(usize, Chain<'_>)| {
+            (1..row(local, &peer)).contains(&self.pairs[*index].streak)
+        };
+        let is_counting = !self.heads.has_row() || locals.iter().any(is_in_row);
         if moved == Move::Lower {
             return Ok(is_counting);
         }
@@ -183,10 +184,13 @@ impl<'a> Peer<'a> {
 
     async fn ask_head(&mut self) -> Result<(Chain<'a>, Move), SourceError> {
         let source: &'a dyn ChainSource = &*self.check.public[self.index];
-        let tip = source.tip_position().await?;
+        let tip = sample(source).await?;
         let was_uneven = self.heads.is_uneven;
         let moved = self.heads.add(&tip);
-        self.write(|peer| peer.initial_height = self.heads.initial_height);
+        self.write(|peer| {
+            peer.initial_height = self.heads.initial_height;
+            peer.has_row = self.heads.has_row();
+        });
         if moved != Move::Lower {
             self.facts.lock().peer_answered(self.index, tip);
         }
@@ -196,12 +200,12 @@ impl<'a> Peer<'a> {
                 pair.last = None;
             }
         }
-        let attempts = self.heads.attempts();
+        let is_uneven = self.heads.is_uneven;
         Ok((
             Chain {
                 source,
                 tip,
-                attempts,
+                is_uneven,
             },
             moved,
         ))
@@ -240,8 +244,9 @@ impl<'a> Peer<'a> {
 
     /// Whether the heights let the peer confirm the node.
     fn is_near(&mut self, index: usize, local: &Chain<'_>, peer: &Chain<'_>) -> bool {
-        let pair = &mut self.pairs[index];
         let [own, theirs] = [peer, local].map(|it| it.tip.height);
+        self.write(|peer| peer.leads[index] = own.saturating_sub(theirs));
+        let pair = &mut self.pairs[index];
         if self.check.is_far_above(own, theirs) {
             let is_caught = pair.by_node.keeps_up(theirs, own, CAUGHT_WITHIN);
             self.write(|peer| {
@@ -314,7 +319,7 @@ impl<'a> Peer<'a> {
         peer: Chain<'_>,
         checked_at: Option<Instant>,
     ) -> Result<(), SourceError> {
-        let can_confirm = self.pairs[index].streak >= self.heads.in_a_row();
+        let can_confirm = self.pairs[index].streak >= row(&local, &peer);
         let before = self.write(|peer| peer.votes[index].comparison);
         let is_unsettled = before
             .is_some_and(|it| matches!(it.relation, Relation::Different { .. }) && !it.is_repeated);
@@ -327,7 +332,10 @@ impl<'a> Peer<'a> {
             Some((at, ..)) if at.elapsed() < COMPARE_EVERY && !can_confirm && !is_unsettled => {
                 return Ok(());
             }
-            _ => self.compare(index, local, peer).await,
+            _ => match self.compare(index, local, peer).await {
+                Ok(Relation::Unknown) => Ok(self.compare_ages(index, local, peer).await),
+                compared => compared,
+            },
         };
         let pair = &mut self.pairs[index];
         let found = *relation.as_ref().unwrap_or(&Relation::Unknown);
@@ -387,6 +395,34 @@ impl<'a> Peer<'a> {
             }
         }
         Ok(Relation::of(&local.tip, is_shared))
+    }
+
+    /// Compares nodes that have pruned the same heights. On one chain, a higher block is not much older than a lower one.
+    async fn compare_ages(&self, index: usize, local: Chain<'_>, peer: Chain<'_>) -> Relation {
+        let own = local.source.freshness(&local.tip, self.check.recent());
+        let Ok(own) = own.await else {
+            return Relation::Unknown;
+        };
+        let facts = self.facts.lock();
+        let PeerFacts {
+            dated,
+            freshness: theirs,
+            ..
+        } = facts.peers[self.index];
+        // A source may give the age of a later tip.
+        if dated != Some(peer.tip.id) || facts.locals[index].head != Some(local.tip) {
+            return Relation::Unknown;
+        }
+        let (higher, lower, height) = if local.tip.height > peer.tip.height {
+            (own, theirs, peer.tip.height)
+        } else {
+            (theirs, own, local.tip.height)
+        };
+        if higher.is_much_older_than(&lower) {
+            Relation::Different { height }
+        } else {
+            Relation::Unknown
+        }
     }
 
     /// Whether a node has `block` now.
@@ -468,6 +504,11 @@ impl<'a> Peer<'a> {
     fn write<T>(&self, change: impl FnOnce(&mut PeerFacts) -> T) -> T {
         change(&mut self.facts.lock().peers[self.index])
     }
+}
+
+/// The number of heads in a row after which `peer` confirms `local`.
+fn row(local: &Chain<'_>, peer: &Chain<'_>) -> usize {
+    in_a_row(local.is_uneven || peer.is_uneven)
 }
 
 /// The number of blocks that `peer` has more than `local`.

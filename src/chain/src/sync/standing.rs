@@ -16,8 +16,10 @@ use crate::{Freshness, agreement::majority_of};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stale {
     Downloading,
-    /// With the age of its head.
+    /// With the time for which it has had no new block.
     Old(Duration),
+    /// It gets new blocks, but they have this age.
+    Late(Duration),
 }
 
 /// What a peer with a head says about a node. The first variant that fits applies.
@@ -62,15 +64,18 @@ impl SyncCheck {
         let overtakes = |other: &Voter<'_>| {
             self.is_far_above(other.head.height, voter.head.height)
                 && other.facts.node.network.is_some()
+                && !other
+                    .facts
+                    .freshness
+                    .is_much_older_than(&voter.facts.freshness)
                 && self.own_staleness(other.facts).is_none()
                 && !are_on_two_networks(&other.facts.node, &voter.facts.node)
         };
         let overtaken = || {
-            self.old_age(voter.facts)
+            self.by_age(voter.facts)
                 .filter(|_| all.iter().any(overtakes))
         };
-        self.own_staleness(voter.facts)
-            .or_else(|| overtaken().map(Stale::Old))
+        self.own_staleness(voter.facts).or_else(overtaken)
     }
 
     /// Whether the head of `peer` has a time, and is not old by it.
@@ -185,22 +190,52 @@ impl SyncCheck {
         let opposing = confirming
             .iter()
             .filter(|(other, lead)| *lead >= 0 || are_apart(other, &voter));
-        let is_outvoted = peer.is_forked_from(index) && opposing.count() >= quorum;
-        local
-            .head
-            .is_some_and(|it| self.is_far_above(head.height, it.height))
-            && peer.caught_until[index].is_none_or(|until| now > until)
-            && !is_outvoted
+        let is_excused = if peer.is_forked_from(index) {
+            opposing.count() >= quorum && !self.may_still_grow(peer)
+        } else {
+            peer.caught_until[index].is_some_and(|until| now <= until)
+        };
+        let is_ahead = (local.head).is_some_and(|it| self.is_far_above(head.height, it.height));
+        (is_ahead && !is_excused || self.lead_of_live_branch(peer, index).is_some())
             && !are_on_two_networks(&peer.node, local)
+    }
+
+    /// How much longer the branch of `peer` is than that of the node with this `index`, if that exceeds the lag and the branch may still grow.
+    ///
+    /// It goes by the moment of its answer, since the last head of a slow peer is soon overtaken.
+    pub(super) fn lead_of_live_branch(&self, peer: &PeerFacts, index: usize) -> Option<u64> {
+        let lead = peer.node.head.and(peer.leads.get(index).copied())?;
+        (self.may_still_grow(peer) && lead > self.lag_max && peer.is_forked_from(index))
+            .then_some(lead)
+    }
+
+    /// Without a known interval, no standstill shows that its branch has ended.
+    fn may_still_grow(&self, peer: &PeerFacts) -> bool {
+        let has_ended = peer.freshness.interval.and(self.standstill(peer)).is_some();
+        (self.is_steady(peer) || peer.has_grown()) && !has_ended
     }
 
     fn own_staleness(&self, peer: &PeerFacts) -> Option<Stale> {
         if self.is_downloading(peer) {
             return Some(Stale::Downloading);
         }
-        self.old_age(peer)
-            .filter(|_| self.is_steady(peer))
-            .map(Stale::Old)
+        self.by_age(peer).filter(|_| self.is_steady(peer))
+    }
+
+    fn by_age(&self, peer: &PeerFacts) -> Option<Stale> {
+        let age = self.old_age(peer)?;
+        Some(self.standstill(peer).map_or(Stale::Late(age), Stale::Old))
+    }
+
+    /// The time for which `peer` has had no new block, if a head of that age is old. What the check has seen outranks the date of the head.
+    fn standstill(&self, peer: &PeerFacts) -> Option<Duration> {
+        let dated = peer.freshness.age.filter(|_| !peer.has_grown());
+        let still = Freshness {
+            age: dated.or(Some(peer.node.unchanged_for())),
+            is_steady: self.is_steady(peer),
+            ..peer.freshness
+        };
+        still.old_age(self.recent())
     }
 
     /// A head without a time is at least as old as the check has seen it unchanged. `other` knows the pace of the chain.
@@ -216,7 +251,7 @@ impl SyncCheck {
         self.is_steady(voter.facts) && !self.is_current(voter.facts) && !voter.facts.has_grown()
     }
 
-    fn is_steady(&self, peer: &PeerFacts) -> bool {
+    pub(super) fn is_steady(&self, peer: &PeerFacts) -> bool {
         peer.freshness.is_steady || self.stall_after.is_some()
     }
 
@@ -228,12 +263,11 @@ impl SyncCheck {
 
 impl PeerFacts {
     fn has_grown(&self) -> bool {
-        self.node
-            .head
-            .is_some_and(|it| it.height > self.initial_height)
+        let head = self.heads.front();
+        head.is_some_and(|it| it.height > self.initial_height)
     }
 
-    fn is_forked_from(&self, local: usize) -> bool {
+    pub(super) fn is_forked_from(&self, local: usize) -> bool {
         let relation = self.votes[local].comparison.map(|it| it.relation);
         matches!(relation, Some(Relation::Different { .. }))
     }
@@ -251,7 +285,14 @@ impl fmt::Display for Standing {
             Self::Higher(blocks) => write!(f, "has {blocks} more blocks"),
             Self::Stale(Stale::Downloading) => f.write_str("is downloading the chain"),
             Self::Stale(Stale::Old(age)) => {
-                write!(f, "is stale, with a head that is {} old", shown_age(*age))
+                write!(f, "is stale, without a new block for {}", shown_age(*age))
+            }
+            Self::Stale(Stale::Late(age)) => {
+                write!(
+                    f,
+                    "gets new blocks, but they are dated {} ago",
+                    shown_age(*age)
+                )
             }
             Self::Undated => f.write_str("agrees, but its head has no known age and has not grown"),
             Self::Confirms(_) => f.write_str("confirms it"),

@@ -6,7 +6,7 @@ use super::{judge::UNKNOWN_GENESIS, standing::shown_age};
 use crate::{graph::BlockRef, id::BlockId};
 
 /// A node with this many blocks above the target is mentioned.
-const FAR_ABOVE: u64 = 10;
+pub(super) const FAR_ABOVE: u64 = 10;
 
 /// The state of a check, with its time.
 #[derive(Clone, Debug, PartialEq)]
@@ -293,13 +293,17 @@ impl fmt::Display for SyncVerdict {
         for peer in &self.peers {
             let heights = peer.height.zip(self.target);
             let above = heights.map_or(0, |(its, target)| its.saturating_sub(target.height));
-            let is_plain = peer.state == PeerState::Agrees
-                || peer.state == PeerState::Undecided && self.target.is_none();
-            if above >= FAR_ABOVE && matches!(peer.state, PeerState::Agrees | PeerState::Undecided)
-            {
-                write!(f, "; {} is {above} blocks above the target", peer.name)?;
-            } else if !is_plain {
-                write!(f, "; {} {}", peer.name, peer.state)?;
+            let name = &peer.name;
+            match &peer.state {
+                PeerState::Agrees if above >= FAR_ABOVE => {
+                    write!(f, "; {name} is {above} blocks above the target")?;
+                }
+                PeerState::Agrees => {}
+                PeerState::Undecided if self.target.is_none() => {}
+                state if above >= FAR_ABOVE => {
+                    write!(f, "; {name}, with {above} more blocks, {state}")?;
+                }
+                state => write!(f, "; {name} {state}")?,
             }
         }
         Ok(())

@@ -107,12 +107,13 @@ pub(super) fn are_apart(one: &Voter<'_>, other: &Voter<'_>) -> bool {
     one.head.id != other.head.id && (is_apart || by_node(one, other) || by_node(other, one))
 }
 
-/// Whether one peer is known to have had the tip of the other, or both are on the chain of a node.
-pub(super) fn are_together(one: &Voter<'_>, other: &Voter<'_>) -> bool {
+/// Whether two peers are known to share a block of at least this `height`: the tip of one of them, or that of a node.
+pub(super) fn are_together(one: &Voter<'_>, other: &Voter<'_>, height: u64) -> bool {
     let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
     one.head == other.head
-        || direct(one, other).is_some_and(|it| matches!(it.relation, Relation::Same { .. }))
-        || votes.any(|(one, other)| shared_height(one).and(shared_height(other)).is_some())
+        || direct(one, other)
+            .is_some_and(|it| matches!(it.relation, Relation::Same { height: at } if at >= height))
+        || votes.any(|(one, other)| shared_height(one).min(shared_height(other)) >= Some(height))
 }
 
 /// The latest comparison of two peers with each other.

@@ -24,6 +24,7 @@ use trellis_bootstrap::{
     Probe, SelfDescription, delegate_application,
 };
 use trellis_chain::{
+    __private::with_block_time,
     ChainSource, Mode,
     http::{HttpAuth, HttpConfig, HttpConfigError},
     logos::LogosSource,
@@ -37,6 +38,7 @@ use self::peers::Ibd;
 use super::{
     costs::CostSchedule,
     generated::Generated,
+    pace,
     release::{self, CONFIG, DEPLOYMENT, Release},
 };
 use crate::legacy::logos_file::Untranslated;
@@ -215,7 +217,7 @@ impl LogosApp {
     /// A node without an HTTP endpoint.
     pub fn source(&self, node: &NodeHandle) -> Result<LogosSource, LogosError> {
         let endpoint = node.required_endpoint(HTTP)?;
-        source(node.name(), endpoint, node.credential.as_ref())
+        self.source_at(config(node.name(), endpoint, node.credential.as_ref()))
     }
 
     /// A chain source for a node outside the inventory, such as a public peer.
@@ -225,7 +227,12 @@ impl LogosApp {
     pub fn public_source(&self, node: &ExternalNode) -> Result<LogosSource, LogosError> {
         let missing = || NoEndpoint::new(&node.name, HTTP);
         let endpoint = node.endpoints.first().ok_or_else(missing)?;
-        source(&node.name, endpoint, node.credential.as_ref())
+        self.source_at(config(&node.name, endpoint, node.credential.as_ref()))
+    }
+
+    pub(super) fn source_at(&self, config: HttpConfig) -> Result<LogosSource, LogosError> {
+        let stated = pace::block_time_of_peers(self.file());
+        Ok(with_block_time(LogosSource::new(config)?, stated))
     }
 }
 
@@ -305,11 +312,7 @@ impl Application for LogosApp {
     }
 }
 
-fn source(
-    name: &NodeName,
-    endpoint: &Endpoint,
-    credential: Option<&Credential>,
-) -> Result<LogosSource, LogosError> {
+fn config(name: &NodeName, endpoint: &Endpoint, credential: Option<&Credential>) -> HttpConfig {
     let auth = match credential {
         None => HttpAuth::None,
         Some(Credential::Basic { user, password }) => HttpAuth::Basic {
@@ -318,8 +321,7 @@ fn source(
         },
         Some(Credential::Bearer(token)) => HttpAuth::Bearer(token.expose().to_owned()),
     };
-    let config = HttpConfig::new(name.as_str(), endpoint.url().clone(), auth);
-    Ok(LogosSource::new(config)?)
+    HttpConfig::new(name.as_str(), endpoint.url().clone(), auth)
 }
 
 #[cfg(test)]

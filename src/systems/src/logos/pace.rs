@@ -52,6 +52,13 @@ pub(super) fn of(app: &AppFile, deployment: &str) -> StepResult<(Duration, u32)>
     Ok((block_time, depth))
 }
 
+/// The time between blocks that `app` states. A value that a template uses is a setting of its own nodes, and says nothing of others.
+pub(super) fn block_time_of_peers(app: &AppFile) -> Option<Duration> {
+    stated_block_time(app)
+        .ok()
+        .filter(|_| !app.uses_value(BLOCK_TIME))
+}
+
 fn stated_block_time(app: &AppFile) -> StepResult<Duration> {
     let value = app.value(BLOCK_TIME).unwrap_or_default();
     let time = value.as_str().and_then(eras::duration);

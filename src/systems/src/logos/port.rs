@@ -12,10 +12,7 @@ use devchain::{DevchainClient, Genesis};
 use quick_async_trait::async_trait;
 use trellis_apps::__private::ChainProgram;
 use trellis_bootstrap::Application;
-use trellis_chain::{
-    ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig,
-    logos::LogosSource,
-};
+use trellis_chain::{ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig};
 use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
 use trellis_sessions::{
     __private::{ChainDriver, DriverWallets, SigningAudit, driver_lacks},
@@ -284,7 +281,7 @@ impl ChainApp for LogosPort {
     }
 
     fn source_at(&self, config: HttpConfig) -> StepResult<Arc<dyn ChainSource>> {
-        Ok(Arc::new(LogosSource::new(config)?))
+        Ok(Arc::new(self.app.source_at(config)?))
     }
 
     fn genesis_outputs_max(&self, nodes: usize) -> u64 {

@@ -274,5 +274,6 @@ fn sync_check_tells_synced_behind_and_forked_nodes_apart() {
         trellis.call(&line.split(' ').collect::<Vec<_>>())
     };
     check("--app ethereum").assert(0, &["all nodes follow the chain of", "(height 20)"]);
+    check("--app ethereum --stall-after 1m --within 5s").assert(3, &[]);
     check("--wire bitcoin").assert(2, &["has another interface", "use --app ethereum"]);
 }

@@ -11,14 +11,11 @@ use super::BitcoinSource;
 use crate::{
     BlockId, BlockPosition, Freshness, SourceError,
     bitcoin::shapes::{BlockHeader, BlockchainInfo},
-    freshness::{date_tip, mean_block_time},
+    freshness::date_tip,
+    interval::{BlockDate, BlockInterval},
     optional_call::OptionalCall,
 };
 
-/// The number of blocks whose mean interval is measured. Miners set their times only roughly.
-const MEASURED_BLOCKS: u64 = 100;
-/// That of Bitcoin, for a node that serves no earlier header.
-const USUAL_INTERVAL: Duration = Duration::from_mins(10);
 /// The consensus rules let a miner date a block this far ahead.
 const DATED_AHEAD_MAX: Duration = Duration::from_hours(2);
 
@@ -28,7 +25,7 @@ pub(super) struct Compared {
     pub(super) genesis: OptionalCall<BlockId>,
     pub(super) raw_header: OptionalCall<String>,
     header: OptionalCall<BlockHeader>,
-    interval: OptionalCall<Option<Duration>>,
+    interval: BlockInterval,
     last: Mutex<Option<Tip>>,
 }
 
@@ -77,19 +74,11 @@ impl BitcoinSource {
                 recent.max(DATED_AHEAD_MAX),
             );
         }
-        let interval = match made.filter(|_| dated.age > Some(recent)) {
-            Some(_) if tip.height < 2 => Some(Duration::ZERO),
-            Some(made) => self
-                .compared
-                .interval
-                .once(self.interval(tip.height, made))
-                .await?
-                .flatten()
-                .or(Some(USUAL_INTERVAL)),
-            None => None,
-        };
+        if dated.age > Some(recent) {
+            let interval = self.compared.interval.up_to(tip.id, |id| self.date(id));
+            dated.interval = interval.await?;
+        }
         Ok(Freshness {
-            interval,
             is_steady: info.chain != "regtest",
             // On regtest, `initialblockdownload` says only that the tip is old.
             blocks_to_download: info.headers.saturating_sub(info.blocks),
@@ -97,15 +86,12 @@ impl BitcoinSource {
         })
     }
 
-    async fn interval(&self, height: u64, made: u64) -> Result<Option<Duration>, SourceError> {
-        // The genesis block may be years older than the next one.
-        let blocks = MEASURED_BLOCKS.min(height - 1);
-        let id = self
-            .rpc
-            .call("getblockhash", json!([height - blocks]))
-            .await?;
-        let earlier = self.known_header(id).await?.time;
-        Ok(earlier.map(|it| mean_block_time(Duration::from_secs(made.saturating_sub(it)), blocks)))
+    async fn date(&self, id: BlockId) -> Result<Option<BlockDate>, SourceError> {
+        let header = self.known_header(id).await?;
+        Ok(Some(BlockDate {
+            parent: header.previousblockhash,
+            time: header.time.map(Duration::from_secs),
+        }))
     }
 
     async fn known_header(&self, id: BlockId) -> Result<BlockHeader, SourceError> {

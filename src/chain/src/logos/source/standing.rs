@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::{OLD_AFTER_INTERVALS, date_tip, mean_block_time},
+    freshness::{OLD_AFTER_INTERVALS, date_tip},
+    interval::{BlockDate, BlockInterval},
     optional_call::OptionalCall,
 };
 
@@ -30,8 +31,9 @@ pub(super) struct Compared {
     /// With the moment of the answer.
     time: OptionalCall<(TimeInfo, Instant)>,
     later_time: OptionalCall<(TimeInfo, Instant)>,
-    /// The number of some recent blocks, and of their slots.
-    pace: OptionalCall<Option<(u64, u64)>>,
+    interval: BlockInterval,
+    /// For a node that does not give the length of a slot, as if that were a second.
+    interval_in_slots: BlockInterval,
     is_downloading: AtomicBool,
 }
 
@@ -57,6 +59,18 @@ impl TryFrom<Value> for TimeInfo {
             (None, None) => Err("expected a number as `current_slot` or `genesis_time_unix_ms`"),
             _ => Ok(info),
         }
+    }
+}
+
+/// `source` with the time between blocks that the user has `stated`.
+pub fn with_block_time(source: LogosSource, stated: Option<Duration>) -> LogosSource {
+    let compared = Compared {
+        interval: BlockInterval::new(stated),
+        ..Compared::default()
+    };
+    LogosSource {
+        compared: compared.into(),
+        ..source
     }
 }
 
@@ -133,9 +147,7 @@ impl LogosSource {
             else {
                 return Ok(freshness);
             };
-            let (blocks, slots) = self.pace(tip, slot).await?;
-            let usual = slots.saturating_mul(OLD_AFTER_INTERVALS.into()) / blocks.max(1);
-            if now.abs_diff(slot) <= usual {
+            if self.is_recent_in_slots(tip, now.abs_diff(slot)).await? {
                 freshness.is_recent_in_slots = true;
                 return Ok(freshness);
             }
@@ -152,10 +164,25 @@ impl LogosSource {
         let now = length(current) + answered.elapsed();
         date_tip(&mut freshness, length(slot), now, recent);
         if freshness.age > Some(recent) {
-            let (blocks, slots) = self.pace(tip, slot).await?;
-            freshness.interval = Some(mean_block_time(length(slots), blocks));
+            let interval = &self.compared.interval;
+            freshness.interval = interval.up_to(tip.id, |id| self.date(id, slot_ms)).await?;
         }
         Ok(freshness)
+    }
+
+    /// Whether a tip of so many `slots` ago is not old. A stated interval is a time, so it needs the length of a slot.
+    async fn is_recent_in_slots(
+        &self,
+        tip: &BlockPosition,
+        slots: u64,
+    ) -> Result<bool, SourceError> {
+        if self.compared.interval.is_stated() {
+            return Ok(false);
+        }
+        let in_slots = &self.compared.interval_in_slots;
+        let usual = in_slots.up_to(tip.id, |id| self.date(id, 1_000)).await?;
+        let usual = usual.unwrap_or_default().as_secs();
+        Ok(slots <= usual.saturating_mul(OLD_AFTER_INTERVALS.into()))
     }
 
     async fn time(&self) -> Result<Option<(TimeInfo, Instant)>, SourceError> {
@@ -166,24 +193,12 @@ impl LogosSource {
         Ok((self.get("/time/info").await?, Instant::now()))
     }
 
-    /// A number of blocks, and of the slots that they took.
-    async fn pace(&self, tip: &BlockPosition, slot: u64) -> Result<(u64, u64), SourceError> {
-        let pace = self.compared.pace.once(self.recent_pace(tip, slot)).await?;
-        Ok(pace.flatten().unwrap_or((tip.height, slot)))
-    }
-
-    async fn recent_pace(
-        &self,
-        tip: &BlockPosition,
-        slot: u64,
-    ) -> Result<Option<(u64, u64)>, SourceError> {
-        let ids = self.ancestors(tip.id, None).await?;
-        // The last one may be the genesis block, which can be much older than the next.
-        let [_, .., earlier, _] = ids[..] else {
-            return Ok(None);
-        };
-        let earlier = self.block(earlier).await?.and_then(|it| it.slot);
-        Ok(earlier.map(|it| (ids.len() as u64 - 2, slot.saturating_sub(it))))
+    async fn date(&self, id: BlockId, slot_ms: u64) -> Result<Option<BlockDate>, SourceError> {
+        let time = |slot: u64| Duration::from_millis(slot.saturating_mul(slot_ms));
+        Ok(self.block(id).await?.map(|block| BlockDate {
+            parent: block.parent,
+            time: block.slot.map(time),
+        }))
     }
 
     async fn first_block(&self, has_genesis_time: bool) -> Result<Option<BlockId>, SourceError> {

@@ -116,7 +116,13 @@ impl Judge<'_> {
             "confirmed by {count} of {} peers",
             self.facts.peers.len()
         )];
-        parts.extend(age.map(|it| format!("the head is {} old", shown_age(it))));
+        let is_excused = !peers.iter().any(|it| self.check.is_steady(it));
+        let excuse = if is_excused {
+            ", on a chain that makes blocks on demand"
+        } else {
+            ""
+        };
+        parts.extend(age.map(|it| format!("the head is {} old{excuse}", shown_age(it))));
         parts.extend(peers.iter().copied().find_map(future_date));
         let unheard = self.facts.peers.iter().filter(|it| it.heads.is_empty());
         parts.extend(unheard.map(|it| format!("{} gave no head", it.node.name)));
@@ -149,8 +155,7 @@ impl Judge<'_> {
             ));
         }
         parts.extend(self.facts.peers.iter().find_map(future_date));
-        let remedies =
-            (0..verdict.peers.len()).filter_map(|peer| remedy(self.standings[index].get(&peer)));
+        let remedies = (0..verdict.peers.len()).filter_map(|peer| self.remedy(index, peer));
         let remedies: Vec<_> = remedies.collect::<BTreeSet<_>>().into_iter().collect();
         parts.push(format!("to tell, {}", remedies.join(", or ")));
         parts.join("; ")
@@ -159,6 +164,11 @@ impl Judge<'_> {
     /// What a peer says about the node with this `index`.
     fn reason(&self, verdict: &SyncVerdict, index: usize, peer: usize) -> String {
         let facts = &self.facts.peers[peer];
+        if let Some(blocks) = self.lead_of_live_branch(index, peer) {
+            return format!(
+                "is on another branch, which is {blocks} blocks longer and may still grow"
+            );
+        }
         match (
             self.standings.get(index).and_then(|it| it.get(&peer)),
             facts.heads.front(),
@@ -180,6 +190,21 @@ impl Judge<'_> {
             (None, _) => verdict.peers[peer].state.to_string(),
         }
     }
+
+    fn lead_of_live_branch(&self, index: usize, peer: usize) -> Option<u64> {
+        let standing = self.standings.get(index)?.get(&peer)?;
+        let lead = self
+            .check
+            .lead_of_live_branch(&self.facts.peers[peer], index);
+        lead.filter(|_| *standing != Standing::OtherNetwork)
+    }
+
+    fn remedy(&self, index: usize, peer: usize) -> Option<&'static str> {
+        match self.lead_of_live_branch(index, peer) {
+            Some(_) => Some("find out which branch is right, and list only its peers"),
+            None => remedy(self.standings[index].get(&peer)),
+        }
+    }
 }
 
 fn future_date(peer: &PeerFacts) -> Option<String> {
@@ -198,7 +223,10 @@ fn remedy(standing: Option<&Standing>) -> Option<&'static str> {
             "wait for the next block (a [chain] table can also give the `time` of a block, or say `steady = false`)"
         }
         Some(Standing::Stale(Stale::Old(_))) => {
-            "list current peers (if the chain was halted on purpose, allow a longer stall)"
+            "list current peers (if such a pause is usual, state `block_time` or `steady = false` in the application file, or allow a longer stall, as with --stall-after)"
+        }
+        Some(Standing::Stale(Stale::Late(_))) => {
+            "check the clock of this machine, or wait until the peers have caught up (a development chain with a clock of its own needs `steady = false`)"
         }
         Some(Standing::Higher(_) | Standing::Forked | Standing::LeftBehind) => {
             "list more peers that you trust"

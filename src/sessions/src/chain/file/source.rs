@@ -72,7 +72,7 @@ impl FileSource {
             headers: Headers::new(name, client, chain.depth.unwrap_or(0) as usize),
             height: Mutex::default(),
             run_length: AtomicU64::new(1),
-            compared: standing::Compared::default(),
+            compared: standing::Compared::new(chain.table.block_time()),
         }
     }
 

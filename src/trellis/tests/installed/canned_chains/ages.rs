@@ -74,7 +74,15 @@ fn logos(age_s: u64) -> String {
             "/chain/id" => json!({"chain_id": "one"}),
             "/network/info" => json!({"peer_id": node, "n_peers": 1}),
             "/cryptarchia/headers" => json!([chain.id(40)]),
-            _ => Value::Null,
+            path => {
+                let id = path.strip_prefix("/cryptarchia/blocks/");
+                let height = id.and_then(|it| chain.height(it)).filter(|it| *it > 0);
+                json!(height.map(|height| {
+                    let header =
+                        json!({"parent_block": chain.id(height - 1), "slot": 100 * height});
+                    json!({"header": header, "transactions": []})
+                }))
+            }
         },
     )
 }
@@ -107,6 +115,48 @@ fn a_head_that_is_dated_tomorrow_does_not_show_that_the_chain_is_live() {
         let options = format!("--app mine --every-ms 50 --within {within}");
         check(&with_file(&table), &options, &node(), &[node()])
             .assert(code, &["23 hours in the future"]);
+    }
+}
+
+#[test]
+fn a_stated_block_time_replaces_the_measured_one() {
+    // The blocks came every 30 seconds, up to 5 minutes ago.
+    let node = || described(Chain::up_to(140), 0, Some(300));
+    for (stated, part) in [("", SYNCED), ("block_time = '2s'", STALLED)] {
+        let trellis = with_file(&format!("{TABLE}\n{stated}"));
+        assert_reports(&trellis, "--app mine", &node(), node(), part);
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "logos"]);
+    trellis.write(
+        "apps/mine.toml",
+        "extends = 'logos.toml'\nvalues.block_time = '2s'",
+    );
+    assert_reports(&trellis, "--app mine", &logos(300), logos(300), STALLED);
+}
+
+#[test]
+fn new_blocks_with_old_dates_pass_only_on_a_chain_that_is_not_steady() {
+    let began = Instant::now();
+    let node = || {
+        serve(move |path, _| {
+            let chain = Chain::up_to(100 + began.elapsed().as_secs());
+            let height = match path.rsplit_once('/') {
+                Some(("/at", height)) => height.parse().ok(),
+                Some(("/block", id)) => chain.height(id),
+                _ => Some(chain.top),
+            };
+            json!(height.map(|height: u64| {
+                let parent = height.checked_sub(1).map(|it| chain.id(it));
+                json!({"id": chain.id(height), "parent": parent, "height": height, "time": 1_700_000_000 + height})
+            }))
+        })
+    };
+    let (by_default, _) = TABLE.split_once("mine =").unwrap();
+    for (steady, within, code) in [("", "5s", 3), ("steady = false", "60s", 0)] {
+        let trellis = with_file(&format!("{by_default}{steady}"));
+        let options = format!("--app mine --within {within}");
+        check(&trellis, &options, &node(), &[node()]).assert(code, &[]);
     }
 }
 

@@ -7,15 +7,12 @@ use std::{
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
-    __private::{OptionalCall, date_tip, mean_block_time},
-    BlockPosition, Freshness, NetworkIdentity, SourceErrorKind, optional,
+    __private::{BlockDate, BlockInterval, OptionalCall, date_tip},
+    BlockId, BlockPosition, Freshness, NetworkIdentity, SourceError, SourceErrorKind, optional,
 };
 
 use super::{Asked, FileSource, Header, first_block::FirstBlock};
 
-/// The number of blocks whose mean interval is measured, with and without `at_height`.
-const MEASURED_BLOCKS: u64 = 32;
-const WALKED_BLOCKS: usize = 8;
 /// A block without a time gets its age from one of so many ancestors.
 const UNTIMED_MAX: usize = 64;
 /// The number of these that one call requests; the next call continues.
@@ -31,8 +28,17 @@ pub(super) struct Compared {
     peer_id: OptionalCall<Option<String>>,
     is_syncing: OptionalCall<bool>,
     is_steady: OptionalCall<bool>,
-    interval: OptionalCall<Option<Duration>>,
+    interval: BlockInterval,
     pub(super) genesis: FirstBlock,
+}
+
+impl Compared {
+    pub(super) fn new(block_time: Option<Duration>) -> Self {
+        Self {
+            interval: BlockInterval::new(block_time),
+            ..Self::default()
+        }
+    }
 }
 
 impl FileSource {
@@ -45,13 +51,10 @@ impl FileSource {
             .chain_id()
             .map_err(|it| headers.error("chain_id", it));
         let chain_id = compared.chain_id.once(chain_id).await;
-        let peer_id = headers
-            .client
-            .peer_id()
-            .map_err(|it| trellis_chain::SourceError {
-                call: "identity.node".to_owned(),
-                ..headers.error("", it)
-            });
+        let peer_id = headers.client.peer_id().map_err(|it| SourceError {
+            call: "identity.node".to_owned(),
+            ..headers.error("", it)
+        });
         let peer_id = compared.peer_id.once(peer_id).await?.flatten();
         let chain_id = chain_id?.flatten().map(in_decimal);
         let genesis = match compared.genesis.of(self).await {
@@ -93,26 +96,14 @@ impl FileSource {
                 freshness.blocks_to_download = u64::MAX;
             }
         }
+        freshness.is_steady = self.chain.table.may_be_steady();
         if freshness.age.is_none_or(|age| age > recent) {
-            let is_steady = headers
-                .client
-                .is_steady()
-                .map_err(|it| headers.error("steady", it));
-            // A chain for development has no gateway that would refuse the question.
-            freshness.is_steady = compared.is_steady.once(is_steady).await?.unwrap_or(true);
-            freshness.has_own_clock = !freshness.is_steady;
+            freshness.is_steady = self.is_steady().await;
+            freshness.has_own_clock = !freshness.is_steady && !self.chain.table.is_always_steady();
         }
         if let Some((block, above)) = timed.filter(|_| freshness.age > Some(recent)) {
-            let measured = match (block.number, above) {
-                (0 | 1, 0) => Some(Duration::ZERO),
-                (0 | 1, _) => None,
-                _ => compared
-                    .interval
-                    .once(self.block_time(block))
-                    .await?
-                    .flatten(),
-            };
-            freshness.interval = measured.or(freshness.interval);
+            let interval = compared.interval.up_to(block.block.id, |id| self.date(id));
+            freshness.interval = interval.await?;
             if above > 0 {
                 let since = freshness.interval.map(|it| it.saturating_mul(above));
                 freshness.age = freshness
@@ -122,6 +113,19 @@ impl FileSource {
             }
         }
         Ok(freshness)
+    }
+
+    /// A chain is steady until its node shows otherwise, so no error holds up a check. Gateways have many ways to refuse a method.
+    async fn is_steady(&self) -> bool {
+        let asked = async {
+            let answer = self.headers.client.is_steady().await;
+            let answer = optional(answer.map_err(|it| self.headers.error("steady", it)))?;
+            answer.ok_or_else(|| SourceError {
+                kind: SourceErrorKind::Unsupported,
+                ..self.headers.invalid("steady", "")
+            })
+        };
+        !matches!(self.compared.is_steady.once(asked).await, Ok(Some(false)))
     }
 
     /// The newest block up to `tip` that has a time, and the number of blocks above it.
@@ -140,32 +144,11 @@ impl FileSource {
             .find(|(block, _)| block.time.is_some()))
     }
 
-    /// The mean interval of the blocks before `last`, which has a time. It leaves out block 0, which may be years older than the next.
-    async fn block_time(&self, last: Arc<Header>) -> Asked<Option<Duration>> {
-        let mean = |earlier: &Header, blocks| {
-            Some(mean_block_time(
-                last.time?.saturating_sub(earlier.time?),
-                blocks,
-            ))
-        };
-        let blocks = MEASURED_BLOCKS.min(last.number - 1);
-        if let Some(Some(id)) = optional(self.at_height(last.number - blocks).await)?
-            && let Some(Some(earlier)) = optional(self.headers.fetch(id).await)?
-            && let found @ Some(_) = mean(&earlier, blocks)
-        {
-            return Ok(found);
-        }
-        let is_last = |it: &Header, length| {
-            it.number <= 1 || length > WALKED_BLOCKS && it.time.is_some() || length > UNTIMED_MAX
-        };
-        let chain = self.headers.walk(Arc::clone(&last), None, is_last).await?;
-        if chain.len() == 1 && last.block.parent.is_some() {
-            return Err(self
-                .headers
-                .invalid("block", "it gives no parent of the head"));
-        }
-        let mut oldest_first = chain.iter().enumerate().skip(1).rev();
-        Ok(oldest_first.find_map(|(blocks, earlier)| mean(earlier, blocks as u64)))
+    async fn date(&self, id: BlockId) -> Asked<Option<BlockDate>> {
+        Ok(self.headers.get(id).await?.map(|it| BlockDate {
+            parent: it.block.parent,
+            time: it.time,
+        }))
     }
 }
 
