@@ -4,6 +4,7 @@
 
 mod chain;
 mod node;
+mod sentences;
 mod truth;
 mod world;
 
@@ -12,7 +13,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::Notify, time::sleep};
 
 use self::{
-    chain::{Backend, Network, Progress},
+    chain::{Backend, History, Network, Progress},
     node::{Access, SimulatedNode},
     truth::Outcome,
     world::World,
@@ -21,8 +22,8 @@ use super::{SyncCheck, SyncProgress, Verdict};
 use crate::ChainSource;
 
 /// The default number of worlds.
-const WORLDS: u64 = 500;
-/// Worlds of longer runs that once got no verdict.
+const WORLDS: u64 = 1_000;
+/// Tidy worlds of longer runs that once got no verdict.
 const RARE_WORLDS: [u64; 8] = [
     16_134, 17_554, 23_435, 43_684, 46_745, 53_025, 68_377, 77_648,
 ];
@@ -32,8 +33,8 @@ const WITHIN: Duration = Duration::from_mins(2);
 const AFTERWARDS: Duration = Duration::from_secs(8);
 /// The length of a check that need not reach any verdict.
 const UNDECIDABLE_FOR: Duration = Duration::from_secs(25);
-/// The share of the worlds that need not reach a verdict, mostly because they have no healthy majority.
-const OPEN_PERCENT_MAX: u64 = 60;
+/// The share of the worlds of each kind that must reach a verdict. Most others have no healthy majority.
+const DECIDED_PERCENT_MIN: u64 = 10;
 /// The share of the worlds with a false verdict that no answer could have prevented.
 const MISLED_PERCENT_MAX: u64 = 4;
 
@@ -48,14 +49,13 @@ fn outcome(progress: &SyncProgress) -> Option<Outcome> {
 }
 
 /// Runs the check in one world, and returns the verdict that it had to reach, and a false one that it could not avoid.
-async fn simulate(seed: u64) -> Result<[Option<Outcome>; 2], String> {
-    let world = World::generate(seed);
+async fn simulate(world: &World) -> Result<[Option<Outcome>; 2], String> {
     let expected = world.expected();
     let check = world.check(expected.map_or(UNDECIDABLE_FOR, |_| WITHIN));
     let (reached, mut has_reached) = (Notify::new(), false);
     let (mut wrong, mut last) = (None, None);
     let mut misled = None;
-    let run = check.run(|progress| {
+    let run = check.conclude(|progress| {
         let outcome = outcome(progress);
         match outcome.filter(|it| !world.is_true(*it, progress.elapsed)) {
             Some(outcome) if world.is_undecidable(outcome, progress.elapsed) => {
@@ -70,19 +70,23 @@ async fn simulate(seed: u64) -> Result<[Option<Outcome>; 2], String> {
         }
         last = Some(progress.clone());
     });
-    tokio::select! {
+    let last_line = tokio::select! {
         biased;
-        _ = run => {}
-        () = async { reached.notified().await; sleep(AFTERWARDS).await } => {}
-    }
-    let describe = |it: SyncProgress| format!("at {:?}: {}\n{world:?}", it.elapsed, it.verdict);
-    match (wrong, last) {
-        (Some(wrong), _) => Err(format!("seed {seed}: a false verdict {}", describe(wrong))),
-        (None, Some(last)) if expected.is_some() && !has_reached => {
-            Err(format!("seed {seed}: not {expected:?} {}", describe(last)))
-        }
-        _ => Ok([expected, misled]),
-    }
+        conclusion = run => Some(conclusion.text),
+        () = async { reached.notified().await; sleep(AFTERWARDS).await } => None,
+    };
+    let last = last.expect("a check reports");
+    let text = last_line.unwrap_or_else(|| last.verdict.to_string());
+    let problem = if let Some(wrong) = wrong {
+        format!("a false verdict at {:?}: {}", wrong.elapsed, wrong.verdict)
+    } else if expected.is_some() && !has_reached {
+        format!("not {expected:?}: {text}")
+    } else if let Some(truth) = world.false_sentence(&text, &last) {
+        format!("a false sentence, since {truth}: {text}")
+    } else {
+        return Ok([expected, misled]);
+    };
+    Err(format!("{problem}\n{world:?}"))
 }
 
 #[tokio::test(start_paused = true)]
@@ -93,32 +97,39 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
         Some(seed) => seed..seed + 1,
         None => first..first + number("TRELLIS_TEST_WORLDS").unwrap_or(WORLDS),
     };
-    let (mut counts, mut failures) = (BTreeMap::new(), Vec::new());
-    let mut undecidable = BTreeMap::new();
+    let mut kinds: BTreeMap<&str, BTreeMap<Option<Outcome>, u64>> = BTreeMap::new();
+    let (mut undecidable, mut failures) = (BTreeMap::new(), Vec::new());
     for seed in seeds.clone() {
-        match simulate(seed).await {
+        let world = World::generate(seed);
+        match simulate(&world).await {
             Ok([expected, misled]) => {
-                *counts.entry(expected).or_insert(0_u64) += 1;
+                for (kind, _) in world.kinds().into_iter().filter(|it| it.1) {
+                    *kinds.entry(kind).or_default().entry(expected).or_default() += 1;
+                }
                 if let Some(outcome) = misled {
                     *undecidable.entry(outcome).or_insert(0_u64) += 1;
                 }
             }
-            Err(failure) => failures.push(failure),
+            Err(failure) => failures.push(format!("seed {seed}: {failure}")),
         }
     }
-    println!("worlds by their true verdict: {counts:?}");
+    for (kind, counts) in &kinds {
+        println!("{kind}: worlds by the verdict that they must reach: {counts:?}");
+    }
     println!("undecidable worlds by their false verdict: {undecidable:?}");
-    let all = failures.iter().filter_map(|it| it.lines().next());
-    let all = all.take(20).collect::<Vec<_>>().join("\n");
-    let count = failures.len();
-    assert!(count == 0, "{}\n{count} failures:\n{all}", failures[0]);
+    let shown = failures[..failures.len().min(30)].join("\n\n");
+    assert!(failures.is_empty(), "{} failures:\n{shown}", failures.len());
     let worlds = seeds.end - seeds.start;
     if worlds >= WORLDS {
-        assert_eq!(counts.len(), 6, "{counts:?}");
-        assert!(
-            100 * counts[&None] <= OPEN_PERCENT_MAX * worlds,
-            "{counts:?}"
-        );
+        assert_eq!((kinds.len(), kinds["all"].len()), (10, 6), "{kinds:?}");
+        for (kind, counts) in &kinds {
+            let all: u64 = counts.values().sum();
+            let decided = all - counts.get(&None).unwrap_or(&0);
+            assert!(
+                100 * decided >= DECIDED_PERCENT_MIN * all,
+                "{kind}: {counts:?}"
+            );
+        }
         let misled: u64 = undecidable.values().sum();
         assert!(
             100 * misled <= MISLED_PERCENT_MAX * worlds,
@@ -130,8 +141,8 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
 #[tokio::test(start_paused = true)]
 async fn rare_worlds_get_their_verdicts() {
     for seed in RARE_WORLDS {
-        if let Err(failure) = simulate(seed).await {
-            panic!("{failure}");
+        if let Err(failure) = simulate(&World::tidy(seed)).await {
+            panic!("seed {seed}: {failure}");
         }
     }
 }
@@ -410,5 +421,33 @@ async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too()
         let verdict = check.run(|_| {}).await.progress.verdict;
 
         assert_eq!(verdict.verdict == Verdict::Forked, is_forked, "{verdict}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn peers_whose_new_blocks_have_old_dates_do_not_stall() {
+    for (is_halted, part) in [
+        (false, "gets new blocks, but they are dated 10 minutes ago"),
+        (true, "the peers stall"),
+    ] {
+        let node = near_nodes(Network {
+            is_halted,
+            has_times: true,
+            history: History {
+                fast_clock: Duration::from_mins(10),
+                ..History::TIDY
+            },
+            ..Network::plain(Duration::from_secs(2))
+        });
+        let [local, peer] = [0, 1].map(|id| node(id, vec![Backend::HEALTHY]));
+
+        let check = SyncCheck::new(vec![local], vec![peer], UNDECIDABLE_FOR);
+        let text = check.conclude(|_| {}).await.text;
+
+        assert!(
+            text.starts_with("cannot tell") && text.contains(part),
+            "{text}"
+        );
+        assert_eq!(text.contains("stall"), is_halted, "{text}");
     }
 }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use node_http::RateLimit;
+use node_http::{__private::needs_new_connection, RateLimit};
 use quick_async_trait::async_trait;
 use reqwest::{
     StatusCode,
@@ -18,6 +18,7 @@ use super::chain::{Backend, Chain, Network};
 use crate::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head,
     NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId,
+    interval::{BlockDate, BlockInterval},
 };
 
 /// The time limit of a request.
@@ -39,12 +40,14 @@ pub(super) struct Access {
     pub(super) hides_times: bool,
     /// Whether it takes another request to learn if its head is current.
     pub(super) freshness_is_asked: bool,
+    /// Its balancer chooses a backend for each connection, instead of each request.
+    pub(super) is_by_connection: bool,
 }
 
 pub(super) struct SimulatedNode {
     /// The same for two addresses of one node.
     pub(super) id: u8,
-    /// They get requests in turn.
+    /// They get requests or connections in turn.
     pub(super) backends: Vec<Backend>,
     pub(super) access: Access,
     name: String,
@@ -53,8 +56,18 @@ pub(super) struct SimulatedNode {
     rate_limit: RateLimit,
     /// That of its last tip.
     freshness: Mutex<Freshness>,
-    /// The number of requests, and the times of those in the last second.
-    requests: Mutex<(usize, VecDeque<Instant>)>,
+    interval: BlockInterval,
+    requests: Mutex<Requests>,
+}
+
+#[derive(Default)]
+struct Requests {
+    /// The number of choices of the balancer.
+    turn: usize,
+    /// Its choice for the kept connection.
+    kept: Option<usize>,
+    /// The times of those in the last second.
+    recent: VecDeque<Instant>,
 }
 
 impl Access {
@@ -79,6 +92,7 @@ impl SimulatedNode {
             network,
             began: Instant::now(),
             rate_limit: RateLimit::default(),
+            interval: BlockInterval::new(network.stated_pace()),
             requests: Mutex::default(),
             freshness: Mutex::default(),
         })
@@ -118,12 +132,22 @@ impl SimulatedNode {
             });
         }
         let backend = {
-            let (count, recent) = &mut *self.requests.lock().unwrap();
+            let Requests { turn, kept, recent } = &mut *self.requests.lock().unwrap();
             recent.retain(|it| now - *it < Duration::from_secs(1));
             recent.push_back(now);
             let is_allowed = !is_down && access.per_second.is_none_or(|it| recent.len() <= it);
-            *count += usize::from(is_allowed);
-            is_allowed.then(|| self.backends[*count % self.backends.len()])
+            is_allowed.then(|| {
+                let mut choose = || {
+                    *turn += 1;
+                    *turn % self.backends.len()
+                };
+                let is_kept = access.is_by_connection && !needs_new_connection();
+                self.backends[if is_kept {
+                    *kept.get_or_insert_with(choose)
+                } else {
+                    choose()
+                }]
+            })
         };
         sleep(access.latency).await;
         if is_down && !access.is_outage_a_limit() {
@@ -142,6 +166,16 @@ impl SimulatedNode {
         Ok(backend.at(&self.network, at))
     }
 
+    async fn date(&self, id: BlockId) -> Result<Option<BlockDate>, SourceError> {
+        let chain = self.request().await?;
+        let height = chain.height_of(id);
+        let height = height.filter(|it| self.id_unless_pruned(&chain, *it).is_some());
+        Ok(height.map(|height| BlockDate {
+            parent: height.checked_sub(1).map(|it| chain.id(it)),
+            time: Some(chain.date_of(height, &self.network)),
+        }))
+    }
+
     fn id_unless_pruned(&self, chain: &Chain, height: u64) -> Option<BlockId> {
         let depth = chain.height.checked_sub(height)?;
         let is_kept = self.access.keeps.is_none_or(|keeps| depth < keeps);
@@ -158,8 +192,8 @@ impl ChainSource for SimulatedNode {
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         let chain = self.request().await?;
         *self.freshness.lock().unwrap() = Freshness {
-            age: self.gives_times().then_some(chain.age),
-            interval: Some(self.network.block_time),
+            age: (self.gives_times()).then_some(chain.age + self.network.history.fast_clock),
+            interval: self.network.stated_pace(),
             is_steady: !self.network.is_quiet,
             blocks_to_download: if chain.is_downloading { u64::MAX } else { 0 },
             ..Freshness::default()
@@ -167,11 +201,19 @@ impl ChainSource for SimulatedNode {
         Ok(BlockPosition::new(chain.id(chain.height), chain.height))
     }
 
-    async fn freshness(&self, _: &BlockPosition, _: Duration) -> Result<Freshness, SourceError> {
+    async fn freshness(
+        &self,
+        tip: &BlockPosition,
+        recent: Duration,
+    ) -> Result<Freshness, SourceError> {
         if self.access.freshness_is_asked {
             self.request().await?;
         }
-        Ok(*self.freshness.lock().unwrap())
+        let mut freshness = *self.freshness.lock().unwrap();
+        if freshness.age > Some(recent) {
+            freshness.interval = self.interval.up_to(tip.id, |id| self.date(id)).await?;
+        }
+        Ok(freshness)
     }
 
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {

@@ -43,6 +43,7 @@ impl World {
                 !is_foreign
                     && !self.network.is_halted
                     && moments(at).any(|at| self.follows(public, at))
+                    && !self.peers.iter().any(|it| self.shows_longer_branch(it, at))
             }
             Outcome::Forked => moments(at).any(|at| !self.local.best(at).is_with(&public(at))),
             Outcome::OtherNetwork => is_foreign,
@@ -74,7 +75,8 @@ impl World {
                 };
                 most(&shares_its_place)
                     && self.may_look_live(at)
-                    && !self.peers.iter().any(|it| self.shows_more(it, at))
+                    && !(self.peers.iter())
+                        .any(|it| self.shows_more(it, at) || self.shows_longer_branch(it, at))
             }
             Outcome::Forked => most(&|peer, at| !self.local.best(at).is_with(&peer.best(at))),
             Outcome::OtherNetwork => self.has_majority(|it| it.backends[0].network != own),
@@ -122,13 +124,57 @@ impl World {
                         .iter()
                         .any(|it| it.best(at).height > chain.height + self.lag_max)
                 };
-                self.is_plainly_stale(&chain, true) || self.is_old(&chain) && is_overtaken()
+                chain.is_downloading
+                    || self.may_look_old(&chain) && (!self.network.is_quiet || is_overtaken())
             })
     }
 
+    /// By the manual, and the true pace of the chain.
     fn is_old(&self, chain: &Chain) -> bool {
-        self.network.has_times
-            && chain.age > Duration::from_mins(1).max(20 * self.network.block_time)
+        let usual = 20 * self.network.block_time;
+        self.network.has_times && chain.age > Duration::from_mins(1).max(usual)
+    }
+
+    /// Whether a head may seem old: also by a fast clock, or because the past of its chain shows no pace.
+    fn may_look_old(&self, chain: &Chain) -> bool {
+        let history = self.network.history;
+        let shows_pace = history.is_pace_stated || history.burst == 1 && chain.dated_as >= 10;
+        let usual = 20 * self.network.block_time * u32::from(shows_pace);
+        self.network.has_times && chain.age + history.fast_clock > Duration::from_mins(1).max(usual)
+    }
+
+    /// Whether `peer` has one node, and has answered early enough for a pass to know its head.
+    fn is_heard(peer: &SimulatedNode) -> bool {
+        let is_back_by = Duration::from_secs(if peer.access.is_outage_a_limit() {
+            12
+        } else {
+            6
+        });
+        let is_early = |(from, until)| from > LATENCY_MAX || until < is_back_by;
+        peer.backends.len() == 1 && peer.access.outage.is_none_or(is_early)
+    }
+
+    /// Whether `peer` has all along been far ahead of the node, on another branch that still makes blocks.
+    fn shows_longer_branch(&self, peer: &SimulatedNode, at: Duration) -> bool {
+        let is_longer = |at| {
+            let (ours, theirs) = (self.local.best(at + VALID_FOR), peer.best(at));
+            !self.local.best(at).is_with(&theirs)
+                && !ours.is_with(&theirs)
+                && theirs.height >= ours.height + self.lag_max + self.network.history.burst
+        };
+        let grows = matches!(
+            peer.backends[0].progress,
+            Progress::Splits { .. } | Progress::Follows { behind: 0 }
+        );
+        Self::is_heard(peer)
+            && peer.access.outage.is_none_or(|(from, _)| from.is_zero())
+            && peer.id != 0
+            && peer.backends[0].network == self.local.backends[0].network
+            && grows
+            && self.network.makes_blocks()
+            && !self.may_look_old(&peer.best(at))
+            && is_longer(Duration::ZERO)
+            && is_longer(at)
     }
 
     /// Whether `peer` has shown all along that the chain of the node goes on without it.
@@ -140,15 +186,9 @@ impl World {
                 || self.peers.iter().all(|it| it.best(at).is_with(&theirs)))
                 && theirs.height > self.local.best(at + VALID_FOR).height + self.lag_max
         };
-        let is_back_by = Duration::from_secs(if peer.access.is_outage_a_limit() {
-            12
-        } else {
-            6
-        });
-        let is_heard = |(from, until)| from > LATENCY_MAX || until < is_back_by;
         peer.backends == [Backend::HEALTHY]
             && self.local.backends[0].network == 0
-            && peer.access.outage.is_none_or(is_heard)
+            && Self::is_heard(peer)
             && is_far_ahead(Duration::ZERO)
             && is_far_ahead(at)
     }
@@ -172,6 +212,62 @@ impl World {
             && (self.may_stall || 20 * self.network.block_time > super::WITHIN)
     }
 
+    /// Whether `peer` follows the chain, and can show that within the time limit.
+    fn is_healthy(&self, peer: &SimulatedNode) -> bool {
+        let end = super::WITHIN;
+        let first = self.peers.iter().find(|it| it.id == peer.id);
+        let is_on_one_branch = |it: &Backend| it.at(&self.network, end).is_with(&peer.best(end));
+        // Only the pace tells a node that lacks the last block from one that downloads the chain.
+        let may_download = !self.network.history.is_pace_stated
+            && peer.backends.iter().any(|it| it.admits_download);
+        peer.backends.contains(&Backend::HEALTHY)
+            && peer.backends.iter().all(is_on_one_branch)
+            && !self.is_too_slow(peer)
+            && !may_download
+            && peer.access.outage.is_none_or(|(_, until)| until < end / 3)
+            && first.is_some_and(|first| std::ptr::eq(Arc::as_ptr(first), peer))
+    }
+
+    /// Whether a healthy `peer` can show that the node is on another branch: by a height that both keep, or by the dates of a reset.
+    fn shows_fork(&self, peer: &SimulatedNode) -> bool {
+        let (local, end) = (&self.local, super::WITHIN);
+        let ours = local.best(end).height;
+        let theirs = Backend::HEALTHY.at(&self.network, end).height;
+        // Enough must be left for the blocks that are made during the requests.
+        let keeps = |node: &SimulatedNode, depth| node.access.keeps.is_none_or(|it| depth < it / 8);
+        let is_kept = keeps(peer, theirs.saturating_sub(ours))
+            && keeps(local, ours.saturating_sub(theirs))
+            && (local.access.keeps.is_none() || self.network.block_time >= LATENCY_MAX);
+        is_kept
+            || matches!(local.backends[0].progress, Progress::MissedReset { .. })
+                && self.network.makes_blocks()
+                && ours > theirs
+                && local.gives_times()
+                && peer.gives_times()
+    }
+
+    /// Whether a balancer may need more than the time limit: a burst can end its row of heads, and old dates take 16 more requests.
+    fn is_too_slow(&self, peer: &SimulatedNode) -> bool {
+        let (history, access) = (self.network.history, peer.access);
+        peer.backends.len() > 1
+            && (history.burst > 1 && access.latency >= LATENCY_MAX
+                || !history.fast_clock.is_zero() && access.per_second == Some(1))
+    }
+
+    /// Whether blocks come often, and not so many at once that they look like a download.
+    fn grows_visibly(&self) -> bool {
+        self.network.period() < super::WITHIN / 4 && self.network.history.burst <= 4
+    }
+
+    /// Whether `peer` shows at once that it has the chain from before a reset, and that this has ended.
+    fn is_plainly_dead(&self, peer: &SimulatedNode) -> bool {
+        matches!(peer.backends[0].progress, Progress::MissedReset { .. })
+            && peer.gives_times()
+            && self.local.gives_times()
+            && self.network.makes_blocks()
+            && peer.access.outage.is_none()
+    }
+
     /// The verdict that must arrive; `None` without a healthy majority, and if the truth changes or cannot be proven.
     pub(super) fn expected(&self) -> Option<Outcome> {
         let (local, end) = (self.local.backends[0], super::WITHIN);
@@ -184,31 +280,32 @@ impl World {
         {
             return None;
         }
-        let is_healthy = |peer: &SimulatedNode| {
-            let is_first = self.peers.iter().find(|it| it.id == peer.id);
-            let is_on_one_branch =
-                |it: &Backend| it.at(&self.network, end).is_with(&peer.best(end));
-            peer.backends.contains(&Backend::HEALTHY)
-                && peer.backends.iter().all(is_on_one_branch)
-                && peer.access.outage.is_none_or(|(_, until)| until < end / 3)
-                && is_first.is_some_and(|first| std::ptr::eq(Arc::as_ptr(first), peer))
+        let is_parted = |it: &Backend| {
+            matches!(
+                it.progress,
+                Progress::Splits { .. } | Progress::MissedReset { .. }
+            )
         };
+        let parted: Vec<_> = self
+            .peers
+            .iter()
+            .filter(|it| is_parted(&it.backends[0]))
+            .collect();
         let majority = |property: &dyn Fn(&SimulatedNode) -> bool| {
-            self.has_majority(|peer| is_healthy(peer) && property(peer))
+            self.has_majority(|peer| self.is_healthy(peer) && property(peer))
         };
+        let public = |at| Backend::HEALTHY.at(&self.network, at);
         let state = |at| {
-            let (ours, theirs) = (
-                local.at(&self.network, at),
-                Backend::HEALTHY.at(&self.network, at),
-            );
+            let (ours, theirs) = (local.at(&self.network, at), public(at));
             (
                 ours.is_with(&theirs),
                 theirs.height.saturating_sub(ours.height),
             )
         };
         let ((was_with, behind_first), (is_with, behind)) = (state(Duration::ZERO), state(end));
-        // Enough must be left for the blocks that are made during the requests.
-        let is_kept = |peer: &SimulatedNode| peer.access.keeps.is_none_or(|it| behind < it / 8);
+        // Without new blocks, a longer branch makes the others look stale.
+        let may_be_overtaken = !self.network.makes_blocks() && !parted.is_empty();
+        let looks_live = !self.may_look_old(&public(self.network.period().saturating_sub(STEP)));
         // On a fast chain, the time of an answer hides a small lag.
         let hidden = (2 * LATENCY_MAX).div_duration_f64(self.network.block_time);
         let is_far = |behind: u64| {
@@ -223,7 +320,9 @@ impl World {
         } else if !was_with && !is_with {
             (
                 Outcome::Forked,
-                majority(&is_kept) && !self.may_outlive_the_peers(),
+                majority(&|it| self.shows_fork(it))
+                    && !self.may_outlive_the_peers()
+                    && !may_be_overtaken,
             )
         } else if was_with != is_with
             || is_private(&local)
@@ -235,17 +334,32 @@ impl World {
                 || self
                     .peers
                     .iter()
-                    .any(|it| is_healthy(it) && it.id != 0 && it.gives_times());
+                    .any(|it| self.is_healthy(it) && it.id != 0 && it.gives_times());
             if self.network.is_halted {
                 // Without times, peers that catch up look like a chain that grows.
                 (
                     Outcome::NoTarget,
-                    !self.may_look_live(end) && majority(&|_| true),
+                    !self.may_look_live(end)
+                        && !self.may_look_live(Duration::ZERO)
+                        && parted.is_empty()
+                        && majority(&|_| true),
                 )
             } else {
                 let is_live =
-                    self.network.is_quiet || has_time || self.network.block_time < end / 4;
-                (Outcome::Synced, is_live && majority(&|_| true))
+                    self.network.is_quiet || looks_live && (has_time || self.grows_visibly());
+                let is_plainly_dead = |peer: &&Arc<SimulatedNode>| self.is_plainly_dead(peer);
+                if self
+                    .peers
+                    .iter()
+                    .any(|it| self.shows_longer_branch(it, end))
+                {
+                    (Outcome::NoTarget, majority(&|_| true))
+                } else {
+                    (
+                        Outcome::Synced,
+                        is_live && majority(&|_| true) && parted.iter().all(is_plainly_dead),
+                    )
+                }
             }
         } else {
             (
@@ -257,7 +371,7 @@ impl World {
     }
 }
 
-fn moments(at: Duration) -> impl Iterator<Item = Duration> {
+pub(super) fn moments(at: Duration) -> impl Iterator<Item = Duration> {
     let earliest = at.saturating_sub(VALID_FOR + LATENCY_MAX);
     let moments = std::iter::successors(Some(at), |it| it.checked_sub(STEP));
     moments

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use fastrand::Rng;
 
 use super::{
-    chain::{Backend, Network, Progress},
+    chain::{Backend, History, Network, Progress},
     node::{Access, SimulatedNode},
 };
 use crate::{source::ChainSource, sync::SyncCheck};
@@ -72,17 +72,70 @@ fn access(rng: &mut Rng) -> Access {
         keeps: Some(one_of(rng, &[128, 10_000])).filter(|_| rng.u8(..3) == 0),
         hides_identity: rng.u8(..8) == 0,
         hides_times: rng.u8(..4) == 0,
-        freshness_is_asked: false,
+        ..Access::default()
+    }
+}
+
+/// A time from 10 seconds to 100 days, of any magnitude.
+fn span(rng: &mut Rng) -> Duration {
+    Duration::from_secs(rng.u64(1..10) * 10_u64.pow(rng.u32(1..=6)))
+}
+
+fn history(rng: &mut Rng, height: u64) -> History {
+    // Most gaps are usual ones, or the chain would simply be slow.
+    let outage = |rng: &mut Rng| {
+        let before = height.saturating_sub(rng.u64(..30));
+        (before >= 10 && rng.u8(..4) == 0).then(|| (before, span(rng)))
+    };
+    let sometimes =
+        |rng: &mut Rng, one_in: u8, time: Duration| time * u32::from(rng.u8(..one_in) == 0);
+    History {
+        stands_for: span(rng),
+        outages: [(); 3].map(|()| outage(rng)),
+        early_start: sometimes(rng, 2, Duration::from_hours(365 * 24)),
+        burst: one_of(rng, &[1, 1, 1, 1, 3, 10]),
+        fast_clock: sometimes(rng, 8, Duration::from_mins(10)),
+        is_pace_stated: rng.u8(..4) == 0,
+    }
+}
+
+/// A backend that a split or a reset has parted from the public chain.
+fn parted(rng: &mut Rng, network: &Network) -> Backend {
+    let depth = blocks(rng).min(network.height);
+    let lead = rng.i64(1 - depth.min(300).cast_signed()..300);
+    if rng.bool() {
+        Backend {
+            progress: Progress::Splits { lead },
+            fork: Some((network.height - depth, 6)),
+            ..Backend::HEALTHY
+        }
+    } else {
+        Backend {
+            progress: Progress::MissedReset { lead: blocks(rng) },
+            ..Backend::HEALTHY
+        }
     }
 }
 
 impl World {
+    /// A quarter of the worlds is tidy.
     pub(super) fn generate(seed: u64) -> Self {
+        let past = &mut Rng::with_seed(!seed);
+        let has_past = past.u8(..4) > 0;
+        Self::of(seed, Some(past).filter(|_| has_past))
+    }
+
+    /// Its chain has evenly spaced blocks, and its balancers choose for each request.
+    pub(super) fn tidy(seed: u64) -> Self {
+        Self::of(seed, None)
+    }
+
+    fn of(seed: u64, mut past: Option<&mut Rng>) -> Self {
         let rng = &mut Rng::with_seed(seed);
         let block_time = one_of(rng, &[100, 400, 2_000, 12_000, 600_000]);
         let is_quiet = rng.u8(..6) == 0;
         let is_halted = !is_quiet && rng.u8(..6) == 0;
-        let network = Network {
+        let mut network = Network {
             is_halted,
             is_quiet,
             has_times: rng.u8(..3) > 0,
@@ -90,8 +143,12 @@ impl World {
             block_time: Duration::from_millis(block_time),
             reorg: (!is_quiet && !is_halted && rng.u8(..4) == 0)
                 .then(|| (seconds(rng, 6), rng.u64(1..4))),
+            history: History::TIDY,
         };
-        let own = match rng.u8(..8) {
+        if let Some(past) = &mut past {
+            network.history = history(past, network.height);
+        }
+        let mut own = match rng.u8(..8) {
             0..2 => Backend::HEALTHY,
             2 => Backend {
                 progress: Progress::CatchesUp {
@@ -102,18 +159,26 @@ impl World {
             },
             _ => unhealthy(rng, &network),
         };
-        let near = Access {
+        let mut near = Access {
             latency: Duration::from_millis(one_of(rng, &[1, 20])),
             hides_times: rng.u8(..4) == 0,
             ..Access::default()
         };
+        if let Some(past) = &mut past
+            && past.u8(..6) == 0
+        {
+            own = parted(past, &network);
+            near.keeps = Some(128).filter(|_| past.bool());
+        }
         let local = SimulatedNode::new(0, network, vec![own], near);
         let mut peers: Vec<Arc<SimulatedNode>> = Vec::new();
         for number in 1..=one_of(rng, &[1, 2, 3, 3, 3, 4, 5]) {
             // A backend with the faults of the local node is the one that could make it pass.
             let stale = Backend {
                 progress: match own.progress {
-                    Progress::Private { .. } => Progress::Stuck { behind: 0 },
+                    Progress::Private { .. }
+                    | Progress::Splits { .. }
+                    | Progress::MissedReset { .. } => Progress::Stuck { behind: 0 },
                     other => other,
                 },
                 fork: None,
@@ -139,6 +204,12 @@ impl World {
             if id != number {
                 access.hides_identity = false;
             }
+            if let Some(past) = &mut past {
+                access.is_by_connection = past.bool();
+                if id == number && past.u8(..12) == 0 {
+                    backends = vec![parted(past, &network)];
+                }
+            }
             peers.push(SimulatedNode::new(id, network, backends, access));
         }
         // A node that hides its id cannot be recognized under a second address.
@@ -160,6 +231,47 @@ impl World {
         }
     }
 
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Arc<SimulatedNode>> {
+        std::iter::once(&self.local).chain(&self.peers)
+    }
+
+    /// Each kind of trouble, and whether this world has it.
+    pub(super) fn kinds(&self) -> [(&'static str, bool); 10] {
+        let History {
+            outages,
+            early_start,
+            burst,
+            fast_clock,
+            ..
+        } = self.network.history;
+        let any = |is_it: fn(Progress) -> bool| {
+            let mut backends = self.nodes().flat_map(|it| &it.backends);
+            backends.any(|it| is_it(it.progress))
+        };
+        let balances = |is_by_connection| {
+            let mut balancers = self.peers.iter().filter(|it| it.backends.len() > 1);
+            balancers.any(|it| it.access.is_by_connection == is_by_connection)
+        };
+        [
+            ("all", true),
+            ("halted", self.network.is_halted),
+            ("outages", outages.iter().any(Option::is_some)),
+            (
+                "early first block",
+                !early_start.is_zero() && self.network.height < 32,
+            ),
+            ("bursts", burst > 1),
+            ("fast clock", !fast_clock.is_zero()),
+            (
+                "reset",
+                any(|it| matches!(it, Progress::MissedReset { .. })),
+            ),
+            ("split", any(|it| matches!(it, Progress::Splits { .. }))),
+            ("balancer by request", balances(false)),
+            ("balancer by connection", balances(true)),
+        ]
+    }
+
     pub(super) fn check(&self, within: Duration) -> SyncCheck {
         let source = |node: &Arc<SimulatedNode>| -> Arc<dyn ChainSource> { Arc::clone(node) as _ };
         let public = self.peers.iter().map(source).collect();
@@ -179,7 +291,7 @@ impl fmt::Debug for World {
             "{:?}, lag {}, may stall: {}",
             self.network, self.lag_max, self.may_stall
         )?;
-        for node in std::iter::once(&self.local).chain(&self.peers) {
+        for node in self.nodes() {
             let SimulatedNode {
                 id,
                 backends,
