@@ -409,11 +409,13 @@ impl<'a> Peer<'a> {
             freshness: theirs,
             ..
         } = facts.peers[self.index];
-        // A source may give the age of a later tip.
-        if dated != Some(peer.tip.id) || facts.locals[index].head != Some(local.tip) {
+        // A source may give the age of a later tip, with which a node that catches up may have passed the peer.
+        let is_higher = |tip: BlockPosition| tip.height > peer.tip.height;
+        let is_higher_now = facts.locals[index].head.map(is_higher);
+        if dated != Some(peer.tip.id) || is_higher_now != Some(is_higher(local.tip)) {
             return Relation::Unknown;
         }
-        let (higher, lower, height) = if local.tip.height > peer.tip.height {
+        let (higher, lower, height) = if is_higher(local.tip) {
             (own, theirs, peer.tip.height)
         } else {
             (theirs, own, local.tip.height)

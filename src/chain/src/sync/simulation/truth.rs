@@ -246,12 +246,12 @@ impl World {
                 && peer.gives_times()
     }
 
-    /// Whether a balancer may need more than the time limit: a burst can end its row of heads, and old dates take 16 more requests.
+    /// Whether a very slow balancer may need more than the time limit: a burst can end its row of heads, and its pace may have to be measured.
     fn is_too_slow(&self, peer: &SimulatedNode) -> bool {
         let (history, access) = (self.network.history, peer.access);
         peer.backends.len() > 1
-            && (history.burst > 1 && access.latency >= LATENCY_MAX
-                || !history.fast_clock.is_zero() && access.per_second == Some(1))
+            && (access.latency >= LATENCY_MAX || access.per_second == Some(1))
+            && (history.burst > 1 || !history.is_pace_stated && peer.gives_times())
     }
 
     /// Whether blocks come often, and not so many at once that they look like a download.
