@@ -10,6 +10,7 @@ mod effect;
 mod expressions;
 mod external;
 mod index;
+mod meaning;
 mod media_type;
 mod own_effect;
 mod parameters;
@@ -17,34 +18,42 @@ mod reads;
 mod role;
 mod subject;
 mod table;
+mod template;
 mod topic;
 mod value_parameters;
 
 pub(crate) use amount::Amount;
-pub(crate) use arguments::{arguments, groups, phrase};
+pub(crate) use arguments::{arguments, as_expression, groups};
 pub(crate) use catalogue::PhraseDoc;
 pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
-pub(crate) use declaration::{
-    Companion, Declaration, Declarations, OwnEffectFn, Position, Reach, declare,
-};
+pub use declaration::StepRole;
+pub(crate) use declaration::{Companion, Declaration, Declared, Position, Reach};
 pub(crate) use effect::EffectsFn;
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub(crate) use expressions::{Decompiler, compile, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::Index;
+pub(crate) use meaning::{
+    Argument, Denies, Effects, Meaning, Unknown, does_to_each, parsed, plain_argument, require,
+};
 pub(crate) use media_type::media_type_of;
+pub use own_effect::RandomFaults;
 pub(crate) use own_effect::{
     Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,
 };
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
+pub(crate) use phrase_macro::phrase;
 pub use reads::Reads;
 pub(crate) use role::{Article, RoleRef};
 pub use subject::Subject;
 pub(crate) use subject::{CHAIN, FAUCET, KEY_VALUE, VALUE, unsupported};
 pub use table::rows_of;
 pub(crate) use table::{cell, cells_of, table_of};
+pub(crate) use template::{Template, Unrecorded};
 pub(crate) use topic::Topic;
-pub(crate) use value_parameters::{ConditionText, NodesRef, RequestText, ValueText};
+pub(crate) use value_parameters::{
+    CommandText, ConditionText, NodesRef, RequestText, SearchedText, ValueText,
+};

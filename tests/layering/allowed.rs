@@ -8,6 +8,7 @@ pub(crate) const ALLOWED_EVERYWHERE: &[&str] = &["quick-async-trait"];
 /// A new dependency is an architectural decision; give the reason in the commit.
 pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ("opaque", &[]),
+    ("phrase-macro", &[]),
     ("quick-async-trait", &[]),
     ("readable", &[]),
     ("node-http", &[]),
@@ -234,6 +235,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-steps",
         &[
+            "phrase-macro",
             "readable",
             "rough-proxy",
             "trellis-apps",

@@ -48,7 +48,7 @@ pub mod __private {
     pub use crate::data::{
         difference::{OtherFields, first_difference},
         json::written_number,
-        recorded::{TAG, insert_recorded, names_in, names_in_backticks, names_to_fill, roots_in},
+        recorded::{Form, Tag, Text, is_name},
         template::{SEQUENCE, check_functions},
     };
     pub use crate::file::chain::{has_mempool, mines_for_owner};
@@ -81,7 +81,7 @@ pub mod __private {
         starts::{has_release, releases_of},
     };
     pub use crate::request::{
-        condition::{advice_for, existence_of},
+        condition::{advice_for, denies, existence_of},
         cookies::CookieJar,
         parts::{
             named_in_filter, recalled_by, with_cookies, with_form, with_media_type, with_recorded,

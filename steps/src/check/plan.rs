@@ -174,13 +174,12 @@ impl Planner<'_> {
         self.focus = self.focus_of(definition, values);
         self.check_kinds(definition, values, step);
         let arguments = StepArguments { step, values };
-        let effects = definition.effects_of(&arguments);
-        let effects = effects.and_then(|all| Ok((all, definition.own_effect_of(&arguments)?)));
-        if let Ok((effects, own_effect)) = &effects {
-            self.follow_faults(effects, own_effect.as_ref(), step);
-            self.plan_marks(definition, effects, own_effect.as_ref(), &arguments);
+        let meaning = definition.meaning(&arguments);
+        if let Ok(meaning) = &meaning {
+            self.follow_faults(&meaning.effects, meaning.own.as_ref(), step);
+            self.plan_marks(definition, meaning, &arguments);
             if let Some(against) = &lookup.against
-                && self.plan_against(against, effects, own_effect.as_ref(), step)
+                && self.plan_against(against, &meaning.effects, meaning.own.as_ref(), step)
             {
                 self.focus = dependencies::Focus::default();
                 return Some(definition);
@@ -192,16 +191,18 @@ impl Planner<'_> {
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
         }
-        match effects {
-            Ok((effects, own_effect)) => {
-                self.check_denied_texts(definition, &arguments);
-                for effect in effects {
+        match meaning {
+            Ok(meaning) => {
+                if definition.is_assertion {
+                    self.check_doubtful_names(&meaning, step);
+                }
+                for effect in meaning.effects {
                     if self.focus.app.is_none() {
                         self.snapshots.follow_cluster(&effect);
                     }
                     self.effect(effect, step);
                 }
-                if let Some(effect) = own_effect {
+                if let Some(effect) = meaning.own {
                     self.own_effect(effect, step);
                 }
             }
@@ -230,7 +231,7 @@ impl Planner<'_> {
             }
             OwnEffect::Injects(name) => self.check_declared(&name, false, step),
             OwnEffect::Heals(name) => self.check_declared(&name, true, step),
-            OwnEffect::InjectsRandom(kinds) => self.check_random(&kinds, step),
+            OwnEffect::InjectsRandom(faults) => self.check_random(&faults.kinds, step),
             OwnEffect::GetsAnswer => self.answer_step = self.step_number,
             OwnEffect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
                 value,

@@ -254,7 +254,7 @@ fn shipped() -> impl Iterator<Item = &'static Definition> {
 fn every_shipped_phrase_is_declared() {
     let undeclared = shipped().filter(|step| step.declaration.is_none());
     let undeclared: Vec<&str> = undeclared.map(|it| it.expression.as_str()).collect();
-    assert_eq!(undeclared, [""; 0], "add them to `declare!` in their files");
+    assert_eq!(undeclared, [""; 0], "give them the attribute `#[phrase]`");
 }
 
 #[test]

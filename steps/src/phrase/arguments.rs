@@ -53,7 +53,7 @@ pub(crate) fn arguments(regex: &Regex, text: &str) -> Vec<String> {
 }
 
 /// The text as an expression: steps that differ only in their parameters have the same.
-pub(crate) fn phrase(text: &str) -> String {
+pub(crate) fn as_expression(text: &str) -> String {
     let parameter = |found: &regex::Captures<'_>| {
         let found = found.get(0).expect("a match has its whole text");
         let is_named = text[..found.start()].ends_with("node ");

@@ -1,40 +1,36 @@
 //! Declarations: everything that the check and the listings know about a shipped phrase.
 //!
-//! Each file with steps has one [`declare!`], with an entry for each step under its exact expression. Nothing is derived from the words of a phrase, or from its path.
+//! Each step definition has the attribute `#[phrase]`, and each file a constant `PHRASE` with what its phrases have in common.
+//!
+//! ```text
+//! #[phrase(counts_as(&[FILL]), check = mebibytes(size), effect = Does(Operation::LimitDisk, node))]
+//! #[given(expr = "{node} has a disk of {count} MiB")]
+//! fn limit(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepResult
+//! ```
+//!
+//! | entry | meaning |
+//! | --- | --- |
+//! | a method of [`Declaration`] | a property of the phrase |
+//! | `check = ..` | a `Result`, whose error refuses the step before the run |
+//! | `effect = ..` | any [`Effects`](super::Effects) |
+//!
+//! Checks and effects can use the parameters of the function, and `step` for its table or doc string.
+//! The type of each parameter adds its own effects, so a phrase declares only what its types cannot say.
 
+use serde::{Deserialize, Serialize};
 use trellis_sessions::{chain::ChainFeature, kv::KvFeature};
 
-use super::{
-    effect::{EffectsFn, StepArguments},
-    own_effect::OwnEffect,
-    topic::Topic,
-};
+use super::{Meaning, effect::StepArguments, topic::Topic};
 
-/// Declares the phrases of a file. The first expression has what they have in common; each entry adds calls of [`Declaration`] to it.
-///
-/// ```text
-/// declare! {
-///     Topic::Faults.phrase();
-///     "I fill the disk of {node}" => effects(limits).counts_as(&[FILL]),
-///     "I make room on the disk of {node}" => effects(limits).companions(&[(Earlier, FILL)]),
-/// }
-/// ```
-macro_rules! declare {
-    ($common:expr; $($expression:literal $(=> $($method:ident($($argument:expr),*)).+)?),+ $(,)?) => {
-        ::cucumber::codegen::submit! {
-            $crate::phrase::Declarations(const {
-                &[$(($expression, $common $($(.$method($($argument),*))+)?)),+]
-            })
-        }
-    };
+/// What `#[phrase]` registers.
+pub(crate) struct Declared {
+    pub(crate) expression: &'static str,
+    pub(crate) declaration: Declaration,
+    /// Adds the effects of a step, or returns the message for a malformed argument.
+    pub(crate) meaning: fn(&StepArguments, &mut Meaning) -> Result<(), String>,
 }
 
-pub(crate) use declare;
-
-/// Step expressions with their declarations.
-pub(crate) struct Declarations(pub(crate) &'static [(&'static str, Declaration)]);
-
-cucumber::codegen::collect!(Declarations);
+cucumber::codegen::collect!(Declared);
 
 /// The properties of a shipped phrase.
 pub(crate) struct Declaration {
@@ -45,19 +41,30 @@ pub(crate) struct Declaration {
     /// It does as well as all of `kv_features`.
     pub(crate) other_kv_feature: Option<KvFeature>,
     pub(crate) chain_features: &'static [ChainFeature],
-    pub(crate) effects: Option<EffectsFn>,
-    pub(crate) own_effect: Option<OwnEffectFn>,
-    pub(crate) denies: fn(&StepArguments) -> bool,
     /// The steps without which it has no effect.
     pub(crate) companions: &'static [(Position, Companion)],
     pub(crate) counts_as: &'static [Companion],
     pub(crate) reach: Reach,
     pub(crate) is_variant: bool,
     pub(crate) is_passive: bool,
+    pub(crate) ends_windows: bool,
+    pub(crate) role: Option<StepRole>,
 }
 
-/// Returns an effect of a step, or the message for a malformed argument.
-pub(crate) type OwnEffectFn = fn(&StepArguments) -> Result<OwnEffect, String>;
+/// What a step is to a search, which replaces random faults and repeats claims.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StepRole {
+    /// It starts the clients of a history.
+    StartsClients,
+    /// It only writes, or ends the writing.
+    Writes,
+    /// It reads all data, and can be repeated.
+    ClaimsData,
+    /// The same, but it stops the clients, and asks for their work during each fault.
+    ClaimsWorkOfClients,
+    /// It is any other assertion.
+    Claims,
+}
 
 /// A group of phrases, one of which another phrase needs. It has their beginnings, for messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,9 +98,6 @@ impl Topic {
             kv_features: &[],
             other_kv_feature: None,
             chain_features: &[],
-            effects: None,
-            own_effect: None,
-            denies: |_| false,
             companions: &[],
             counts_as: &[],
             reach: match self {
@@ -102,6 +106,8 @@ impl Topic {
             },
             is_variant: false,
             is_passive: false,
+            ends_windows: false,
+            role: None,
         }
     }
 }
@@ -131,24 +137,6 @@ impl Declaration {
         self
     }
 
-    /// Its effects, or the message for a malformed argument.
-    pub(crate) const fn effects(mut self, effects: EffectsFn) -> Self {
-        self.effects = Some(effects);
-        self
-    }
-
-    /// An effect that follows those.
-    pub(crate) const fn also(mut self, effect: OwnEffectFn) -> Self {
-        self.own_effect = Some(effect);
-        self
-    }
-
-    /// Whether a step passes if its text is found nowhere. A phrase that says so through `{nodes}` or a condition does not need this.
-    pub(crate) const fn denies(mut self, denies: fn(&StepArguments) -> bool) -> Self {
-        self.denies = denies;
-        self
-    }
-
     /// It needs each of these in its scenario.
     pub(crate) const fn companions(mut self, needed: &'static [(Position, Companion)]) -> Self {
         self.companions = needed;
@@ -170,6 +158,18 @@ impl Declaration {
     /// It does not act on the system. If it is an assertion, it does not ask the nodes either.
     pub(crate) const fn passive(mut self) -> Self {
         self.is_passive = true;
+        self
+    }
+
+    /// Later claims about effects count from its end.
+    pub(crate) const fn ends_windows(mut self) -> Self {
+        self.ends_windows = true;
+        self
+    }
+
+    /// A search treats it in this way.
+    pub(crate) const fn role(mut self, role: StepRole) -> Self {
+        self.role = Some(role);
         self
     }
 

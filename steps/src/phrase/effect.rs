@@ -161,8 +161,7 @@ impl StepArguments<'_> {
 
     /// The node that the parameter at `position` names. A role is refused: it can only be resolved in a running cluster.
     pub fn node_name(&self, position: usize) -> Result<NodeName, String> {
-        let node: NodeRef = self.get(position)?;
-        node.named().map_err(|error| error.to_string())
+        self.get::<NodeRef>(position)?.written_name()
     }
 
     /// Does `operation` to the node that the parameter at `position` names.

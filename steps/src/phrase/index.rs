@@ -10,7 +10,7 @@ use std::{
 use regex::Regex;
 
 use self::synonyms::{SYNONYMS, TERMS};
-use super::{PhraseDoc, phrase};
+use super::{PhraseDoc, as_expression};
 
 const SUGGESTIONS_MAX: usize = 3;
 /// The share of the weight of a step that a suggestion must explain.
@@ -118,7 +118,7 @@ impl<'a> Index<'a> {
     }
 
     fn fits(&self, text: &str) -> Vec<Fit<'a>> {
-        let text = with_terms(&phrase(&with_arguments(text)));
+        let text = with_terms(&as_expression(&with_arguments(text)));
         // A path is an argument, whatever its words.
         let text: Vec<&str> = text
             .split(' ')

@@ -1,10 +1,13 @@
 //! The effects that only shipped phrases have. The public [`Effect`](crate::Effect) is exhaustive, so it cannot grow.
 
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 use trellis_domain::{EndpointName, KindName, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
-use super::parameters::NodeRef;
+use super::{NodeRef, ValueText};
 
 /// An action of a shipped step that the check follows.
 pub(crate) enum OwnEffect {
@@ -24,8 +27,8 @@ pub(crate) enum OwnEffect {
     Ends(Operation),
     /// Claims that keys are missing.
     ReadsAbsence(Absence),
-    /// Injects random faults of these kinds.
-    InjectsRandom(Vec<FaultKind>),
+    /// Injects random faults.
+    InjectsRandom(RandomFaults),
     /// Claims an effect of earlier steps.
     Claims(EffectClaim),
     /// Allows alarms, also those before it.
@@ -33,12 +36,23 @@ pub(crate) enum OwnEffect {
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.
-    RecordsSecret(String),
+    RecordsSecret(ValueText),
     /// Uses the transactions whose names begin with this.
     RecallsPrefix(String),
     Kind(KindEffect),
     Snapshot(SnapshotEffect),
     Chain(ChainEffect),
+}
+
+/// The arguments of a step that injects random faults.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RandomFaults {
+    /// In the order of the step.
+    pub kinds: Vec<FaultKind>,
+    /// How long they go on.
+    pub duration: Duration,
+    /// Whether the step names the nodes that they may hit.
+    pub has_scope: bool,
 }
 
 /// A claim about an effect of earlier steps.

@@ -239,6 +239,11 @@ impl NodeRef {
             ))
         })
     }
+
+    /// [`NodeRef::named`] for a declaration.
+    pub(crate) fn written_name(&self) -> Result<NodeName, String> {
+        self.named().map_err(|error| error.to_string())
+    }
 }
 
 impl fmt::Display for NodeRef {

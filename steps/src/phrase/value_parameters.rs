@@ -1,14 +1,17 @@
 //! Parameter types of the phrases about requests and values.
 //!
-//! Variables in double braces are filled in when the step runs, so the texts are read then, and by the check before.
+//! Variables in double braces are filled in when the step runs. The check reads a sample in their place.
 
-use std::{fmt, str::FromStr};
+use std::{convert::Infallible, fmt, ops::Deref, str::FromStr};
 
 use cucumber::Parameter;
-use trellis_apps::Quantifier;
+use trellis_apps::{
+    __private::{Text, denies},
+    Condition, Quantifier, ValueRef,
+};
 use trellis_domain::KindName;
 
-use super::{NodeRef, parameter};
+use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, parameter, unescape};
 
 parameter!(NodesRef, ValueText, ConditionText, RequestText);
 
@@ -40,7 +43,7 @@ pub(crate) struct NodesRef(String);
     name = "value",
     regex = "(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
 )]
-pub(crate) struct ValueText(String);
+pub(crate) struct ValueText(Text);
 
 /// A test of a value, such as `status/term >= 2` or `/name containing tea`.
 /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` and `matching`.
@@ -59,7 +62,7 @@ pub(crate) struct ValueText(String);
     name = "condition",
     regex = "(?:(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
 )]
-pub(crate) struct ConditionText(String);
+pub(crate) struct ConditionText(Text);
 
 /// A request to a node, such as `GET /health`.
 ///
@@ -76,29 +79,138 @@ pub(crate) struct ConditionText(String);
     name = "request",
     regex = "(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (?:\\{\\{[^{}]*\\}\\}|\\S)+|rpc (?:[^\\s/]*/(?:\\{\\{[^{}]*\\}\\}|\\S)* )?[A-Za-z0-9_.:-]+(?: [\\[{].*[\\]}])?|[a-z][a-z0-9_-]*"
 )]
-pub(crate) struct RequestText(String);
+pub(crate) struct RequestText(Text);
 
+/// A `{string}` with a command.
+pub(crate) struct CommandText(Text);
+
+/// A `{string}` that a step looks for, or compares with.
+pub(crate) struct SearchedText(Text);
+
+/// Gives each type its parser, which first passes the argument through a function.
 macro_rules! text {
-    ($($parameter:ty),+) => {
+    ($($parameter:ty: $read:expr),+) => {
         $(
             impl FromStr for $parameter {
-                type Err = std::convert::Infallible;
+                type Err = Infallible;
 
-                fn from_str(text: &str) -> Result<Self, Self::Err> {
-                    Ok(Self(text.to_owned()))
+                fn from_str(text: &str) -> Result<Self, Infallible> {
+                    Ok(Self($read(text).into()))
                 }
             }
 
             impl fmt::Display for $parameter {
                 fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                    f.write_str(&self.0)
+                    self.0.fmt(f)
+                }
+            }
+
+            impl Deref for $parameter {
+                type Target = Text;
+
+                fn deref(&self) -> &Text {
+                    &self.0
                 }
             }
         )+
     };
 }
 
-text!(NodesRef, ValueText, ConditionText, RequestText);
+text!(ValueText: str::trim, ConditionText: str::trim, RequestText: str::trim);
+text!(CommandText: str::to_owned, SearchedText: unescape);
+
+impl Argument for NodesRef {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.mention(self.node());
+        meaning.denies |= self.may_be_none();
+        Ok(())
+    }
+}
+
+impl Argument for ValueText {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.read(Template::of_condition(self.0.clone(), false));
+        self.watched().map(drop)
+    }
+}
+
+impl Argument for ConditionText {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        self.template()?.add_to(meaning);
+        Ok(())
+    }
+}
+
+impl Argument for RequestText {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.read(Template::of_request(self.0.clone()));
+        Effect::Reads(Reads::Request(self.to_string())).add_to(meaning);
+        Ok(())
+    }
+}
+
+impl Argument for CommandText {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.read(Template::of_request(self.0.clone()));
+        Effect::Reads(Reads::Command(self.to_string())).add_to(meaning);
+        Ok(())
+    }
+}
+
+impl Argument for SearchedText {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.read(Template::plain(self.0.clone()));
+        Ok(())
+    }
+}
+
+impl ValueText {
+    /// The effect of a step that reads it from the watches of the nodes.
+    pub(crate) fn watched(&self) -> Result<Effect, String> {
+        Ok(Effect::Reads(Reads::Value(self.sample()?)))
+    }
+
+    pub(crate) fn sample(&self) -> Result<ValueRef, String> {
+        self.sampled().parse()
+    }
+}
+
+impl ConditionText {
+    /// The effect of a step that tests it on the watches of the nodes.
+    pub(crate) fn watched(&self) -> Result<Effect, String> {
+        Ok(Effect::Reads(Reads::Value(self.sample()?.value)))
+    }
+
+    pub(crate) fn template(&self) -> Result<Template, String> {
+        let denies = denies(&self.sample()?);
+        Ok(Template::of_condition(self.0.clone(), denies))
+    }
+
+    pub(crate) fn sample(&self) -> Result<Condition, String> {
+        self.sampled().parse()
+    }
+}
+
+impl RequestText {
+    /// The effect of a step that sends it until it gets the right response.
+    pub(crate) fn repeated(&self) -> Effect {
+        Effect::Reads(Reads::Repeated(self.to_string()))
+    }
+}
+
+impl FromStr for NodesRef {
+    type Err = Infallible;
+
+    fn from_str(text: &str) -> Result<Self, Infallible> {
+        Ok(Self(text.to_owned()))
+    }
+}
+
+impl fmt::Display for NodesRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
 
 impl NodesRef {
     /// The node, if it is a single one.
@@ -123,12 +235,20 @@ impl NodesRef {
     }
 
     /// Whether a claim about these nodes holds if it is true of none.
-    pub(crate) fn may_be_none(&self) -> bool {
+    fn may_be_none(&self) -> bool {
         self.is_zero()
             || matches!(
                 self.quantifier(),
                 Ok(Quantifier::No | Quantifier::AtMost(_))
             )
+    }
+
+    /// Refuses a quantifier for which a wait would pass at once.
+    pub(crate) fn check_awaitable(&self) -> Result<(), String> {
+        match self.node() {
+            Some(_) => Ok(()),
+            None => self.quantifier()?.check_awaitable(),
+        }
     }
 
     /// The quantifier without its kind. A role is an error.

@@ -9,33 +9,15 @@ use trellis_runtime::Cluster;
 use trellis_sessions::{Probes, StepError, StepResult};
 
 use crate::{
-    phrase::{Count, Effect, NodeRef, Topic, Within, declare},
+    phrase::{
+        Count, Declaration,
+        Effect::{Capacity, Configures, Describes, Founds, Overrides, Uses},
+        NodeRef, Topic, Within, parsed, phrase, require,
+    },
     world::{Draft, TrellisWorld, Verdict, describe_nodes},
 };
 
-declare! {
-    Topic::Cluster.phrase();
-    "the application is {string}" => effects(|step| Ok(vec![Effect::Uses(step.get(0)?)])),
-    "nodes must be ready within {duration}",
-    "at least {count} node(s) must be ready",
-    "I have user config override {string} as {string}" => effects(|step| {
-        Ok(vec![Effect::Overrides(None, step.get(0)?, step.get(1)?)])
-    }),
-    "{node} has user config override {string} as {string}" => effects(|step| {
-        let name = step.node_name(0)?;
-        Ok(vec![
-            Effect::Configures(name.clone()),
-            Effect::Overrides(Some(name), step.get(1)?, step.get(2)?),
-        ])
-    }),
-    "I have a cluster with capacity of {int} nodes" => effects(|step| Ok(vec![Effect::Capacity(step.get(0)?)])),
-    "a cluster of {count} node(s)" => effects(|step| match step.get(0)? {
-        0 => Err("a cluster has at least one node".to_owned()),
-        count => Ok(vec![Effect::Founds(Draft::checked_names(count)?)]),
-    }),
-    "the cluster of the compose file {string}" => effects(|step| Ok(vec![Effect::Describes(step.get(0)?)])),
-    "{count} node(s) is/are running",
-}
+const PHRASE: Declaration = Topic::Cluster.phrase();
 
 /// The error for configuring a node that is already in the cluster.
 pub(crate) fn already_in_cluster(name: &NodeName) -> String {
@@ -52,6 +34,7 @@ pub(crate) fn already_in_cluster(name: &NodeName) -> String {
 /// Given the application is "etcd"
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = Uses(parsed(&name)?))]
 #[given(expr = "the application is {string}")]
 fn application(world: &mut TrellisWorld, name: String) -> StepResult {
     let name = name.parse()?;
@@ -68,6 +51,7 @@ fn application(world: &mut TrellisWorld, name: String) -> StepResult {
 /// Given nodes must be ready within 2 minutes
 /// And a cluster of 3 nodes
 /// ```
+#[phrase]
 #[given(expr = "nodes must be ready within {duration}")]
 fn ready_within(world: &mut TrellisWorld, within: Within) -> StepResult {
     world.draft()?.ready_within = Some(*within);
@@ -82,6 +66,7 @@ fn ready_within(world: &mut TrellisWorld, within: Within) -> StepResult {
 /// Given at least 2 nodes must be ready
 /// And a cluster of 3 nodes
 /// ```
+#[phrase]
 #[given(expr = "at least {count} node(s) must be ready")]
 fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::Quorum(*count));
@@ -97,6 +82,7 @@ fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
 /// Given I have user config override "election-timeout" as "2000"
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = Overrides(None, path, value))]
 #[given(expr = "I have user config override {string} as {string}")]
 fn override_all(world: &mut TrellisWorld, path: String, value: String) {
     // Allowed while the cluster runs, since it applies to later nodes.
@@ -111,6 +97,10 @@ fn override_all(world: &mut TrellisWorld, path: String, value: String) {
 /// Given NODE_2 has user config override "election-timeout" as "5000"
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(
+    effect = Configures(node.written_name()?),
+    effect = Overrides(node.name().cloned(), path, value)
+)]
 #[given(expr = "{node} has user config override {string} as {string}")]
 fn override_one(
     world: &mut TrellisWorld,
@@ -146,6 +136,7 @@ fn override_one(
 /// Given I have a cluster with capacity of 2 nodes
 /// When I start NODE_1
 /// ```
+#[phrase(effect = Capacity(nodes))]
 #[given(expr = "I have a cluster with capacity of {int} nodes")]
 async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -164,6 +155,10 @@ async fn with_capacity(world: &mut TrellisWorld, nodes: usize) -> StepResult {
 /// ```gherkin
 /// Given a cluster of 3 nodes
 /// ```
+#[phrase(
+    check = require(*count > 0, "a cluster has at least one node"),
+    effect = Founds(Draft::checked_names(*count)?)
+)]
 #[given(expr = "a cluster of {count} node(s)")]
 async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
     world.replace_cluster().await?;
@@ -182,6 +177,7 @@ async fn cluster(world: &mut TrellisWorld, count: Count) -> StepResult {
 /// ```gherkin
 /// Given the cluster of the compose file "compose.yaml"
 /// ```
+#[phrase(effect = Describes(files))]
 #[given(expr = "the cluster of the compose file {string}")]
 async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
     world.replace_cluster().await?;
@@ -206,6 +202,7 @@ async fn composed(world: &mut TrellisWorld, files: String) -> StepResult {
 /// When I stop NODE_3
 /// Then 2 nodes are running
 /// ```
+#[phrase]
 #[then(expr = "{count} node(s) is/are running")]
 async fn running(world: &mut TrellisWorld, count: Count) -> Verdict {
     let cluster = world.cluster()?;

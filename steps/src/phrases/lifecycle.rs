@@ -17,53 +17,23 @@ pub(crate) use self::several::kill_nodes;
 use super::chain::await_online;
 use crate::{
     phrase::{
-        Effect, NodeRef, OwnEffect, OwnEffectFn, Reach, SnapshotEffect, StepArguments, Topic,
-        Within, declare,
+        Declaration,
+        Effect::{self, Does, DoesToAll, Overrides},
+        NodeRef, OwnEffect, Reach, SnapshotEffect, Topic, Within, phrase, require,
     },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
 
-/// The effects of a phrase that starts a new or a stopped node by name.
-pub(crate) fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let node: NodeRef = step.get(0)?;
+/// The effects of a step that starts a new or a stopped node.
+pub(crate) fn starts(node: NodeRef) -> Vec<Effect> {
     let named = node.name().cloned().map(Effect::Starts);
-    Ok(named
+    named
         .into_iter()
-        .chain([Effect::Does(Operation::Start, node)])
-        .collect())
+        .chain([Does(Operation::Start, node)])
+        .collect()
 }
 
-const STOPS: OwnEffectFn = |_| Ok(SnapshotEffect::Stops.into());
-
-declare! {
-    Topic::Lifecycle.phrase();
-    "I start {node}" => effects(starts),
-    "I stop {node}" => effects(|step| step.does(Operation::Stop, 0)).also(STOPS),
-    "I kill {node}" => effects(|step| step.does(Operation::Kill, 0)),
-    "I pause {node}" => effects(|step| step.does(Operation::Pause, 0)),
-    "I resume {node}" => effects(|step| step.does(Operation::Resume, 0)),
-    "I resume the paused nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Resume)])),
-    "I restart {node}" => effects(|step| step.does(Operation::Restart, 0)),
-    "I restart {node} with user config override {string} as {string}" => reaches(Reach::Members).effects(|step| {
-        let node: NodeRef = step.get(0)?;
-        let name = node.name().cloned();
-        Ok(vec![
-            Effect::Does(Operation::PatchConfig, node),
-            Effect::Overrides(name, step.get(1)?, step.get(2)?),
-        ])
-    }),
-    "I stop all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Stop)])).also(STOPS),
-    "I stop a majority of the nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Stop)])).also(STOPS),
-    "I start the stopped nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Start)])),
-    "I restart all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)])),
-    "I restart all nodes one after the other" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)])),
-    "{node} is running",
-    "{node} is stopped",
-    "{node} is paused",
-    "{node} ends by itself within {duration}",
-    "log lines with {string} are allowed" => effects(|step| log_text(step, 0).map(|_| Vec::new()))
-        .also(|_| Ok(OwnEffect::AllowsAlarms)),
-}
+const PHRASE: Declaration = Topic::Lifecycle.phrase();
 
 /// Starts a node, and waits until it is ready.
 /// A stopped node keeps its data and peers.
@@ -74,6 +44,7 @@ declare! {
 /// When I stop NODE_2
 /// And I start NODE_2
 /// ```
+#[phrase(effect = starts(node))]
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = match node.name() {
@@ -170,6 +141,7 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
 /// ```gherkin
 /// When I stop NODE_2
 /// ```
+#[phrase(effect = Does(Operation::Stop, node), effect = SnapshotEffect::Stops)]
 #[when(expr = "I stop {node}")]
 async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -182,6 +154,7 @@ async fn stop(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// ```gherkin
 /// When I kill NODE_1
 /// ```
+#[phrase(effect = Does(Operation::Kill, node))]
 #[when(expr = "I kill {node}")]
 async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
@@ -194,6 +167,7 @@ async fn kill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// ```gherkin
 /// When I pause NODE_2
 /// ```
+#[phrase(effect = Does(Operation::Pause, node))]
 #[when(expr = "I pause {node}")]
 async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
@@ -207,6 +181,7 @@ async fn pause(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When I pause NODE_2
 /// And I resume NODE_2
 /// ```
+#[phrase(effect = Does(Operation::Resume, node))]
 #[when(expr = "I resume {node}")]
 async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
@@ -219,6 +194,7 @@ async fn resume(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When I pause NODE_1 and NODE_2
 /// And I resume the paused nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Resume))]
 #[when(expr = "I resume the paused nodes")]
 async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -234,6 +210,7 @@ async fn resume_paused(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I restart NODE_2
 /// ```
+#[phrase(effect = Does(Operation::Restart, node))]
 #[when(expr = "I restart {node}")]
 async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let (cluster, name) = world.locate(&node).await?;
@@ -248,6 +225,11 @@ async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// ```gherkin
 /// When I restart NODE_2 with user config override "election-timeout" as "2000"
 /// ```
+#[phrase(
+    reaches(Reach::Members),
+    effect = Does(Operation::PatchConfig, node.clone()),
+    effect = Overrides(node.name().cloned(), path, value)
+)]
 #[when(expr = "I restart {node} with user config override {string} as {string}")]
 async fn restart_with(
     world: &mut TrellisWorld,
@@ -270,6 +252,7 @@ async fn restart_with(
 /// ```gherkin
 /// When I stop all nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Stop), effect = SnapshotEffect::Stops)]
 #[when(expr = "I stop all nodes")]
 async fn stop_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -283,6 +266,7 @@ async fn stop_all(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I stop a majority of the nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Stop), effect = SnapshotEffect::Stops)]
 #[when(expr = "I stop a majority of the nodes")]
 async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -298,6 +282,7 @@ async fn stop_majority(world: &mut TrellisWorld) -> StepResult {
 /// When I kill all nodes
 /// And I start the stopped nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Start))]
 #[when(expr = "I start the stopped nodes")]
 async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -311,6 +296,7 @@ async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I restart all nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Restart))]
 #[when(expr = "I restart all nodes")]
 async fn restart_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -327,6 +313,7 @@ async fn restart_all(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I restart all nodes one after the other
 /// ```
+#[phrase(effect = DoesToAll(Operation::Restart))]
 #[when(expr = "I restart all nodes one after the other")]
 async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -344,6 +331,7 @@ async fn rolling_restart(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// Then NODE_1 is running
 /// ```
+#[phrase]
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;
@@ -362,6 +350,7 @@ async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// When I stop NODE_2
 /// Then NODE_2 is stopped
 /// ```
+#[phrase]
 #[then(expr = "{node} is stopped")]
 async fn is_stopped(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Stopped).await?;
@@ -375,6 +364,7 @@ async fn is_stopped(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// When I pause NODE_2
 /// Then NODE_2 is paused
 /// ```
+#[phrase]
 #[then(expr = "{node} is paused")]
 async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Paused).await?;
@@ -388,6 +378,7 @@ async fn is_paused(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// When I send POST /shutdown to NODE_2
 /// Then NODE_2 ends by itself within 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} ends by itself within {duration}")]
 async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -416,21 +407,18 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
 /// Given log lines with "No space left on device" are allowed
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(check = check_log_text(&text), effect = OwnEffect::AllowsAlarms)]
 #[given(expr = "log lines with {string} are allowed")]
 fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.attempt.journal.allow_alarm(&text);
 }
 
-/// The text at `position`, which a step looks for in logs.
-pub(crate) fn log_text(
-    step: &crate::phrase::StepArguments,
-    position: usize,
-) -> Result<String, String> {
-    let text: String = step.get(position)?;
-    if text.is_empty() {
-        return Err("an empty text matches every log line; write a part of the line".to_owned());
-    }
-    Ok(text)
+/// Refuses a text that every line has.
+pub(crate) fn check_log_text(text: &str) -> Result<(), String> {
+    require(
+        !text.is_empty(),
+        "an empty text matches every log line; write a part of the line",
+    )
 }
 
 /// The node, if the inventory lists it in the `expected` state.

@@ -6,25 +6,11 @@ use trellis_sessions::StepResult;
 
 use super::lifecycle::{start_again, stop_one};
 use crate::{
-    phrase::{Effect, NodeRef, Reach, SnapshotEffect, Topic, declare},
+    phrase::{Declaration, Effect::Does, NodeRef, Reach, SnapshotEffect, Topic, Unknown, phrase},
     world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
 };
 
-declare! {
-    Topic::Lifecycle.phrase().reaches(Reach::Members);
-    "I create a snapshot {string} of {node}" =>
-        effects(|step| step.does(Operation::SaveData, 1))
-        .also(|step| Ok(SnapshotEffect::Takes(step.get(0)?, Some(step.get(1)?)).into())),
-    "I restore {node} from snapshot {string} of {node}" =>
-        effects(|step| {
-            let mut effects = step.does(Operation::RestoreData, 0)?;
-            let source: NodeRef = step.get(2)?;
-            // A name may be that of a node of another cluster.
-            effects.extend(source.name().is_none().then_some(Effect::Mentions(source)));
-            Ok(effects)
-        })
-        .also(|step| Ok(SnapshotEffect::Restores(step.get(0)?, step.get(1)?, step.get(2)?).into())),
-}
+const PHRASE: Declaration = Topic::Lifecycle.phrase().reaches(Reach::Members);
 
 /// Saves the data folder of a node as a [snapshot](../how-to/chains.md#snapshots).
 /// If the node is up, Trellis stops it first and starts it again afterwards.
@@ -33,6 +19,10 @@ declare! {
 /// ```gherkin
 /// When I create a snapshot "backup" of NODE_1
 /// ```
+#[phrase(
+    effect = Does(Operation::SaveData, node.clone()),
+    effect = SnapshotEffect::Takes(label, Some(node))
+)]
 #[when(expr = "I create a snapshot {string} of {node}")]
 async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -51,6 +41,11 @@ async fn save(world: &mut TrellisWorld, label: String, node: NodeRef) -> StepRes
 /// And I restore NODE_1 from snapshot "backup" of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(
+    effect = Does(Operation::RestoreData, node.clone()),
+    effect = SnapshotEffect::Restores(node, label, source.clone()),
+    effect = source.name().is_some().then_some(Unknown(source))
+)]
 #[when(expr = "I restore {node} from snapshot {string} of {node}")]
 async fn restore(
     world: &mut TrellisWorld,

@@ -13,34 +13,17 @@ use trellis_sessions::{__private::not_ready, Probes, StepError, StepResult};
 use super::lifecycle::expect_state;
 use crate::{
     phrase::{
-        Count, Effect, NodeRef, Topic, Within, declare, external_nodes, external_rows, table_of,
+        Count, Declaration,
+        Effect::{Adopts, Attaches, BootsBorrowed, Borrows, OptsIn},
+        NodeRef, Topic, Unknown, Within, external_nodes, external_rows, phrase, plain_argument,
+        table_of,
     },
     world::{TrellisWorld, Verdict, describe_nodes},
 };
 
-declare! {
-    Topic::Sources.phrase();
-    "external nodes:" =>
-        effects(|step| Ok(vec![Effect::Borrows(external_rows(table_of(step))?)])),
-    "the attached cluster {string}" => effects(|step| Ok(vec![Effect::Attaches(step.get(0)?)])),
-    "the nodes are ready" => effects(|_| Ok(vec![Effect::BootsBorrowed])),
-    "at least {count} managed node(s) and {count} node(s) in all must be ready",
-    "all nodes are ready within {duration}",
-    "at least {count} node(s) is/are ready within {duration}",
-    "{node} is adopted" => effects(|step| Ok(vec![Effect::Adopts(step.node_name(0)?)])),
-    "{node} may be {touched} although it is borrowed" => effects(|step| {
-        let OptIn(capability) = step.get(1)?;
-        Ok(vec![Effect::OptsIn(step.node_name(0)?, capability)])
-    }),
-    "every node must say which network it is on",
-    "{node} is borrowed",
-    "{node} is owned",
-    "{node} is unreachable",
-    "the journal says {string}",
-    "{node} and {node} are one node",
-    // The node is not in the cluster, so the check cannot know it.
-    "{node} is missing from the attached cluster" => effects(|step| step.node_name(0).map(|_| Vec::new())),
-}
+plain_argument!(OptIn);
+
+const PHRASE: Declaration = Topic::Sources.phrase();
 
 crate::phrase::parameter!(OptIn);
 
@@ -82,6 +65,7 @@ impl FromStr for OptIn {
 ///   | LAB_1 | http://127.0.0.1:8080 |
 /// When the nodes are ready
 /// ```
+#[phrase(effect = Borrows(external_rows(table_of(step))?))]
 #[given(expr = "external nodes:")]
 fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = external_rows(table_of(step)).map_err(StepError::mistake)?;
@@ -101,6 +85,7 @@ fn external(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Given the attached cluster "up:demo"
 /// When the nodes are ready
 /// ```
+#[phrase(effect = Attaches(cluster))]
 #[given(expr = "the attached cluster {string}")]
 fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
     let (attach, credential) = world.suite.attach_spec(&cluster)?;
@@ -115,6 +100,7 @@ fn attached(world: &mut TrellisWorld, cluster: String) -> StepResult {
 /// Given the attached cluster "up:demo"
 /// When the nodes are ready
 /// ```
+#[phrase(effect = BootsBorrowed)]
 #[given(expr = "the nodes are ready")]
 async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
     world.boot([]).await
@@ -130,6 +116,7 @@ async fn boot_borrowed(world: &mut TrellisWorld) -> StepResult {
 /// And at least 2 managed nodes and 2 nodes in all must be ready
 /// And a cluster of 2 nodes
 /// ```
+#[phrase]
 #[given(expr = "at least {count} managed node(s) and {count} node(s) in all must be ready")]
 fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepResult {
     world.draft()?.readiness = Some(ReadinessPolicy::SourceAware {
@@ -147,6 +134,7 @@ fn source_aware(world: &mut TrellisWorld, managed: Count, total: Count) -> StepR
 /// ```gherkin
 /// Then all nodes are ready within 30 seconds
 /// ```
+#[phrase]
 #[then(expr = "all nodes are ready within {duration}")]
 async fn all_ready(world: &mut TrellisWorld, within: Within) -> Verdict {
     let (cluster, began) = (world.cluster()?, Instant::now());
@@ -162,6 +150,7 @@ async fn all_ready(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then at least 2 nodes are ready within 30 seconds
 /// ```
+#[phrase]
 #[then(expr = "at least {count} node(s) is/are ready within {duration}")]
 async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     await_ready(world, ReadinessPolicy::Quorum(*count), within).await?;
@@ -188,6 +177,7 @@ async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: With
 /// And NODE_1 is adopted
 /// And a cluster of 1 node
 /// ```
+#[phrase(effect = Adopts(node.written_name()?))]
 #[given(expr = "{node} is adopted")]
 fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = node.named()?;
@@ -206,6 +196,7 @@ fn adopt(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When the nodes are ready
 /// And I restart NODE_2
 /// ```
+#[phrase(effect = OptsIn(node.written_name()?, allowed.0))]
 #[given(expr = "{node} may be {touched} although it is borrowed")]
 fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult {
     let name = node.named()?;
@@ -223,6 +214,7 @@ fn opt_in(world: &mut TrellisWorld, node: NodeRef, allowed: OptIn) -> StepResult
 /// And every node must say which network it is on
 /// When the nodes are ready
 /// ```
+#[phrase]
 #[given(expr = "every node must say which network it is on")]
 fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.unknown_identity = UnknownIdentity::Refuse;
@@ -236,6 +228,7 @@ fn refuse_unknown(world: &mut TrellisWorld) -> StepResult {
 /// When the nodes are ready
 /// Then NODE_1 is borrowed
 /// ```
+#[phrase]
 #[then(expr = "{node} is borrowed")]
 async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Borrowed).await
@@ -246,6 +239,7 @@ async fn is_borrowed(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// ```gherkin
 /// Then NODE_1 is owned
 /// ```
+#[phrase]
 #[then(expr = "{node} is owned")]
 async fn is_owned(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     expect_ownership(world, &node, Ownership::Owned).await
@@ -272,6 +266,7 @@ async fn expect_ownership(world: &TrellisWorld, node: &NodeRef, expected: Owners
 /// When the nodes are ready
 /// Then NODE_3 is unreachable
 /// ```
+#[phrase]
 #[then(expr = "{node} is unreachable")]
 async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Unreachable).await?;
@@ -295,6 +290,7 @@ async fn is_unreachable(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// And I restart NODE_2
 /// Then the journal says "opted in by the feature"
 /// ```
+#[phrase]
 #[then(expr = "the journal says {string}")]
 fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
     let entries = world.attempt.journal.entries();
@@ -318,6 +314,7 @@ fn journal_says(world: &mut TrellisWorld, text: String) -> Verdict {
 /// When the nodes are ready
 /// Then LAB_1 and NODE_1 are one node
 /// ```
+#[phrase]
 #[then(expr = "{node} and {node} are one node")]
 async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Verdict {
     let (left, right) = (world.resolve(&left).await?, world.resolve(&right).await?);
@@ -339,6 +336,7 @@ async fn one_node(world: &mut TrellisWorld, left: NodeRef, right: NodeRef) -> Ve
 /// When the nodes are ready
 /// Then NODE_3 is missing from the attached cluster
 /// ```
+#[phrase(check = node.written_name(), effect = Unknown(node))]
 #[then(expr = "{node} is missing from the attached cluster")]
 fn is_missing(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let name = node.named()?;

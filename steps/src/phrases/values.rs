@@ -11,10 +11,7 @@ use trellis_sessions::{Needs, StepResult};
 
 use crate::{
     phrase::NodesRef,
-    world::{
-        TrellisWorld, Verdict,
-        names::{ValueState, in_expressions, note_unrecorded},
-    },
+    world::{TrellisWorld, Verdict, names::ValueState},
 };
 
 mod answers;
@@ -34,17 +31,13 @@ mod requests;
 mod waits;
 mod watched;
 
-pub(crate) use effects::{recalls, visible};
-pub(super) use recording::{reads_value, required_value};
+pub(super) use recording::required_value;
 
 /// Records `value` as `name`. A text gets the recorded values that it uses.
 pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {
-    if let Some(text) = value.as_str() {
-        note_unrecorded(world, in_expressions(text));
-    }
     let state = world.extension_mut::<ValueState>();
     let value = match value {
-        Value::String(text) => state.fill(text)?.into(),
+        Value::String(text) => state.fill(&text.into())?.into(),
         other => other.clone(),
     };
     state.recorded.insert(name.to_owned(), value);

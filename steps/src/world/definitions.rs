@@ -17,8 +17,8 @@ use regex::Regex;
 
 use super::TrellisWorld;
 use crate::phrase::{
-    Composite, Declaration, Declarations, Decompiler, Effect, EffectsFn, OwnEffect, StepArguments,
-    StepEffects, Subject, arguments, compile, groups, phrase, required_words,
+    Composite, Declaration, Declared, Decompiler, Effect, EffectsFn, Meaning, StepArguments,
+    StepEffects, Subject, arguments, as_expression, compile, groups, required_words,
 };
 
 /// One step function.
@@ -34,8 +34,9 @@ pub(crate) struct Definition {
     words: Vec<Vec<String>>,
     deferred: Option<Deferred>,
     regex: OnceLock<Regex>,
-    /// Its effects, if it does more than mention nodes.
+    /// What `effects!` declares for it.
     effects: Option<EffectsFn>,
+    declared: Option<&'static Declared>,
     /// Its properties, if it is shipped.
     pub(crate) declaration: Option<&'static Declaration>,
     /// The steps that run before its function.
@@ -111,6 +112,7 @@ impl Definitions {
                 deferred,
                 regex: compiled.map(OnceLock::from).unwrap_or_default(),
                 effects: None,
+                declared: None,
                 declaration: None,
                 composite: None,
             }
@@ -119,10 +121,10 @@ impl Definitions {
         // A step of the user may have the very expression of a shipped one, and must not get its declaration.
         let own_folder = file!().replace("world/definitions.rs", "phrases/");
         all.sort_by_key(|it| !it.location.path.starts_with(&own_folder));
-        for (expression, declaration) in inventory::iter::<Declarations>().flat_map(|it| it.0) {
-            let declared = declared(expression, &mut all);
-            declared.effects = declaration.effects;
-            declared.declaration = Some(declaration);
+        for it in inventory::iter::<Declared>() {
+            let definition = declared(it.expression, &mut all);
+            definition.declared = Some(it);
+            definition.declaration = Some(&it.declaration);
         }
         // From here on, the step of the user must be found first.
         all.sort_by_key(Definition::is_shipped);
@@ -179,7 +181,7 @@ impl Definitions {
             matching.retain(|it| !it.is_shipped());
         }
         match matching[..] {
-            [] => Found::Undefined(phrase(text).into()),
+            [] => Found::Undefined(as_expression(text).into()),
             [one] => Found::One(one, Arc::new(arguments(one.regex(), text))),
             _ => Found::Ambiguous(Arc::new(matching)),
         }
@@ -284,11 +286,11 @@ impl Definition {
         parameters.filter_map(|rest| Some(rest.split_once('}')?.0))
     }
 
-    /// Its effects with these arguments.
+    /// What a step with these arguments does.
     ///
     /// # Errors
     /// A malformed argument.
-    pub(crate) fn effects_of(&self, step: &StepArguments) -> Result<Vec<Effect>, String> {
+    pub(crate) fn meaning(&self, step: &StepArguments) -> Result<Meaning, String> {
         let has_data = step.table.is_some() || step.docstring.is_some();
         // Phrases of other crates need not follow the convention of the colon.
         if has_data && !self.expression.ends_with(':') && self.is_shipped() {
@@ -298,21 +300,16 @@ impl Definition {
             return Err("the step takes a table or a doc string, not both".to_owned());
         }
         if let Some(effects) = self.effects {
-            return effects(step);
+            return effects(step).map(Meaning::of);
+        }
+        if let Some(declared) = self.declared {
+            let mut meaning = Meaning::default();
+            (declared.meaning)(step, &mut meaning)?;
+            return meaning.finish();
         }
         let nodes = self.parameters().enumerate();
         let nodes = nodes.filter(|(_, parameter)| *parameter == "node");
-        nodes
-            .map(|(position, _)| Ok(Effect::Mentions(step.get(position)?)))
-            .collect()
-    }
-
-    /// The effect that follows those, if it is shipped and has one.
-    ///
-    /// # Errors
-    /// A malformed argument.
-    pub(crate) fn own_effect_of(&self, step: &StepArguments) -> Result<Option<OwnEffect>, String> {
-        let effect = self.declaration.and_then(|it| it.own_effect);
-        effect.map(|effect| effect(step)).transpose()
+        let mentions = nodes.map(|(position, _)| step.get(position).map(Effect::Mentions));
+        mentions.collect::<Result<_, _>>().map(Meaning::of)
     }
 }

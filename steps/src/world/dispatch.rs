@@ -21,10 +21,10 @@ use trellis_sessions::{
 use super::{
     Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
-    names::{filled, in_assertion, note_unrecorded},
+    names::{filled, note_unrecorded},
     stated_time,
 };
-use crate::phrase::{Absence, Effect, NodeRef, StepArguments, parsed_steps};
+use crate::phrase::{Absence, Effect, Meaning, NodeRef, StepArguments, parsed_steps};
 
 /// Shorter stalls in one step would only fill the journal.
 const NOTED_STALL_MIN: Duration = Duration::from_secs(2);
@@ -64,22 +64,28 @@ pub(crate) fn only_starts(step: &Step) -> bool {
     let Ok((definition, values)) = &definition_of(step) else {
         return false;
     };
-    let effects = definition.effects_of(&StepArguments { step, values });
-    let operations = effects.into_iter().flatten().filter_map(|it| match it {
+    let meaning = definition.meaning(&StepArguments { step, values });
+    let effects = meaning.unwrap_or_default().effects;
+    let operations = effects.into_iter().filter_map(|it| match it {
         Effect::Does(operation, _) | Effect::DoesToAll(operation) => Some(operation),
         _ => None,
     });
     operations.eq([Operation::Start])
 }
 
-/// The nodes that `step` names.
-fn targets_of(definition: &Definition, step: &StepArguments) -> Vec<NodeRef> {
-    let effects = definition.effects_of(step).unwrap_or_default();
-    let targets = effects.into_iter().filter_map(|effect| match effect {
-        Effect::Does(_, node) | Effect::Mentions(node) | Effect::MentionsAny(node) => Some(node),
-        Effect::Starts(name) => Some(NodeRef::Named(name)),
-        _ => None,
-    });
+/// The nodes that a step names.
+fn targets_of(meaning: &Meaning) -> Vec<NodeRef> {
+    let targets = meaning
+        .effects
+        .iter()
+        .cloned()
+        .filter_map(|effect| match effect {
+            Effect::Does(_, node) | Effect::Mentions(node) | Effect::MentionsAny(node) => {
+                Some(node)
+            }
+            Effect::Starts(name) => Some(NodeRef::Named(name)),
+            _ => None,
+        });
     targets.collect()
 }
 
@@ -204,9 +210,10 @@ impl TrellisWorld {
         let begun = Instant::now();
         let acts =
             !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
+        let meaning = definition.meaning(step).unwrap_or_default();
         let mut targets = Vec::new();
         if acts && self.cluster().is_ok() {
-            targets = targets_of(definition, step);
+            targets = targets_of(&meaning);
             self.checkpoint(step, &targets).await?;
         }
         let settled = begun.elapsed();
@@ -215,12 +222,12 @@ impl TrellisWorld {
             let seconds = begun.elapsed().as_secs_f64();
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
         }
-        note_unrecorded(self, in_assertion(definition, step));
-        let effects = definition.effects_of(step).unwrap_or_default();
-        let own = definition.own_effect_of(step).ok().flatten();
+        if definition.is_assertion {
+            note_unrecorded(self, &meaning);
+        }
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
         let windows = &mut self.attempt.steps.windows;
-        Ok(windows.begin(definition, &arguments, &effects, own.as_ref(), marks))
+        Ok(windows.begin(definition, &arguments, &meaning, marks))
     }
 
     /// Settles the background work before `step` acts on the system.

@@ -10,8 +10,8 @@ use trellis_apps::{
 };
 use trellis_sessions::StepResult;
 
-use super::{TrellisWorld, names};
-use crate::phrase::{NodeRef, NodesRef, Rise};
+use super::TrellisWorld;
+use crate::phrase::{NodeRef, NodesRef, Rise, ValueText};
 
 /// The state of the nodes before one step.
 pub(crate) struct Marks {
@@ -93,7 +93,7 @@ async fn read(
     is_first: bool,
     targets: &[NodeRef],
 ) -> Option<(Rise, Mark)> {
-    let value = names::sampled(&rise.value).parse().ok()?;
+    let value = rise.value.parse::<ValueText>().ok()?.sample().ok()?;
     let Ok(nodes) = rise.nodes.parse::<NodesRef>();
     let values = world.values_of(&nodes).ok()?;
     let claim = Claim::compares(values.file(), &value, Comparison::NeverFalls, values.size());

@@ -20,7 +20,7 @@ use trellis_sessions::{Program, StepError};
 use trellis_settings::Settings;
 
 use super::{app::SuiteApp, apps::SuiteApps, scenario::ScenarioKey, serial::SerialLock};
-use crate::phrase::{Absence, Rise};
+use crate::phrase::{Absence, Rise, ValueText};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -65,7 +65,7 @@ pub(crate) type StepKey = (u64, String);
 /// A value of an answer that a step records as a secret.
 #[derive(Debug, Clone)]
 pub(crate) struct PlannedSecret {
-    pub(crate) value: String,
+    pub(crate) value: ValueText,
     /// From the number of the step that gets the answer to that of the step that records the value.
     pub(crate) steps: Range<u64>,
 }

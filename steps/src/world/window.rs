@@ -9,7 +9,7 @@ use trellis_apps::Quantifier;
 use trellis_domain::Operation;
 
 use super::Definition;
-use crate::phrase::{Effect, EffectClaim, NodesRef, OwnEffect};
+use crate::phrase::{Effect, EffectClaim, Meaning, NodesRef, OwnEffect};
 
 /// The steps of a scenario so far, each with a `T`. An own phrase counts as its steps.
 pub(crate) struct Windows<T> {
@@ -79,11 +79,10 @@ impl<T> Windows<T> {
         &mut self,
         definition: &Definition,
         arguments: &[String],
-        effects: &[Effect],
-        own: Option<&OwnEffect>,
+        meaning: &Meaning,
         data: T,
     ) -> usize {
-        let role = Role::of(definition, own);
+        let role = Role::of(definition);
         let section = self.section.as_ref().map_or(StepType::Given, |(ty, _)| *ty);
         let can_open = section == StepType::When && !matches!(role, Role::Asks | Role::Passive);
         let argument = |wanted: &str| {
@@ -95,8 +94,8 @@ impl<T> Windows<T> {
             section,
             opens: can_open && std::mem::take(&mut self.is_due),
             has_ended: false,
-            is_fault: role != Role::Passive && effects.iter().any(is_fault),
-            claim: own.and_then(OwnEffect::claim),
+            is_fault: role != Role::Passive && meaning.effects.iter().any(is_fault),
+            claim: meaning.own.as_ref().and_then(OwnEffect::claim),
             text: argument("string").cloned(),
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),
@@ -242,7 +241,7 @@ impl<T> Entry<T> {
 }
 
 impl Role {
-    fn of(definition: &Definition, own: Option<&OwnEffect>) -> Self {
+    fn of(definition: &Definition) -> Self {
         let takes_time = definition.parameters().any(|it| it == "duration");
         if definition.declaration.is_some_and(|it| it.is_passive) {
             if takes_time {
@@ -255,9 +254,7 @@ impl Role {
         } else if takes_time && !definition.is_shipped() {
             // A step of the user, such as `I wait 5 seconds`.
             Self::Waits
-        } else if matches!(own, Some(OwnEffect::InjectsRandom(_)))
-            || definition.expression.ends_with(" for {duration}")
-        {
+        } else if definition.declaration.is_some_and(|it| it.ends_windows) {
             Self::ActsForLong
         } else {
             Self::Acts

@@ -1,6 +1,6 @@
-//! Recorded values in texts: `{{ order }}`, and expressions such as `{{ before + 1 }}`.
+//! Texts with recorded values: `{{ order }}`, and expressions such as `{{ before + 1 }}`.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{collections::BTreeMap, fmt, ops::Range, sync::LazyLock};
 
 use minijinja::value::Serde;
 use readable::{
@@ -17,89 +17,232 @@ use super::{
 };
 
 /// A raw block, whose content is the group `raw`, or an expression in double braces, which is the group `name`.
-pub static TAG: LazyLock<Regex> = LazyLock::new(|| {
+static TAG: LazyLock<Regex> = LazyLock::new(|| {
     let raw = r"\{%-?\s*raw\s*-?%\}(?<raw>(?s:.*?))\{%-?\s*endraw\s*-?%\}";
     Regex::new(&[raw, r"\{\{\s*(?<name>[^{}]*?)\s*\}\}"].join("|"))
         .expect("the expression is valid")
 });
 
-/// `text` with a placeholder for each tag that uses only `recorded` values. In a template, raw blocks are left to the engine.
-///
-/// # Errors
-/// An expression that cannot be computed from these values.
-pub fn insert_recorded(
-    text: &str,
-    recorded: &BTreeMap<String, Value>,
-    is_template: bool,
-) -> Result<String, String> {
-    let mut filled = String::new();
-    let mut done = 0;
-    for tag in TAG.captures_iter(text) {
-        let range = tag.get_match().range();
-        filled += &text[done..range.start];
-        done = range.end;
-        let Some(expression) = tag.name("name").map(|it| it.as_str()) else {
-            filled += if is_template { &tag[0] } else { &tag["raw"] };
-            continue;
-        };
-        let (value, names) = if let Some(value) = recorded.get(expression) {
-            (value.clone(), Vec::new())
-        } else if let Some(names) = operands(&tag[0], text, |name| recorded.contains_key(name)) {
-            let value = computed(expression, &names, recorded)
-                .map_err(|problem| format!("cannot compute {}: {problem}", &tag[0]))?;
-            (value, names)
-        } else {
-            filled += &tag[0];
-            continue;
-        };
-        // An encoded secret is still a secret, and a short header is recognised only by the text before it.
-        let mut sources = names.iter().filter_map(|name| recorded[name].as_str());
-        if let Some(inserted) = value.as_str()
-            && (is_received(inserted) || sources.any(|it| is_received(it) || masked(it) != it))
-        {
-            conceal_after(&fill_text(&filled), inserted);
-        }
-        filled += &placeholder(&value);
-    }
-    Ok(filled + &text[done..])
+/// A text with its tags.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Text {
+    written: String,
+    tags: Vec<Tag>,
 }
 
-/// The names in a template that only a scenario can record. One with a dot is more likely a misspelt variable.
-pub fn names_in(text: &str) -> Vec<String> {
-    let mut names = paths_in(text).unwrap_or_default();
+/// An expression in double braces, or a raw block.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tag {
+    range: Range<usize>,
+    /// The expression, or the text of the block.
+    pub content: String,
+    /// How it is written.
+    pub form: Form,
+    /// The recorded values that it may use, such as the `order` of `order.id`.
+    pub names: Vec<String>,
+    /// Whether those are enough to compute it.
+    pub is_closed: bool,
+}
+
+/// The forms of a tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Form {
+    /// `{{ order }}`
+    Name,
+    /// `{{ order.id }}`, also with more after it.
+    Field,
+    /// `{{ env('HOME') }}`
+    Environment,
+    /// `{{ order | lower }}`
+    Expression,
+    /// `{% raw %}..{% endraw %}`
+    Raw,
+}
+
+impl<T: Into<String>> From<T> for Text {
+    fn from(written: T) -> Self {
+        let written = written.into();
+        let mut tags = Vec::new();
+        if written.contains('{') {
+            let found = TAG.captures_iter(&written);
+            tags.extend(found.map(|found| Tag::of(&found, &written)));
+        }
+        Self { written, tags }
+    }
+}
+
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.written)
+    }
+}
+
+impl Text {
+    /// As it is written.
+    pub fn as_str(&self) -> &str {
+        &self.written
+    }
+
+    /// In their order.
+    pub fn tags(&self) -> &[Tag] {
+        &self.tags
+    }
+
+    /// In a condition, the end of the filter, or else the first quote.
+    pub fn end_of_code(&self) -> usize {
+        let filter = split_at_filter(&self.written).and_then(|(_, rest)| rest.split_once('`'));
+        let after_filter = filter.map_or(0, |(_, rest)| self.written.len() - rest.len());
+        let quote = self.written.find('"').unwrap_or(self.written.len());
+        quote.max(after_filter)
+    }
+
+    /// The text with the result of `replace` for each tag, which also gets the tag as it is written.
+    pub fn replaced(&self, mut replace: impl FnMut(&Tag, &str) -> String) -> String {
+        let mut replaced = String::new();
+        let mut done = 0;
+        for tag in &self.tags {
+            replaced += &self.written[done..tag.range.start];
+            replaced += &replace(tag, &self.written[tag.range.clone()]);
+            done = tag.range.end;
+        }
+        replaced + &self.written[done..]
+    }
+
+    /// The text with a sample in place of each expression, for the check before a run.
+    pub fn sampled(&self) -> String {
+        self.replaced(|tag, _| match tag.form {
+            Form::Raw => tag.content.clone(),
+            _ => "0".to_owned(),
+        })
+    }
+
+    /// The text with a placeholder for each tag that uses only `recorded` values. In a template, raw blocks are left to the engine.
+    ///
+    /// # Errors
+    /// An expression that cannot be computed from these values.
+    pub fn with_placeholders(
+        &self,
+        recorded: &BTreeMap<String, Value>,
+        is_template: bool,
+    ) -> Result<String, String> {
+        let mut filled = String::new();
+        let mut done = 0;
+        for tag in &self.tags {
+            filled += &self.written[done..tag.range.start];
+            done = tag.range.end;
+            match tag.value(recorded)? {
+                Some(value) => {
+                    tag.pass_on_secrecy(&value, recorded, &filled);
+                    filled += &placeholder(&value);
+                }
+                None if tag.form == Form::Raw && !is_template => filled += &tag.content,
+                None => filled += &self.written[tag.range.clone()],
+            }
+        }
+        Ok(filled + &self.written[done..])
+    }
+}
+
+impl Tag {
+    fn of(found: &Captures<'_>, text: &str) -> Self {
+        let expression = found.name("name").map(|it| it.as_str());
+        let form = match expression {
+            None => Form::Raw,
+            Some(it) if is_name(it) => Form::Name,
+            Some(it) if it.starts_with("env(") => Form::Environment,
+            Some(it) if it.split_once('.').is_some_and(|(it, _)| is_name(it)) => Form::Field,
+            Some(_) => Form::Expression,
+        };
+        let content = expression.unwrap_or_else(|| &found["raw"]).to_owned();
+        let (names, is_closed) = match form {
+            Form::Raw => (Vec::new(), false),
+            Form::Name => (vec![content.clone()], true),
+            _ => operands(&found[0], text),
+        };
+        Self {
+            range: found.get_match().range(),
+            content,
+            form,
+            names,
+            is_closed,
+        }
+    }
+
+    /// Its first byte in its text.
+    pub fn start(&self) -> usize {
+        self.range.start
+    }
+
+    /// Its result, if it uses only `recorded` values.
+    ///
+    /// # Errors
+    /// An expression that cannot be computed from these values.
+    pub fn value(&self, recorded: &BTreeMap<String, Value>) -> Result<Option<Value>, String> {
+        if !self.is_closed || !self.names.iter().all(|it| recorded.contains_key(it)) {
+            return Ok(None);
+        }
+        if self.form == Form::Name {
+            return Ok(recorded.get(&self.content).cloned());
+        }
+        let value = computed(&self.content, &self.names, recorded);
+        let failed = |problem| format!("cannot compute {{{{ {} }}}}: {problem}", self.content);
+        value.map(Some).map_err(failed)
+    }
+
+    /// An encoded secret is still a secret, and a short header is recognised only by the text `before` it.
+    fn pass_on_secrecy(&self, value: &Value, recorded: &BTreeMap<String, Value>, before: &str) {
+        let is_secret = |it: &str| is_received(it) || self.form != Form::Name && masked(it) != it;
+        let mut sources = self.names.iter().filter_map(|name| recorded[name].as_str());
+        if let Some(inserted) = value.as_str()
+            && (is_received(inserted) || sources.any(is_secret))
+        {
+            conceal_after(&fill_text(before), inserted);
+        }
+    }
+}
+
+/// Whether it is a valid name for a recorded value.
+pub fn is_name(text: &str) -> bool {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    !text.is_empty() && !text.starts_with(|c: char| c.is_ascii_digit()) && text.chars().all(is_word)
+}
+
+/// The names in a template of a file that only a scenario can record. One with a dot is more likely a misspelt variable.
+pub(crate) fn names_in(template: &str) -> Vec<String> {
+    let mut names = paths_in(template).unwrap_or_default();
     names.retain(|name| !name.contains('.') && !is_built_in(name));
     names
 }
 
-/// The names in the tags of a filter, which has no other variables than recorded values.
-pub(crate) fn names_in_filter(code: &str) -> Vec<String> {
-    let tags = TAG.find_iter(code);
-    tags.flat_map(|tag| roots_in(tag.as_str())).collect()
-}
-
-/// The same for the filter between the backticks of a value or a condition, if it has one.
-pub fn names_in_backticks(text: &str) -> Vec<String> {
-    let filter = split_at_filter(text).and_then(|(_, rest)| rest.split_once('`'));
-    filter.map_or_else(Vec::new, |(code, _)| names_in_filter(code))
-}
-
-/// The names in a template that only a scenario can record, including the `order` of `order.id`.
-pub fn roots_in(text: &str) -> Vec<String> {
-    let paths = paths_in(text).unwrap_or_default().into_iter();
-    let names = paths.filter_map(|path| path.split('.').next().map(str::to_owned));
-    names.filter(|name| !is_built_in(name)).collect()
-}
-
 /// A template of a file with a sample for each tag that uses only such names.
-pub(crate) fn sampled(text: &str) -> String {
-    let names = names_in(text);
-    let sample = |tag: &Captures<'_>| match operands(&tag[0], text, |name| {
-        names.iter().any(|it| it == name)
-    }) {
-        Some(_) => "0".to_owned(),
-        None => tag[0].to_owned(),
-    };
-    TAG.replace_all(text, sample).into_owned()
+pub(crate) fn sampled(template: &str) -> String {
+    let names = names_in(template);
+    Text::from(template).replaced(|tag, written| {
+        let is_recorded = tag.is_closed && tag.names.iter().all(|it| names.contains(it));
+        if is_recorded { "0" } else { written }.to_owned()
+    })
+}
+
+pub(crate) fn is_built_in(name: &str) -> bool {
+    ROOTS.contains(&name) || name == SEQUENCE
+}
+
+/// The names in a `tag` of `text` that a scenario can record, and whether the tag has no others.
+fn operands(tag: &str, text: &str) -> (Vec<String>, bool) {
+    // The variable of a loop hides a recorded value.
+    let free = text
+        .contains("{%")
+        .then(|| paths_in(text).unwrap_or_default());
+    let paths = paths_in(tag).unwrap_or_default();
+    let names: Vec<String> = paths
+        .iter()
+        .filter(|path| free.as_ref().is_none_or(|free| free.contains(path)))
+        .filter_map(|path| path.split('.').next())
+        .filter(|name| !is_built_in(name))
+        .map(str::to_owned)
+        .collect();
+    let is_closed = !names.is_empty() && names.len() == paths.len();
+    (names, is_closed)
 }
 
 /// The free variables of `text`. minijinja overlooks the `id` of `id[:8]`, so each slice is also read as an index.
@@ -117,29 +260,6 @@ fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
         paths.dedup();
     }
     Ok(paths)
-}
-
-fn is_built_in(name: &str) -> bool {
-    ROOTS.contains(&name) || name == SEQUENCE
-}
-
-/// The names that a scenario must record to fill in `tag`, if that is enough.
-pub fn names_to_fill(tag: &str) -> Option<Vec<String>> {
-    operands(tag, tag, |_| true)
-}
-
-/// The names that a `tag` of `text` uses, if all are recorded.
-fn operands(tag: &str, text: &str, is_recorded: impl Fn(&str) -> bool) -> Option<Vec<String>> {
-    // The variable of a loop hides a recorded value.
-    let is_free = |path: &String| {
-        !text.contains("{%") || paths_in(text).is_ok_and(|free| free.contains(path))
-    };
-    let paths = paths_in(tag).ok().filter(|it| !it.is_empty())?;
-    let names = paths.iter().map(|path| {
-        let name = path.split('.').next()?;
-        (is_recorded(name) && !is_built_in(name) && is_free(path)).then(|| name.to_owned())
-    });
-    names.collect()
 }
 
 /// The result of `expression`.

@@ -128,6 +128,11 @@ pub fn existence_of(value: ValueRef) -> Condition {
     }
 }
 
+/// Whether `condition` holds for all values but one.
+pub fn denies(condition: &Condition) -> bool {
+    matches!(condition.test, Test::Differs(_))
+}
+
 /// What a message adds if `found` does not meet `condition`.
 pub fn advice_for(condition: &Condition, found: Option<&Value>) -> &'static str {
     match (&condition.test, found) {

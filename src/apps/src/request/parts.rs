@@ -15,7 +15,7 @@ use super::{
 use crate::data::{
     self,
     filter::Filter,
-    recorded::{self, insert_recorded},
+    recorded::{self, Text},
     value::ValueRef,
 };
 
@@ -30,8 +30,11 @@ pub fn recalled_by(request: &Request) -> BTreeSet<String> {
 /// The names in double braces in its filter. Those that are not recorded stay text, since a filter may look for a template that was not rendered.
 pub fn named_in_filter(request: &Request) -> BTreeSet<String> {
     let filters = request.forms().filter_map(|it| it.filter.as_ref());
-    filters
-        .flat_map(|filter| recorded::names_in_filter(filter.code()))
+    let texts: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
+    let names = texts.iter().flat_map(Text::tags).flat_map(|tag| &tag.names);
+    names
+        .filter(|name| !recorded::is_built_in(name))
+        .cloned()
         .collect()
 }
 
@@ -46,17 +49,18 @@ pub fn with_recorded(
     let needed = &recalled_by(&request) | &named_in_filter(&request);
     let mut used = recorded.clone();
     used.retain(|name, _| needed.contains(name));
+    let insert = |text: &str, is_template| Text::from(text).with_placeholders(&used, is_template);
     request.try_changed(|form| {
         let mut result = Ok(());
-        *form = form.with_templates(|text| match insert_recorded(text, &used, true) {
+        *form = form.with_templates(|text| match insert(text, true) {
             Ok(filled) => *text = filled,
             Err(problem) => result = Err(problem),
         });
         if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
-            let code = data::fill_json(&insert_recorded(filter.code(), &used, false)?);
+            let code = data::fill_json(&insert(filter.code(), false)?);
             form.filter = Some(Arc::new(Filter::new(&code)?));
         }
-        form.text = data::fill_text(&insert_recorded(&form.text, &used, true)?);
+        form.text = data::fill_text(&insert(&form.text, true)?);
         result
     })
 }

@@ -139,11 +139,12 @@ fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definiti
         return None;
     };
     let effects = definition
-        .effects_of(&StepArguments {
+        .meaning(&StepArguments {
             step,
             values: &values,
         })
-        .ok()?;
+        .ok()?
+        .effects;
     let recalls =
         |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
     (definition.composite.is_none() && named.iter().all(recalls)).then_some(definition)

@@ -10,7 +10,7 @@ use trellis_scenario::Upcoming;
 
 use super::{Definition, Planner, nodes::are_different};
 use crate::{
-    phrase::{Effect, EffectClaim, OwnEffect, StepArguments},
+    phrase::{Effect, EffectClaim, Meaning, OwnEffect, StepArguments},
     world::StepKey,
 };
 
@@ -63,15 +63,12 @@ impl Planner<'_> {
     pub(super) fn plan_marks(
         &mut self,
         definition: &Definition,
-        effects: &[Effect],
-        own: Option<&OwnEffect>,
+        meaning: &Meaning,
         step: &StepArguments,
     ) {
-        let claim = own.and_then(OwnEffect::claim);
+        let claim = meaning.own.as_ref().and_then(OwnEffect::claim);
         let key = (self.step_number, step.value.clone());
-        let index = self
-            .windows
-            .begin(definition, step.values, effects, own, key);
+        let index = self.windows.begin(definition, step.values, meaning, key);
         if matches!(
             claim,
             Some(EffectClaim::Logs | EffectClaim::LogsNowhere | EffectClaim::NeverLogs)

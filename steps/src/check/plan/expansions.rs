@@ -8,7 +8,6 @@ use super::{Lookup, Planner};
 use crate::{
     check::{own_phrases::composite_phrase, undefined::Vocabulary},
     phrase::{CHAIN, SnapshotEffect},
-    phrases::values::recalls,
     world::{Definition, Expansion},
 };
 
@@ -50,10 +49,7 @@ impl Planner<'_> {
         for inner in &expansion.steps {
             self.origin = (!inner.is_outer).then(|| format!("{} ({file}:{line})", inner.origin()));
             for (name, value) in &inner.arguments {
-                for effect in value.as_str().into_iter().flat_map(recalls) {
-                    self.effect(effect, &inner.step);
-                }
-                self.record_argument(name, value);
+                self.record_argument(name, value, &inner.step);
             }
             let definition = self.step(&inner.step, lookup);
             defined.extend(definition.map(|it| (it, inner.step.clone())));

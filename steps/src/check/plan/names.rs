@@ -4,17 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
 use serde_json::Value;
-use trellis_apps::__private::names_in_backticks;
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
 use super::Planner;
 use crate::{
-    phrase::{Recorded, StepArguments},
-    world::{
-        Definition,
-        names::{denied_texts, in_expressions, in_text, known_names, with_fields},
-    },
+    phrase::{Meaning, Recorded, Template, Unrecorded},
+    world::names::known_names,
 };
 
 /// The names that the steps of a scenario have given so far.
@@ -69,29 +65,29 @@ impl Planner<'_> {
     }
 
     /// Records an argument of an own phrase.
-    pub(super) fn record_argument(&mut self, name: &str, value: &Value) {
-        let names = value.as_str().map(in_expressions).unwrap_or_default();
+    pub(super) fn record_argument(&mut self, name: &str, value: &Value, step: &Step) {
+        let template = Template::plain(value.as_str().unwrap_or_default());
+        let mut names = template.names(false).unwrap_or_default();
+        for (required, _) in names.extract_if(.., |(_, fate)| *fate == Unrecorded::Refused) {
+            self.recall(Recorded::Value, &required, step);
+        }
+        let names = names.into_iter().map(|(name, _)| name).collect();
         self.names.in_arguments.insert(name.to_owned(), names);
         self.record(Recorded::Value, name.to_owned());
     }
 
     /// Checks the expressions with which a misspelt name would let the step pass.
-    pub(super) fn check_denied_texts(&mut self, definition: &Definition, step: &StepArguments) {
-        for text in denied_texts(definition, step) {
-            // The effects of the step already require these.
-            let mut required = names_in_backticks(&text);
-            required.extend(with_fields(&text).unwrap_or_default());
-            let mut names = in_expressions(&text);
-            names.retain(|name| !required.contains(name));
-            for argument in in_text(&text) {
-                names.extend(
-                    self.names
-                        .in_arguments
-                        .remove(&argument)
-                        .unwrap_or_default(),
-                );
+    pub(super) fn check_doubtful_names(&mut self, meaning: &Meaning, step: &Step) {
+        for (name, fate) in &meaning.names {
+            if *fate == Unrecorded::Doubtful {
+                self.use_or_quote(name.clone(), step);
             }
-            for name in names {
+            let within = self
+                .names
+                .in_arguments
+                .remove(name)
+                .filter(|_| meaning.denies);
+            for name in within.unwrap_or_default() {
                 self.use_or_quote(name, step);
             }
         }

@@ -13,48 +13,26 @@ use trellis_sessions::{
 
 use super::records::{chain_records, recorded_block};
 use crate::{
-    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, Within, declare},
+    phrase::{
+        Declaration,
+        Effect::{Recalls, Records},
+        NodeRef, Recorded, Topic, Within, phrase, require,
+    },
     world::{TrellisWorld, Verdict},
 };
 
 /// How long a node may take to have a block that can be recorded.
 const RECORDED_WITHIN: Duration = Duration::from_secs(30);
 
-/// The effects of a phrase that names a node and then a recorded block.
-fn recalls_block(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok(vec![
-        Effect::Mentions(step.get(0)?),
-        Effect::Recalls(Recorded::Block, step.get(1)?),
-    ])
+/// Refuses to wait for no blocks, slots or epochs.
+pub(super) fn awaits_some(count: u64) -> Result<(), String> {
+    require(
+        count > 0,
+        "with 0, the step would always pass; wait for at least 1",
+    )
 }
 
-/// The effects of a phrase that names a node and then the name for its block.
-fn records_block(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok(vec![
-        Effect::Mentions(step.get(0)?),
-        Effect::Records(Recorded::Block, step.get(1)?),
-    ])
-}
-
-/// The effects of a phrase that names a node and then a number of blocks, slots or epochs to wait for.
-pub(super) fn counts_on_node(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    if step.get::<u64>(1)? == 0 {
-        return Err("with 0, the step would always pass; wait for at least 1".to_owned());
-    }
-    Ok(vec![Effect::Mentions(step.get(0)?)])
-}
-
-declare! {
-    Topic::Chains.phrase();
-    "I record the tip of {node} as {string}" => effects(records_block),
-    "I record the LIB of {node} as {string}" => needs_chain(&[ChainFeature::Finality]).effects(records_block),
-    "{node} has the recorded block {string} on its chain in {duration}" => effects(recalls_block),
-    "{node} has not the recorded block {string} on its chain" => effects(recalls_block),
-    "a reorg of at least {int} blocks was seen in {duration}",
-    "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}" => effects(recalls_block),
-    "{node} and {node} are on branches of at least {int} blocks in {duration}",
-    "only {node} leaves the chain for {int} block(s) in {duration}" => effects(counts_on_node),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Records the newest block of the node under this name, for later steps.
 /// Every node has the genesis block, so the step waits for a later block, for up to 30 seconds or 14 block times.
@@ -62,6 +40,7 @@ declare! {
 /// ```gherkin
 /// When I record the tip of NODE_3 as "tip"
 /// ```
+#[phrase(effect = Records(Recorded::Block, label))]
 #[when(expr = "I record the tip of {node} as {string}")]
 async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     record(world, &node, label, 0, NodeView::current_head).await
@@ -73,6 +52,7 @@ async fn record_tip(world: &mut TrellisWorld, node: NodeRef, label: String) -> S
 /// ```gherkin
 /// When I record the LIB of NODE_1 as "final"
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Finality]), effect = Records(Recorded::Block, label))]
 #[when(expr = "I record the LIB of {node} as {string}")]
 async fn record_lib(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let depth = world.chain()?.final_depth();
@@ -113,6 +93,7 @@ async fn record(
 /// When I record the LIB of NODE_1 as "final"
 /// Then NODE_2 has the recorded block "final" on its chain in 30 seconds
 /// ```
+#[phrase(effect = Recalls(Recorded::Block, label))]
 #[then(expr = "{node} has the recorded block {string} on its chain in {duration}")]
 async fn has_recorded(
     world: &mut TrellisWorld,
@@ -138,6 +119,7 @@ async fn has_recorded(
 /// When I record the tip of NODE_3 as "tip"
 /// Then NODE_1 has not the recorded block "tip" on its chain
 /// ```
+#[phrase(effect = Recalls(Recorded::Block, label))]
 #[then(expr = "{node} has not the recorded block {string} on its chain")]
 async fn has_not_recorded(world: &mut TrellisWorld, node: NodeRef, label: String) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -174,6 +156,7 @@ fn is_on_chain(view: &ChainView, name: &NodeName, block: &BlockRef) -> Option<bo
 /// When I heal the network
 /// Then a reorg of at least 1 blocks was seen in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "a reorg of at least {int} blocks was seen in {duration}")]
 async fn reorg_seen(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("a reorg of {blocks} blocks or more");
@@ -206,6 +189,7 @@ async fn await_reorg(
 /// And I heal the network
 /// Then NODE_3 leaves the recorded block "tip" in a reorg of at least 1 blocks in 60 seconds
 /// ```
+#[phrase(effect = Recalls(Recorded::Block, label))]
 #[then(
     expr = "{node} leaves the recorded block {string} in a reorg of at least {int} blocks in {duration}"
 )]
@@ -235,6 +219,7 @@ async fn leaves_recorded(
 /// When I isolate NODE_3
 /// Then NODE_1 and NODE_3 are on branches of at least 2 blocks in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} and {node} are on branches of at least {int} blocks in {duration}")]
 async fn on_branches(
     world: &mut TrellisWorld,
@@ -268,6 +253,7 @@ async fn on_branches(
 /// When I isolate NODE_3
 /// Then only NODE_3 leaves the chain for 10 blocks in 60 seconds
 /// ```
+#[phrase(check = awaits_some(blocks))]
 #[then(expr = "only {node} leaves the chain for {int} block(s) in {duration}")]
 async fn leaves_alone(
     world: &mut TrellisWorld,

@@ -13,7 +13,7 @@ use trellis_scenario::{
 use trellis_sessions::{__private::fail_with_all, StepError, StepResult, chain::ChainFeature};
 
 use crate::{
-    phrase::{ChainEffect, Companion, Effect, OwnEffectFn, Position, Topic, declare},
+    phrase::{ChainEffect, Companion, Declaration, Effect, Position, Topic, phrase},
     world::{Draft, Extension, TrellisWorld, Verdict},
 };
 
@@ -33,57 +33,13 @@ fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
     }
 }
 
-const DECLARES_NODES: OwnEffectFn = |step| {
-    let counts = [0, 1].map(|position| step.get(position).unwrap_or(0));
-    Ok(ChainEffect::DeclaresNodes(counts.into_iter().fold(0, usize::saturating_add)).into())
-};
-const DECLARES_TRANSFERS: OwnEffectFn =
-    |step| Ok(ChainEffect::DeclaresTransfers(step.get(1).ok()).into());
-
 const TOPOLOGY: Companion = Companion(&["topology has"]);
 const RATE: Companion = Companion(&["transactions rate is"]);
 const LIVENESS: Companion = Companion(&["expect consensus liveness"]);
 const RUN: Companion = Companion(&["run scenario"]);
 const VERDICT: Companion = Companion(&["scenario should succeed"]);
 
-declare! {
-    Topic::Chains.phrase();
-    "deployer is {string}" => companions(&[(Position::Later, RUN)]),
-    "we have a CLI deployer specified",
-    "topology has {int} validators" =>
-        counts_as(&[TOPOLOGY])
-        .companions(&[(Position::Later, RUN)])
-        .effects(|step| founds(step.get(0)?))
-        .also(DECLARES_NODES),
-    "topology has {int} validators and {int} executors" =>
-        counts_as(&[TOPOLOGY])
-        .companions(&[(Position::Later, RUN)])
-        .effects(|step| {
-            founds(step.get::<usize>(0)?.saturating_add(step.get(1)?))
-        })
-        .also(DECLARES_NODES),
-    "run duration is {int} seconds" => companions(&[(Position::Later, RUN)]),
-    "wallets total funds is {int} split across {int} users" =>
-        companions(&[(Position::Later, RUN), (Position::Anywhere, RATE)])
-        .also(DECLARES_TRANSFERS),
-    "transactions rate is {int} per block" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .counts_as(&[RATE])
-        .companions(&[(Position::Later, RUN)])
-        .also(DECLARES_TRANSFERS),
-    "transactions rate is {int} per block using {int} users" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .counts_as(&[RATE])
-        .companions(&[(Position::Later, RUN)])
-        .also(DECLARES_TRANSFERS),
-    "expect consensus liveness" => counts_as(&[LIVENESS]).companions(&[(Position::Later, RUN), (Position::Later, VERDICT)]),
-    "consensus liveness lag allowance is {int}" => companions(&[(Position::Later, RUN), (Position::Anywhere, LIVENESS)]),
-    "run scenario" =>
-        counts_as(&[RUN])
-        .companions(&[(Position::Earlier, TOPOLOGY)])
-        .also(|_| Ok(ChainEffect::RunsDeclared.into())),
-    "scenario should succeed" => counts_as(&[VERDICT]).companions(&[(Position::Earlier, RUN)]),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// A scenario that is declared by phrases, and its result.
 #[derive(Clone, Default)]
@@ -112,6 +68,7 @@ impl Extension for Declared {}
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(companions(&[(Position::Later, RUN)]))]
 #[given(expr = "deployer is {string}")]
 fn deployer(world: &mut TrellisWorld, name: String) {
     note_deployer(world, &format!("the deployer {name:?}"));
@@ -126,6 +83,7 @@ fn deployer(world: &mut TrellisWorld, name: String) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase]
 #[given(expr = "we have a CLI deployer specified")]
 fn cli_deployer(world: &mut TrellisWorld) {
     note_deployer(world, "the CLI deployer");
@@ -146,6 +104,12 @@ fn note_deployer(world: &TrellisWorld, deployer: &str) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    counts_as(&[TOPOLOGY]),
+    companions(&[(Position::Later, RUN)]),
+    effect = founds(nodes)?,
+    effect = ChainEffect::DeclaresNodes(nodes)
+)]
 #[given(expr = "topology has {int} validators")]
 fn validators(world: &mut TrellisWorld, nodes: usize) {
     let declared = world.extension_mut::<Declared>();
@@ -160,6 +124,12 @@ fn validators(world: &mut TrellisWorld, nodes: usize) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    counts_as(&[TOPOLOGY]),
+    companions(&[(Position::Later, RUN)]),
+    effect = founds(validators.saturating_add(executors))?,
+    effect = ChainEffect::DeclaresNodes(validators.saturating_add(executors))
+)]
 #[given(expr = "topology has {int} validators and {int} executors")]
 fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executors: usize) {
     let declared = world.extension_mut::<Declared>();
@@ -175,6 +145,7 @@ fn validators_and_executors(world: &mut TrellisWorld, validators: usize, executo
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(companions(&[(Position::Later, RUN)]))]
 #[given(expr = "run duration is {int} seconds")]
 fn run_duration(world: &mut TrellisWorld, seconds: u64) {
     world.extension_mut::<Declared>().run_for = Duration::from_secs(seconds);
@@ -191,6 +162,10 @@ fn run_duration(world: &mut TrellisWorld, seconds: u64) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    companions(&[(Position::Later, RUN), (Position::Anywhere, RATE)]),
+    effect = ChainEffect::DeclaresTransfers(Some(users))
+)]
 #[given(expr = "wallets total funds is {int} split across {int} users")]
 fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
     let declared = world.extension_mut::<Declared>();
@@ -209,6 +184,12 @@ fn total_funds(world: &mut TrellisWorld, funds: u64, users: u64) -> StepResult {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    counts_as(&[RATE]),
+    companions(&[(Position::Later, RUN)]),
+    effect = ChainEffect::DeclaresTransfers(None)
+)]
 #[given(expr = "transactions rate is {int} per block")]
 fn rate(world: &mut TrellisWorld, per_block: u32) {
     world.extension_mut::<Declared>().per_block = per_block;
@@ -223,6 +204,12 @@ fn rate(world: &mut TrellisWorld, per_block: u32) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    counts_as(&[RATE]),
+    companions(&[(Position::Later, RUN)]),
+    effect = ChainEffect::DeclaresTransfers(Some(users))
+)]
 #[given(expr = "transactions rate is {int} per block using {int} users")]
 fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
     let declared = world.extension_mut::<Declared>();
@@ -241,6 +228,7 @@ fn rate_of_users(world: &mut TrellisWorld, per_block: u32, users: u64) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(counts_as(&[LIVENESS]), companions(&[(Position::Later, RUN), (Position::Later, VERDICT)]))]
 #[given(expr = "expect consensus liveness")]
 fn expect_liveness(world: &mut TrellisWorld) {
     world.extension_mut::<Declared>().expects_liveness = true;
@@ -256,6 +244,7 @@ fn expect_liveness(world: &mut TrellisWorld) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(companions(&[(Position::Later, RUN), (Position::Anywhere, LIVENESS)]))]
 #[given(expr = "consensus liveness lag allowance is {int}")]
 fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
     world.extension_mut::<Declared>().lag = Some(blocks);
@@ -271,6 +260,11 @@ fn lag_allowance(world: &mut TrellisWorld, blocks: u64) {
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(
+    counts_as(&[RUN]),
+    companions(&[(Position::Earlier, TOPOLOGY)]),
+    effect = ChainEffect::RunsDeclared
+)]
 #[when(expr = "run scenario")]
 async fn run_scenario(world: &mut TrellisWorld) -> StepResult {
     let declared = world.extension_mut::<Declared>().clone();
@@ -343,6 +337,7 @@ async fn evidence_since(world: &TrellisWorld, began: Option<Duration>) -> StepRe
 /// When run scenario
 /// Then scenario should succeed
 /// ```
+#[phrase(counts_as(&[VERDICT]), companions(&[(Position::Earlier, RUN)]))]
 #[then(expr = "scenario should succeed")]
 fn succeeded(world: &mut TrellisWorld) -> Verdict {
     let evidence = world.extension_mut::<Declared>().evidence.clone();

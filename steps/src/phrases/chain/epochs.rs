@@ -7,29 +7,20 @@ use trellis_sessions::{
     chain::ChainFeature,
 };
 
-use super::branches::counts_on_node;
+use super::branches::awaits_some;
 use crate::{
-    phrase::{NodeRef, Topic, Within, declare},
+    phrase::{Declaration, NodeRef, Topic, Within, phrase},
     world::{TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Chains.phrase();
-    "{node} reaches epoch {int} in {duration}" => needs_chain(&[ChainFeature::Epochs]),
-    "all nodes reach epoch {int} in {duration}" => needs_chain(&[ChainFeature::Epochs]),
-    "{node} advances by {int} epoch(s) in {duration}" => needs_chain(&[ChainFeature::Epochs]).effects(counts_on_node),
-    "no node has reached epoch {int}" => needs_chain(&[ChainFeature::Epochs]),
-    "{node} reaches slot {int} in {duration}" => needs_chain(&[ChainFeature::Slots]),
-    "all nodes reach slot {int} in {duration}" => needs_chain(&[ChainFeature::Slots]),
-    "{node} advances by {int} slot(s) in {duration}" => needs_chain(&[ChainFeature::Slots]).effects(counts_on_node),
-    "no node has reached slot {int}" => needs_chain(&[ChainFeature::Slots]),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Waits until the node reports this epoch or a later one.
 ///
 /// ```gherkin
 /// Then NODE_1 reaches epoch 2 in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Epochs]))]
 #[then(expr = "{node} reaches epoch {int} in {duration}")]
 async fn reaches_epoch(
     world: &mut TrellisWorld,
@@ -46,6 +37,7 @@ async fn reaches_epoch(
 /// ```gherkin
 /// Then all nodes reach epoch 2 in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Epochs]))]
 #[then(expr = "all nodes reach epoch {int} in {duration}")]
 async fn all_reach_epoch(world: &mut TrellisWorld, epoch: u64, within: Within) -> Verdict {
     let clock = clock(world, TimeUnit::Epoch, None).await?;
@@ -57,6 +49,7 @@ async fn all_reach_epoch(world: &mut TrellisWorld, epoch: u64, within: Within) -
 /// ```gherkin
 /// Then NODE_1 advances by 1 epoch in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Epochs]), check = awaits_some(count))]
 #[then(expr = "{node} advances by {int} epoch(s) in {duration}")]
 async fn advances_by_epochs(
     world: &mut TrellisWorld,
@@ -74,6 +67,7 @@ async fn advances_by_epochs(
 /// ```gherkin
 /// Then no node has reached epoch 8
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Epochs]))]
 #[then(expr = "no node has reached epoch {int}")]
 async fn before_epoch(world: &mut TrellisWorld, epoch: u64) -> Verdict {
     let clock = clock(world, TimeUnit::Epoch, None).await?;
@@ -85,6 +79,7 @@ async fn before_epoch(world: &mut TrellisWorld, epoch: u64) -> Verdict {
 /// ```gherkin
 /// Then NODE_1 reaches slot 200 in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Slots]))]
 #[then(expr = "{node} reaches slot {int} in {duration}")]
 async fn reaches_slot(
     world: &mut TrellisWorld,
@@ -101,6 +96,7 @@ async fn reaches_slot(
 /// ```gherkin
 /// Then all nodes reach slot 200 in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Slots]))]
 #[then(expr = "all nodes reach slot {int} in {duration}")]
 async fn all_reach_slot(world: &mut TrellisWorld, slot: u64, within: Within) -> Verdict {
     let clock = clock(world, TimeUnit::Slot, None).await?;
@@ -112,6 +108,7 @@ async fn all_reach_slot(world: &mut TrellisWorld, slot: u64, within: Within) -> 
 /// ```gherkin
 /// Then NODE_1 advances by 20 slots in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Slots]), check = awaits_some(count))]
 #[then(expr = "{node} advances by {int} slot(s) in {duration}")]
 async fn advances_by_slots(
     world: &mut TrellisWorld,
@@ -129,6 +126,7 @@ async fn advances_by_slots(
 /// ```gherkin
 /// Then no node has reached slot 800
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Slots]))]
 #[then(expr = "no node has reached slot {int}")]
 async fn before_slot(world: &mut TrellisWorld, slot: u64) -> Verdict {
     let clock = clock(world, TimeUnit::Slot, None).await?;

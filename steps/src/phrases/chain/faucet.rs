@@ -12,24 +12,14 @@ use trellis_sessions::{
 
 use super::wallets::Wallets;
 use crate::{
-    phrase::{FAUCET, Topic, declare},
+    phrase::{Declaration, Effect::UsesWallet, FAUCET, Topic, phrase},
     world::{Extension, TrellisWorld},
 };
 
 /// How long a request may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
-declare! {
-    Topic::Chains.phrase().needs_subject(FAUCET);
-    "I have a faucet with URL {string} username {string} and password {string}",
-    "I have a faucet with URL {string}",
-    "I request {int} rounds of faucet funds for wallet {string}" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .effects(|step| step.wallets(&[1])),
-    "I request {int} rounds of faucet funds for all wallets" => needs_chain(&[ChainFeature::Wallets]),
-    "I request {int} rounds of faucet funds for all user wallets" => needs_chain(&[ChainFeature::Wallets]),
-    "I request {int} rounds of faucet funds for all funding wallets" => needs_chain(&[ChainFeature::Wallets]),
-}
+const PHRASE: Declaration = Topic::Chains.phrase().needs_subject(FAUCET);
 
 /// The faucet of the scenario.
 #[derive(Debug, Clone)]
@@ -46,6 +36,7 @@ impl Extension for FaucetEndpoint {}
 /// ```gherkin
 /// When I have a faucet with URL "env(FAUCET_URL)" username "qa" and password "env(FAUCET_PASSWORD)"
 /// ```
+#[phrase]
 #[given(expr = "I have a faucet with URL {string} username {string} and password {string}")]
 fn faucet_with_user(
     world: &mut TrellisWorld,
@@ -73,6 +64,7 @@ fn faucet_with_user(
 /// ```gherkin
 /// When I have a faucet with URL "env(FAUCET_URL)"
 /// ```
+#[phrase]
 #[given(expr = "I have a faucet with URL {string}")]
 fn faucet(world: &mut TrellisWorld, url: String) -> StepResult {
     let faucet = FaucetEndpoint {
@@ -97,6 +89,7 @@ fn endpoint(url: &str) -> StepResult<Endpoint> {
 /// When I have a faucet with URL "env(FAUCET_URL)"
 /// And I request 2 rounds of faucet funds for wallet "ALICE"
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]), effect = UsesWallet(name))]
 #[when(expr = "I request {int} rounds of faucet funds for wallet {string}")]
 async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResult {
     request(world, rounds, Wallets::Named(name)).await
@@ -108,6 +101,7 @@ async fn fund(world: &mut TrellisWorld, rounds: usize, name: String) -> StepResu
 /// When I have a faucet with URL "env(FAUCET_URL)"
 /// And I request 2 rounds of faucet funds for all wallets
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]))]
 #[when(expr = "I request {int} rounds of faucet funds for all wallets")]
 async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::All).await
@@ -119,6 +113,7 @@ async fn fund_all(world: &mut TrellisWorld, rounds: usize) -> StepResult {
 /// When I have a faucet with URL "env(FAUCET_URL)"
 /// And I request 2 rounds of faucet funds for all user wallets
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]))]
 #[when(expr = "I request {int} rounds of faucet funds for all user wallets")]
 async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::User).await
@@ -130,6 +125,7 @@ async fn fund_users(world: &mut TrellisWorld, rounds: usize) -> StepResult {
 /// When I have a faucet with URL "env(FAUCET_URL)"
 /// And I request 2 rounds of faucet funds for all funding wallets
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]))]
 #[when(expr = "I request {int} rounds of faucet funds for all funding wallets")]
 async fn fund_nodes(world: &mut TrellisWorld, rounds: usize) -> StepResult {
     request(world, rounds, Wallets::Funding).await

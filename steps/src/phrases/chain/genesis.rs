@@ -11,7 +11,9 @@ use trellis_sessions::{
 
 use crate::{
     phrase::{
-        ChainEffect, Effect, OwnEffect, StepArguments, Topic, Within, cell, declare, rows_of,
+        ChainEffect, Declaration,
+        Effect::{Capacity, OverridesDeployment},
+        Topic, Within, cell, phrase, rows_of,
     },
     world::TrellisWorld,
 };
@@ -19,57 +21,12 @@ use crate::{
 const RESOURCES: [&str; 3] = ["account_index", "token_count", "token_amount"];
 const GROUPS: [&str; 2] = ["group_name", "node_name"];
 
-declare! {
-    Topic::Chains.phrase();
-    "I have a devnet cluster with capacity of {int} nodes" =>
-        effects(|step| Ok(vec![Effect::Capacity(step.get(0)?)]))
-        .also(joins_existing),
-    "we join an external network" => also(joins_existing),
-    "the genesis block has the following wallet resources:" =>
-        also(|step| sets(resources(step)?, |options, more| options.resources.extend(more))),
-    "we have a sponsored genesis fee account with {int} tokens of {int} value each" => also(|step| {
-        let sponsor = FeeSponsor { tokens: step.get(0)?, value: step.get(1)? };
-        sets(sponsor, |options, sponsor| options.sponsor = Some(sponsor))
-    }),
-    "the first {int} nodes are declared as blend providers" =>
-        also(|step| sets(step.get(0)?, |options, count| options.blend_providers = Some(count))),
-    "no nodes are declared as blend providers" => also(|_| sets(None, |options, none| options.blend_providers = none)),
-    "the chain starts {int} seconds from now" =>
-        also(|step| sets(seconds(step)?, |options, delay| options.begins_in = Some(delay.min(Duration::from_hours(24))))),
-    "we use IBD peers" => also(uses_ibd),
-    "I have IBD peers:" =>
-        effects(|step| ibd_peers(step).map(|_| Vec::new()))
-        .also(uses_ibd),
-    "I have initial peers:" =>
-        effects(|step| rows_of(step, ["initial_peer"]).map(|_| Vec::new())),
-    "all peers must be mode online after startup in {duration}",
-    "I have deployment config override {string} as {string}" => effects(|step| {
-        Ok(vec![Effect::OverridesDeployment(step.get(0)?, step.get(1)?)])
-    }),
-    "the cluster uses cryptarchia security parameter {int}" =>
-        also(|step| sets(step.get(0)?, |options, k| options.security_parameter = Some(k))),
-    "the cluster uses prolonged bootstrap period of {int} seconds" =>
-        also(|step| sets(seconds(step)?, |options, period| options.prolonged_bootstrap = Some(period))),
-    "we will have distinct node groups to query wallet balances:" =>
-        effects(|step| groups(step).map(|_| Vec::new())),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// The effect of a step that sets an option to `value`.
-#[expect(clippy::unnecessary_wraps, reason = "declarations return it")]
-fn sets<T: 'static>(value: T, set: fn(&mut ChainOptions, T)) -> Result<OwnEffect, String> {
-    Ok(ChainEffect::Sets(Box::new(move |options| set(options, value))).into())
-}
-
-fn uses_ibd(_: &StepArguments) -> Result<OwnEffect, String> {
-    sets(true, |options, uses| options.uses_ibd = uses)
-}
-
-fn joins_existing(_: &StepArguments) -> Result<OwnEffect, String> {
-    sets(true, |options, joins| options.joins_existing = joins)
-}
-
-fn seconds(step: &StepArguments) -> Result<Duration, String> {
-    step.get(0).map(Duration::from_secs)
+/// The effect of a step that changes the options of the chain.
+fn sets(change: impl FnOnce(&mut ChainOptions) + 'static) -> ChainEffect {
+    ChainEffect::Sets(Box::new(change))
 }
 
 fn resources(step: &Step) -> Result<Vec<WalletResource>, String> {
@@ -104,6 +61,7 @@ fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
 ///   | env(PEER_ADDRESS) |
 /// When I start NODE_1
 /// ```
+#[phrase(effect = Capacity(nodes), effect = sets(|it| it.joins_existing = true))]
 #[given(expr = "I have a devnet cluster with capacity of {int} nodes")]
 async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -124,6 +82,7 @@ async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
 ///   | env(PEER_ADDRESS) |
 /// And a cluster of 1 node
 /// ```
+#[phrase(effect = sets(|it| it.joins_existing = true))]
 #[given(expr = "we join an external network")]
 fn join_external(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.joins_existing = true;
@@ -142,6 +101,7 @@ fn join_external(world: &mut TrellisWorld) -> StepResult {
 ///   | 2             | 1           | 500          |
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = resources(step).map(|more| sets(|it| it.resources.extend(more)))?)]
 #[given(expr = "the genesis block has the following wallet resources:")]
 fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let resources = resources(step).map_err(StepError::mistake)?;
@@ -156,6 +116,7 @@ fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Given we have a sponsored genesis fee account with 10 tokens of 10000 value each
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(move |it| it.sponsor = Some(FeeSponsor { tokens, value })))]
 #[given(expr = "we have a sponsored genesis fee account with {int} tokens of {int} value each")]
 fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
     world.draft()?.chain.sponsor = Some(FeeSponsor { tokens, value });
@@ -170,6 +131,7 @@ fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
 /// Given the first 2 nodes are declared as blend providers
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(move |it| it.blend_providers = Some(count)))]
 #[given(expr = "the first {int} nodes are declared as blend providers")]
 fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
     declare_blend(world, count)
@@ -183,6 +145,7 @@ fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
 /// Given no nodes are declared as blend providers
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(|it| it.blend_providers = None))]
 #[given(expr = "no nodes are declared as blend providers")]
 fn no_blend_providers(world: &mut TrellisWorld) -> StepResult {
     declare_blend(world, 0)
@@ -206,6 +169,7 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
 /// Given the chain starts 20 seconds from now
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(move |it| it.begins_in = Some(Duration::from_secs(seconds).min(Duration::from_hours(24)))))]
 #[when(expr = "the chain starts {int} seconds from now")]
 fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.begins_in = Some(Duration::from_secs(seconds));
@@ -221,6 +185,7 @@ fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
 /// Given we use IBD peers
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(|it| it.uses_ibd = true))]
 #[given(expr = "we use IBD peers")]
 fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.uses_ibd = true;
@@ -238,6 +203,7 @@ fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
 ///   | NODE_1   |
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(check = ibd_peers(step), effect = sets(|it| it.uses_ibd = true))]
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let peers = ibd_peers(step).map_err(StepError::mistake)?;
@@ -258,6 +224,7 @@ fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 ///   | env(PEER_ADDRESS) |
 /// And a cluster of 1 node
 /// ```
+#[phrase(check = rows_of(step, ["initial_peer"]))]
 #[given(expr = "I have initial peers:")]
 fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let rows = rows_of(step, ["initial_peer"]).map_err(StepError::mistake)?;
@@ -277,6 +244,7 @@ fn initial_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// When all peers must be mode online after startup in 60 seconds
 /// And I start peer NODE_4 connected to NODE_1
 /// ```
+#[phrase]
 #[given(expr = "all peers must be mode online after startup in {duration}")]
 fn must_be_online(world: &mut TrellisWorld, within: Within) {
     world.draft.online_within = Some(*within);
@@ -291,6 +259,7 @@ fn must_be_online(world: &mut TrellisWorld, within: Within) {
 /// Given I have deployment config override "block_time_ms" as "500"
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = OverridesDeployment(path, value))]
 #[given(expr = "I have deployment config override {string} as {string}")]
 fn deployment_override(world: &mut TrellisWorld, path: String, value: String) -> StepResult {
     let overrides = &mut world.draft()?.chain.deployment_overrides;
@@ -305,6 +274,7 @@ fn deployment_override(world: &mut TrellisWorld, path: String, value: String) ->
 /// Given the cluster uses cryptarchia security parameter 5
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(move |it| it.security_parameter = Some(k)))]
 #[given(expr = "the cluster uses cryptarchia security parameter {int}")]
 fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
     world.draft()?.chain.security_parameter = Some(k);
@@ -318,6 +288,7 @@ fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
 /// Given the cluster uses prolonged bootstrap period of 10 seconds
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(effect = sets(move |it| it.prolonged_bootstrap = Some(Duration::from_secs(seconds))))]
 #[given(expr = "the cluster uses prolonged bootstrap period of {int} seconds")]
 fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.prolonged_bootstrap = Some(Duration::from_secs(seconds));
@@ -334,6 +305,7 @@ fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
 ///   | right      | NODE_2    |
 /// And a cluster of 2 nodes
 /// ```
+#[phrase(check = groups(step))]
 #[given(expr = "we will have distinct node groups to query wallet balances:")]
 fn node_groups(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let groups = groups(step).map_err(StepError::mistake)?;

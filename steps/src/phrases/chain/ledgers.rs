@@ -6,25 +6,14 @@ use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 
 use super::wallets::Wallets;
 use crate::{
-    phrase::{Count, Topic, Within, declare},
+    phrase::{Count, Declaration, Topic, Within, phrase, require},
     phrases::values::load::{LOAD, checked_rate, run_in_background},
     world::{TrellisWorld, Verdict},
 };
 
 const FINAL_PAYMENTS: &[ChainFeature] = &[ChainFeature::Wallets, ChainFeature::Finality];
 
-declare! {
-    Topic::Chains.phrase().needs_chain(FINAL_PAYMENTS);
-    "the wallets keep sending {count} transfer(s) of {int} LGO a second" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .counts_as(&[LOAD])
-        .effects(|step| transfers(step.get(0)?, step.get(1)?).map(|_| Vec::new())),
-    "{count} more transaction(s) is/are final within {duration}" => effects(|step| {
-        let is_zero = step.get::<u64>(0)? == 0;
-        (!is_zero).then(Vec::new).ok_or_else(|| "expected at least 1 transaction".to_owned())
-    }),
-    "every node has every final transaction within {duration}",
-}
+const PHRASE: Declaration = Topic::Chains.phrase().needs_chain(FINAL_PAYMENTS);
 
 fn transfers(rate: Count, value: u64) -> Result<Transfers, String> {
     if *rate == 0 || value == 0 {
@@ -43,6 +32,7 @@ fn transfers(rate: Count, value: u64) -> Result<Transfers, String> {
 /// ```gherkin
 /// When the wallets keep sending 4 transfers of 1 LGO a second
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]), counts_as(&[LOAD]), check = transfers(rate, value))]
 #[when(expr = "the wallets keep sending {count} transfer(s) of {int} LGO a second")]
 async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) -> StepResult {
     let wallets = Wallets::User.open(world).await?;
@@ -65,6 +55,7 @@ async fn keep_transferring(world: &mut TrellisWorld, rate: Count, value: u64) ->
 /// When the wallets keep sending 4 transfers of 1 LGO a second
 /// Then 10 more transactions are final within 60 seconds
 /// ```
+#[phrase(check = require(*count > 0, "expected at least 1 transaction"))]
 #[then(expr = "{count} more transaction(s) is/are final within {duration}")]
 async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let confirmed = world.chain()?.confirm_more_finals(*count as u64, *within);
@@ -85,6 +76,7 @@ async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) 
 /// Then 10 more transactions are final within 60 seconds
 /// And every node has every final transaction within 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "every node has every final transaction within {duration}")]
 async fn finals_are_everywhere(world: &mut TrellisWorld, within: Within) -> Verdict {
     let evidence = world.chain()?.confirm_finals_everywhere(*within).await?;

@@ -16,22 +16,14 @@ use super::{
     workloads::perform,
 };
 use crate::{
-    phrase::{Effect, SnapshotEffect, Topic, Within, declare},
+    phrase::{Declaration, Effect, SnapshotEffect, Topic, Within, phrase},
     world::{Extension, TrellisWorld},
 };
 
 /// The variable with the path of the file.
 const VARIABLE: &str = "CUCUMBER_MANUAL_COMMAND_FILE";
 
-declare! {
-    Topic::Chains.phrase();
-    "I perform manual control of transactions for all wallets for {duration}" =>
-        effects(|_| Ok(needs_file()))
-        .also(|_| Ok(SnapshotEffect::Unknown.into())),
-    "I perform manual control of transactions for all wallets no time-out" =>
-        effects(|_| Ok(needs_file()))
-        .also(|_| Ok(SnapshotEffect::Unknown.into())),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// The command file of earlier steps, whose commands must not run again.
 #[derive(Default)]
@@ -58,6 +50,7 @@ fn needs_file() -> Vec<Effect> {
 /// ```gherkin
 /// When I perform manual control of transactions for all wallets for 10 minutes
 /// ```
+#[phrase(ends_windows, effect = needs_file(), effect = SnapshotEffect::Unknown)]
 #[when(expr = "I perform manual control of transactions for all wallets for {duration}")]
 async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     control(world, *duration).await
@@ -68,6 +61,7 @@ async fn control_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 /// ```gherkin
 /// When I perform manual control of transactions for all wallets no time-out
 /// ```
+#[phrase(effect = needs_file(), effect = SnapshotEffect::Unknown)]
 #[when(expr = "I perform manual control of transactions for all wallets no time-out")]
 async fn control_until_stopped(world: &mut TrellisWorld) -> StepResult {
     control(world, Duration::MAX).await

@@ -10,22 +10,18 @@ use trellis_sessions::{
 };
 
 use crate::{
-    phrase::{NodeRef, Topic, declare},
+    phrase::{
+        Declaration,
+        Effect::{Does, UsesWallet},
+        NodeRef, Topic, phrase,
+    },
     world::TrellisWorld,
 };
 
 /// How long a node may take to show the blocks that it has agreed to mine.
 const SHOWN_WITHIN: Duration = Duration::from_secs(10);
 
-declare! {
-    Topic::Chains.phrase();
-    "I mine {int} blocks on {node}" => needs_chain(&[ChainFeature::Mining]).effects(|step| step.does(Operation::Submit, 1)),
-    "I mine {int} blocks on {node} for wallet {string}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Mining])
-        .effects(|step| {
-            Ok([step.does(Operation::Submit, 1)?, step.wallets(&[2])?].concat())
-        }),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Makes the node mine this many blocks on top of its head, one after the other.
 /// The step fails unless the node shows the blocks within 10 seconds.
@@ -35,6 +31,7 @@ declare! {
 /// Given a cluster of 3 nodes
 /// When I mine 5 blocks on NODE_1
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Mining]), effect = Does(Operation::Submit, node))]
 #[when(expr = "I mine {int} blocks on {node}")]
 async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResult {
     mine_on(world, blocks, &node, None).await
@@ -50,6 +47,11 @@ async fn mine(world: &mut TrellisWorld, blocks: u32, node: NodeRef) -> StepResul
 ///   | NODE_2    | 2             | BOB         | NODE_1       |
 /// When I mine 101 blocks on NODE_1 for wallet "ALICE"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets, ChainFeature::Mining]),
+    effect = Does(Operation::Submit, node),
+    effect = UsesWallet(wallet)
+)]
 #[when(expr = "I mine {int} blocks on {node} for wallet {string}")]
 async fn mine_for(
     world: &mut TrellisWorld,

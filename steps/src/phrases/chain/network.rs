@@ -15,42 +15,23 @@ use trellis_sessions::{
 
 use super::records::{chain_records, recorded_height};
 use crate::{
-    phrase::{Effect, NodeRef, Recorded, Topic, Within, declare},
+    phrase::{
+        Declaration,
+        Effect::{Recalls, Records},
+        NodeRef, Recorded, Topic, Within, phrase,
+    },
     phrases::values::invariants::INVARIANT,
     world::{TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Chains.phrase();
-    "{node} has at least {int} peers within {duration}" => needs_chain(&[ChainFeature::Peers]),
-    "I wait for all nodes to be responsive in {duration}",
-    "{node} is at height {int} in {duration}",
-    "{node} alone reaches height {int} in {duration}",
-    "{node} is exactly at height {int}",
-    "{node} is online in {duration}",
-    "{node} is bootstrapping in {duration}",
-    "I record {node} height as {string}" => effects(|step| Ok(vec![
-        Effect::Mentions(step.get(0)?),
-        Effect::Records(Recorded::Height, step.get(1)?),
-    ])),
-    "{node} reaches {int} blocks beyond recorded height {string} in {duration}" => effects(|step| Ok(vec![
-        Effect::Mentions(step.get(0)?),
-        Effect::Recalls(Recorded::Height, step.get(2)?),
-    ])),
-    "all nodes converged to within {int} blocks in {duration}",
-    "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}",
-    "all nodes agree on LIB in {duration}" => needs_chain(&[ChainFeature::Finality]),
-    "all nodes share the same LIB at or above height {int} in {duration}" => needs_chain(&[ChainFeature::Finality]),
-    "I query cryptarchia info for all nodes",
-    "the configured genesis time has not passed for {int} seconds" => counts_as(&[INVARIANT]),
-    "{node} has its LIB at or above height {int}" => needs_chain(&[ChainFeature::Finality]),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Waits until the node is connected to at least this many peers.
 ///
 /// ```gherkin
 /// Then NODE_1 has at least 2 peers within 30 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Peers]))]
 #[then(expr = "{node} has at least {int} peers within {duration}")]
 async fn has_peers(
     world: &mut TrellisWorld,
@@ -88,6 +69,7 @@ async fn has_peers(
 /// ```gherkin
 /// Then I wait for all nodes to be responsive in 30 seconds
 /// ```
+#[phrase]
 #[then(expr = "I wait for all nodes to be responsive in {duration}")]
 async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
     let begun = Instant::now();
@@ -103,6 +85,7 @@ async fn all_responsive(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then NODE_1 is at height 10 in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} is at height {int} in {duration}")]
 async fn at_height(
     world: &mut TrellisWorld,
@@ -121,6 +104,7 @@ async fn at_height(
 /// Given a cluster of 1 node
 /// Then NODE_1 alone reaches height 5 in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} alone reaches height {int} in {duration}")]
 async fn alone_at_height(
     world: &mut TrellisWorld,
@@ -167,6 +151,7 @@ async fn height_now(world: &TrellisWorld, name: &NodeName) -> StepResult<u64> {
 /// When I mine 5 blocks on NODE_1
 /// Then NODE_1 is exactly at height 5
 /// ```
+#[phrase]
 #[then(expr = "{node} is exactly at height {int}")]
 async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -184,6 +169,7 @@ async fn exactly_at_height(world: &mut TrellisWorld, node: NodeRef, height: u64)
 /// ```gherkin
 /// Then NODE_2 is online in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} is online in {duration}")]
 async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -197,6 +183,7 @@ async fn is_online(world: &mut TrellisWorld, node: NodeRef, within: Within) -> V
 /// When I start peer NODE_4 connected to NODE_1
 /// Then NODE_4 is bootstrapping in 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "{node} is bootstrapping in {duration}")]
 async fn is_bootstrapping(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -225,6 +212,7 @@ pub(super) async fn await_mode(
 /// ```gherkin
 /// When I record NODE_1 height as "before"
 /// ```
+#[phrase(effect = Records(Recorded::Height, label))]
 #[when(expr = "I record {node} height as {string}")]
 async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -241,6 +229,7 @@ async fn record_height(world: &mut TrellisWorld, node: NodeRef, label: String) -
 /// And I restart NODE_2
 /// Then NODE_2 reaches 3 blocks beyond recorded height "before" in 60 seconds
 /// ```
+#[phrase(effect = Recalls(Recorded::Height, label))]
 #[then(expr = "{node} reaches {int} blocks beyond recorded height {string} in {duration}")]
 async fn beyond_recorded(
     world: &mut TrellisWorld,
@@ -261,6 +250,7 @@ async fn beyond_recorded(
 /// ```gherkin
 /// Then all nodes converged to within 2 blocks in 60 seconds
 /// ```
+#[phrase]
 #[then(expr = "all nodes converged to within {int} blocks in {duration}")]
 async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Verdict {
     let goal = format!("all nodes to be on one chain within {blocks} blocks");
@@ -277,6 +267,7 @@ async fn converged(world: &mut TrellisWorld, blocks: u64, within: Within) -> Ver
 /// ```gherkin
 /// Then all nodes have at least 10 blocks and converged to within 2 blocks in 60 seconds
 /// ```
+#[phrase]
 #[then(
     expr = "all nodes have at least {int} blocks and converged to within {int} blocks in {duration}"
 )]
@@ -304,6 +295,7 @@ async fn high_and_converged(
 /// ```gherkin
 /// Then all nodes agree on LIB in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Finality]))]
 #[then(expr = "all nodes agree on LIB in {duration}")]
 async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_lib(world, 1, within).await
@@ -314,6 +306,7 @@ async fn agree_on_lib(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then all nodes share the same LIB at or above height 5 in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Finality]))]
 #[then(expr = "all nodes share the same LIB at or above height {int} in {duration}")]
 async fn share_lib(world: &mut TrellisWorld, height: u64, within: Within) -> Verdict {
     await_lib(world, height, within).await
@@ -339,6 +332,7 @@ async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict
 /// ```gherkin
 /// When I query cryptarchia info for all nodes
 /// ```
+#[phrase]
 #[when(expr = "I query cryptarchia info for all nodes")]
 async fn query_info(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
@@ -361,6 +355,7 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
 /// And a cluster of 3 nodes
 /// Then the configured genesis time has not passed for 5 seconds
 /// ```
+#[phrase(counts_as(&[INVARIANT]))]
 #[then(expr = "the configured genesis time has not passed for {int} seconds")]
 async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
     let within = Duration::from_secs(seconds);
@@ -380,6 +375,7 @@ async fn genesis_not_passed(world: &mut TrellisWorld, seconds: u64) -> Verdict {
 /// When I restart NODE_1
 /// Then NODE_1 has its LIB at or above height 5
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Finality]))]
 #[then(expr = "{node} has its LIB at or above height {int}")]
 async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict {
     let name = world.resolve(&node).await?;

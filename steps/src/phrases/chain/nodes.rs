@@ -17,32 +17,24 @@ use super::{
     transactions::node_names,
 };
 use crate::{
-    phrase::{Effect, NodeRef, SnapshotEffect, StepArguments, Topic, cell, declare, rows_of},
+    phrase::{
+        Declaration,
+        Effect::{self, Does, DoesToAll},
+        NodeRef, SnapshotEffect, Topic, Unknown, cell, does_to_each, phrase, rows_of,
+    },
     phrases::lifecycle::start_nodes,
     world::{TrellisWorld, Verdict},
 };
 
 const WALLETS: [&str; 4] = ["node_name", "account_index", "wallet_name", "connected_to"];
 
-/// The effects of a phrase that starts the node which it names first.
-fn starts(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let name = step.node_name(0)?;
-    Ok(vec![
-        Effect::Starts(name.clone()),
-        Effect::Does(Operation::Start, NodeRef::Named(name)),
-    ])
+/// The effects of a step that starts `node`, which must have a name.
+fn starts(node: &NodeRef) -> Result<Vec<Effect>, String> {
+    node.written_name()?;
+    Ok(crate::phrases::lifecycle::starts(node.clone()))
 }
 
-/// The effects of a phrase that starts a node and then names its peers.
-fn starts_with_peers<const PEERS: usize>(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let mut effects: Vec<Effect> = (1..=PEERS)
-        .map(|peer| step.get(peer).map(Effect::Mentions))
-        .collect::<Result<_, _>>()?;
-    effects.extend(starts(step)?);
-    Ok(effects)
-}
-
-fn starts_with_wallets(step: &StepArguments) -> Result<Vec<Effect>, String> {
+fn starts_with_wallets(step: &Step) -> Result<Vec<Effect>, String> {
     let rows = wallet_nodes(step)?;
     let nodes = connections(&rows).into_iter().map(|(name, peers)| {
         let connected_to = Some(peers.into_iter().collect());
@@ -70,46 +62,7 @@ fn connections(rows: &[WalletNode]) -> BTreeMap<NodeName, BTreeSet<NodeName>> {
     connected
 }
 
-declare! {
-    Topic::Chains.phrase();
-    "I immediate start {node}" => effects(starts),
-    "I start {node} to be ready between {int} and {int} seconds" => effects(starts),
-    "I start peer {node} connected to {node}" => effects(starts_with_peers::<1>),
-    "I start peer {node} connected to {node} and {node}" => effects(starts_with_peers::<2>),
-    "I immediate start peer {node} connected to {node}" => effects(starts_with_peers::<1>),
-    "I immediate start peer {node} connected to {node} and {node}" => effects(starts_with_peers::<2>),
-    "I start peer {node} connected to {node} to be ready between {int} and {int} seconds" =>
-        effects(starts_with_peers::<1>),
-    "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds" =>
-        effects(starts_with_peers::<2>),
-    "I start nodes with wallet resources:" =>
-        effects(starts_with_wallets),
-    "these nodes and the others refuse each other as peers:" =>
-        needs_chain(&[ChainFeature::RefusingPeers])
-        .effects(|step| {
-            let nodes = node_names(step)?;
-            let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
-            Ok(nodes.into_iter().map(submits).collect())
-        }),
-    "all nodes accept each other as peers again" => needs_chain(&[ChainFeature::RefusingPeers]),
-    "I connect {node} to {node} at runtime" =>
-        needs_chain(&[ChainFeature::Dialing])
-        .effects(|step| Ok(vec![
-            Effect::Does(Operation::Submit, step.get(0)?),
-            Effect::Mentions(step.get(1)?),
-        ])),
-    "I create a snapshot {string} of all nodes" =>
-        effects(|_| Ok(vec![Effect::DoesToAll(Operation::SaveData)]))
-        .also(|step| Ok(SnapshotEffect::Takes(step.get(0)?, None).into())),
-    "I will create a snapshot {string} of all nodes when stopping" =>
-        effects(|_| {
-            Ok(vec![Effect::DoesToAll(Operation::SaveData)])
-        })
-        .also(|step| Ok(SnapshotEffect::TakesWhenStopping(step.get(0)?).into())),
-    "I will initialize started nodes from snapshot {string} source {node}" =>
-        effects(|_| Ok(Vec::new()))
-        .also(|step| Ok(SnapshotEffect::Initializes(step.get(0)?, step.node_name(1)?).into())),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// A row of a table of nodes with wallets.
 struct WalletNode {
@@ -149,6 +102,7 @@ fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
 /// When I immediate start NODE_4
 /// Then I wait for all nodes to be responsive in 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[when(expr = "I immediate start {node}")]
 async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     start_in_background(world, &node, &[]).await
@@ -159,6 +113,7 @@ async fn start_at_once(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// ```gherkin
 /// Then I start NODE_4 to be ready between 0 and 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[then(expr = "I start {node} to be ready between {int} and {int} seconds")]
 async fn start_between(world: &mut TrellisWorld, node: NodeRef, least: u64, most: u64) -> Verdict {
     start_timed(world, &node, &[], least, most).await
@@ -169,6 +124,7 @@ async fn start_between(world: &mut TrellisWorld, node: NodeRef, least: u64, most
 /// ```gherkin
 /// When I start peer NODE_4 connected to NODE_1
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[when(expr = "I start peer {node} connected to {node}")]
 async fn start_peer(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
     start_connected(world, &node, &[peer]).await
@@ -179,6 +135,7 @@ async fn start_peer(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> S
 /// ```gherkin
 /// When I start peer NODE_4 connected to NODE_1 and NODE_2
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[when(expr = "I start peer {node} connected to {node} and {node}")]
 async fn start_peer_of_two(
     world: &mut TrellisWorld,
@@ -195,6 +152,7 @@ async fn start_peer_of_two(
 /// When I immediate start peer NODE_4 connected to NODE_1
 /// Then I wait for all nodes to be responsive in 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[when(expr = "I immediate start peer {node} connected to {node}")]
 async fn start_peer_at_once(world: &mut TrellisWorld, node: NodeRef, peer: NodeRef) -> StepResult {
     start_in_background(world, &node, &[peer]).await
@@ -206,6 +164,7 @@ async fn start_peer_at_once(world: &mut TrellisWorld, node: NodeRef, peer: NodeR
 /// When I immediate start peer NODE_4 connected to NODE_1 and NODE_2
 /// Then I wait for all nodes to be responsive in 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[when(expr = "I immediate start peer {node} connected to {node} and {node}")]
 async fn start_peer_of_two_at_once(
     world: &mut TrellisWorld,
@@ -221,6 +180,7 @@ async fn start_peer_of_two_at_once(
 /// ```gherkin
 /// Then I start peer NODE_4 connected to NODE_1 to be ready between 0 and 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[then(
     expr = "I start peer {node} connected to {node} to be ready between {int} and {int} seconds"
 )]
@@ -239,6 +199,7 @@ async fn start_peer_between(
 /// ```gherkin
 /// Then I start peer NODE_4 connected to NODE_1 and NODE_2 to be ready between 0 and 30 seconds
 /// ```
+#[phrase(effect = starts(&node)?)]
 #[then(
     expr = "I start peer {node} connected to {node} and {node} to be ready between {int} and {int} seconds"
 )]
@@ -270,6 +231,7 @@ async fn start_peer_of_two_between(
 ///   | NODE_1    | 1             | ALICE       |              |
 ///   | NODE_2    | 2             | BOB         | NODE_1       |
 /// ```
+#[phrase(effect = starts_with_wallets(step)?)]
 #[when(expr = "I start nodes with wallet resources:")]
 async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let nodes = wallet_nodes(step).map_err(StepError::mistake)?;
@@ -301,6 +263,10 @@ async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult
 ///   | node_name |
 ///   | NODE_3    |
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::RefusingPeers]),
+    effect = does_to_each(Operation::Submit, node_names(step)?.into_iter().map(NodeRef::Named))
+)]
 #[given(expr = "these nodes and the others refuse each other as peers:")]
 async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let names = node_names(step).map_err(StepError::mistake)?;
@@ -335,6 +301,7 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// And the cluster runs for 5 seconds
 /// And all nodes accept each other as peers again
 /// ```
+#[phrase(needs_chain(&[ChainFeature::RefusingPeers]))]
 #[given(expr = "all nodes accept each other as peers again")]
 async fn join_again(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
@@ -358,6 +325,7 @@ async fn join_again(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I connect NODE_2 to NODE_3 at runtime
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Dialing]), effect = Does(Operation::Submit, node))]
 #[when(expr = "I connect {node} to {node} at runtime")]
 async fn connect(world: &mut TrellisWorld, node: NodeRef, to: NodeRef) -> StepResult {
     let (node, to) = (world.resolve(&node).await?, world.resolve(&to).await?);
@@ -394,6 +362,7 @@ async fn change_peers(
 /// ```gherkin
 /// When I create a snapshot "base" of all nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::SaveData), effect = SnapshotEffect::Takes(label, None))]
 #[when(expr = "I create a snapshot {string} of all nodes")]
 async fn save_all(world: &mut TrellisWorld, label: String) -> StepResult {
     crate::phrases::snapshots::save_all(world, &label).await
@@ -405,6 +374,10 @@ async fn save_all(world: &mut TrellisWorld, label: String) -> StepResult {
 /// When I will create a snapshot "base" of all nodes when stopping
 /// And I stop all nodes
 /// ```
+#[phrase(
+    effect = DoesToAll(Operation::SaveData),
+    effect = SnapshotEffect::TakesWhenStopping(label)
+)]
 #[when(expr = "I will create a snapshot {string} of all nodes when stopping")]
 fn save_when_stopping(world: &mut TrellisWorld, label: String) {
     world.draft.save_when_stopping = Some(label);
@@ -419,6 +392,10 @@ fn save_when_stopping(world: &mut TrellisWorld, label: String) {
 /// And I will initialize started nodes from snapshot "base" source NODE_1
 /// And I start peer NODE_4 connected to NODE_1
 /// ```
+#[phrase(
+    effect = SnapshotEffect::Initializes(label, source.written_name()?),
+    effect = Unknown(source)
+)]
 #[when(expr = "I will initialize started nodes from snapshot {string} source {node}")]
 fn begin_from_snapshot(world: &mut TrellisWorld, label: String, source: NodeRef) -> StepResult {
     let source = source.named()?;

@@ -17,7 +17,7 @@ use trellis_sessions::{Needs, StepError, StepResult};
 
 use self::rough::RoughPeers;
 use crate::{
-    phrase::{ChainEffect, Count, Topic, Within, declare, rows_of},
+    phrase::{ChainEffect, Count, Declaration, Topic, Within, phrase, rows_of},
     world::{Extension, TrellisWorld, Verdict},
 };
 
@@ -28,25 +28,7 @@ const SYNCED_WITHIN: Duration = Duration::from_mins(5);
 /// The limit of a local public chain, whose nodes are outside the node budget.
 const LOCAL_NODES_MAX: usize = 9;
 
-declare! {
-    Topic::Chains.phrase();
-    "I have public cryptarchia endpoint peers:" =>
-        effects(|step| rows_of(step, PEERS).map(|_| Vec::new())),
-    "a local public chain of {count} node(s) with {int} blocks" =>
-        effects(|step| {
-            match (step.get::<usize>(0)?, step.get::<u32>(1)?) {
-                // A synced node may be two blocks behind.
-                (1..=LOCAL_NODES_MAX, 3..) => Ok(Vec::new()),
-                _ => Err(format!("expected 1 to {LOCAL_NODES_MAX} nodes and at least 3 blocks")),
-            }
-        })
-        .also(|step| Ok(ChainEffect::StartsPublicChain(step.get(0)?).into())),
-    "the public peers are rough:" =>
-        also(|_| Ok(ChainEffect::RoughensPeers.into())),
-    "public peers stall without a new block for {duration}",
-    "I wait for all nodes to be synced to the chain",
-    "I wait for all nodes to be synced to the chain in {duration}",
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// How the scenario treats its public peers.
 #[derive(Debug, Default)]
@@ -69,6 +51,7 @@ impl Extension for PublicPeers {}
 ///   | env(PUBLIC_URL)             |          |          |
 /// And a cluster of 1 node
 /// ```
+#[phrase(check = rows_of(step, PEERS))]
 #[given(expr = "I have public cryptarchia endpoint peers:")]
 fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     if world.public_chain.is_some() {
@@ -96,6 +79,7 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Given a local public chain of 3 nodes with 20 blocks
 /// And a cluster of 1 node
 /// ```
+#[phrase(check = check_size(count, blocks), effect = ChainEffect::StartsPublicChain(*count))]
 #[given(expr = "a local public chain of {count} node(s) with {int} blocks")]
 async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32) -> StepResult {
     let options = world.draft()?.chain.clone();
@@ -156,6 +140,7 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
 /// And a cluster of 1 node
 /// Then I wait for all nodes to be synced to the chain
 /// ```
+#[phrase(effect = ChainEffect::RoughensPeers)]
 #[given(expr = "the public peers are rough:")]
 async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let public = world.public_chain.as_ref().map(|public| public.cluster());
@@ -173,6 +158,7 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// And a cluster of 1 node
 /// Then I wait for all nodes to be synced to the chain
 /// ```
+#[phrase(ends_windows)]
 #[given(expr = "public peers stall without a new block for {duration}")]
 fn peers_stall(world: &mut TrellisWorld, after: Within) {
     world.extension_mut::<PublicPeers>().stall_after = Some(*after);
@@ -251,6 +237,7 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
 /// And a cluster of 1 node
 /// Then I wait for all nodes to be synced to the chain
 /// ```
+#[phrase]
 #[then(expr = "I wait for all nodes to be synced to the chain")]
 async fn synced(world: &mut TrellisWorld) -> Verdict {
     await_synced(world, SYNCED_WITHIN).await
@@ -263,6 +250,7 @@ async fn synced(world: &mut TrellisWorld) -> Verdict {
 /// And a cluster of 1 node
 /// Then I wait for all nodes to be synced to the chain in 20 minutes
 /// ```
+#[phrase]
 #[then(expr = "I wait for all nodes to be synced to the chain in {duration}")]
 async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_synced(world, *within).await
@@ -364,4 +352,14 @@ fn evidence(last: &SyncProgress, left_out: &[(Arc<str>, String)]) -> StepResult<
     Ok(left_out.iter().fold(evidence, |all, (peer, reason)| {
         all.leaving_out(peer, reason)
     }))
+}
+
+fn check_size(nodes: Count, blocks: u32) -> Result<(), String> {
+    // A synced node may be two blocks behind.
+    match (*nodes, blocks) {
+        (1..=LOCAL_NODES_MAX, 3..) => Ok(()),
+        _ => Err(format!(
+            "expected 1 to {LOCAL_NODES_MAX} nodes and at least 3 blocks"
+        )),
+    }
 }

@@ -25,59 +25,18 @@ use super::{
     wallets::{Wallets, wallet},
 };
 use crate::{
-    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
+    phrase::{
+        Declaration,
+        Effect::{Does, Recalls, Records, UsesWallet},
+        NodeRef, Recorded, Topic, cell, does_to_each, phrase, rows_of,
+    },
     world::TrellisWorld,
 };
 
 /// How many bytes a KiB has.
 const KIB: usize = 1024;
 
-/// The effects of a phrase that names a transaction of an earlier step first.
-fn recalls(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok(vec![Effect::Recalls(Recorded::Transaction, step.get(0)?)])
-}
-
-/// The effects of a phrase that builds the transaction whose name is at the position `alias`, with these wallets.
-fn builds(step: &StepArguments, alias: usize, wallets: &[usize]) -> Result<Vec<Effect>, String> {
-    let mut effects = step.wallets(wallets)?;
-    effects.push(Effect::Records(Recorded::Transaction, step.get(alias)?));
-    Ok(effects)
-}
-
-/// The effects of a phrase that submits an invalid transaction to the node that it names next.
-fn submits_invalid(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let submits = Effect::Does(Operation::Submit, step.get(1)?);
-    Ok([builds(step, 0, &[])?, vec![submits]].concat())
-}
-
-declare! {
-    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
-    "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}" => effects(|step| {
-        step.wallets(&[2, 3])
-    }),
-    "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}" => effects(|step| {
-        step.wallets(&[2, 3])
-    }),
-    "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each" => effects(|step| step.wallets(&[0])),
-    "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each",
-    "I submit inscription transaction {string} of {int} KiB from wallet {string}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Inscriptions])
-        .effects(|step| builds(step, 0, &[2])),
-    "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => effects(|step| {
-        builds(step, 0, &[2, 3])
-    }),
-    "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}" => effects(|step| {
-        builds(step, 0, &[2, 3])
-    }),
-    "I submit prepared transaction {string} to nodes:" =>
-        effects(|step| {
-            let nodes = node_names(step)?;
-            let submits = |node| Effect::Does(Operation::Submit, NodeRef::Named(node));
-            Ok([recalls(step)?, nodes.into_iter().map(submits).collect()].concat())
-        }),
-    "I submit invalid transfer transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
-    "I try to submit invalid transaction {string} to {node}" => counts_as(&[INVALID]).effects(submits_invalid),
-}
+const PHRASE: Declaration = Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
 
 /// The nodes of a table of nodes.
 pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
@@ -91,6 +50,7 @@ pub(super) fn node_names(step: &Step) -> Result<Vec<NodeName>, String> {
 /// ```gherkin
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// ```
+#[phrase(effect = UsesWallet(from), effect = UsesWallet(to))]
 #[when(
     expr = "I send {int} transactions of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -114,6 +74,7 @@ async fn send(
 /// ```gherkin
 /// When I send one transaction with 5 outputs of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// ```
+#[phrase(effect = UsesWallet(from), effect = UsesWallet(to))]
 #[when(
     expr = "I send one transaction with {int} outputs of {int} LGO each from wallet {string} to wallet {string}"
 )]
@@ -133,6 +94,7 @@ async fn send_outputs(
 /// ```gherkin
 /// When I do a coin split for "ALICE" of 5 UTXOs valued at 100 LGO tokens each
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
 async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
     let wallet = wallet(world, &name).await?;
@@ -145,6 +107,7 @@ async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u6
 /// ```gherkin
 /// When I perform 2 coin split transactions for each user wallet with 5 outputs of 100 LGO each
 /// ```
+#[phrase]
 #[when(
     expr = "I perform {int} coin split transactions for each user wallet with {int} outputs of {int} LGO each"
 )]
@@ -170,6 +133,11 @@ async fn split_all(
 /// ```gherkin
 /// When I submit inscription transaction "NOTE" of 1 KiB from wallet "ALICE"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets, ChainFeature::Inscriptions]),
+    effect = UsesWallet(from),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(expr = "I submit inscription transaction {string} of {int} KiB from wallet {string}")]
 async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: String) -> StepResult {
     let wallet = wallet(world, &from).await?;
@@ -184,6 +152,11 @@ async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: Str
 /// ```gherkin
 /// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// ```
+#[phrase(
+    effect = UsesWallet(from),
+    effect = UsesWallet(to),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "I submit funded transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
 )]
@@ -204,6 +177,11 @@ async fn submit_named(
 /// ```gherkin
 /// When I prepare transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// ```
+#[phrase(
+    effect = UsesWallet(from),
+    effect = UsesWallet(to),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "I prepare transfer transaction {string} of {int} LGO from wallet {string} to wallet {string}"
 )]
@@ -227,6 +205,10 @@ async fn prepare(
 ///   | NODE_1    |
 ///   | NODE_2    |
 /// ```
+#[phrase(
+    effect = Recalls(Recorded::Transaction, alias),
+    effect = does_to_each(Operation::Submit, node_names(step)?.into_iter().map(NodeRef::Named))
+)]
 #[when(expr = "I submit prepared transaction {string} to nodes:")]
 async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -> StepResult {
     let nodes = node_names(step).map_err(StepError::mistake)?;
@@ -250,6 +232,11 @@ async fn submit_prepared(world: &mut TrellisWorld, alias: String, step: &Step) -
 /// ```gherkin
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
 /// ```
+#[phrase(
+    counts_as(&[INVALID]),
+    effect = Records(Recorded::Transaction, alias),
+    effect = Does(Operation::Submit, node)
+)]
 #[when(expr = "I submit invalid transfer transaction {string} to {node}")]
 async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -263,6 +250,11 @@ async fn submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) 
 /// ```gherkin
 /// When I try to submit invalid transaction "FORGED" to NODE_1
 /// ```
+#[phrase(
+    counts_as(&[INVALID]),
+    effect = Records(Recorded::Transaction, alias),
+    effect = Does(Operation::Submit, node)
+)]
 #[when(expr = "I try to submit invalid transaction {string} to {node}")]
 async fn try_submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

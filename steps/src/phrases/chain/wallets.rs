@@ -18,37 +18,16 @@ use trellis_settings::Dialect;
 
 use super::faucet::FaucetEndpoint;
 use crate::{
-    phrase::{Amount, Effect, StepArguments, Topic, Within, declare},
+    phrase::{Amount, Declaration, Effect::UsesWallet, Topic, Within, phrase, plain_argument},
     world::{TrellisWorld, Verdict},
 };
 
 /// How long the balance of the sponsor may be unknown; the phrase has no deadline that a user could shorten.
 const SPONSOR_UNKNOWN_MAX: Duration = Duration::from_secs(10);
 
-fn reads_wallet(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    step.wallets(&[0])
-}
+plain_argument!(OutputState);
 
-declare! {
-    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
-    "wallet {string} has {amount} outputs in {duration}" => effects(reads_wallet),
-    "wallet {string} has {amount} LGO in {duration}" => effects(reads_wallet),
-    "wallet {string} has {amount} outputs and {amount} LGO in {duration}" => effects(reads_wallet),
-    "wallet {string} has exactly {int} outputs and {int} LGO in {duration}" => variant().effects(reads_wallet),
-    "wallet {string} has {amount} encumbered outputs in {duration}" => effects(reads_wallet),
-    "wallet {string} has all submitted transactions settled in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
-        .effects(reads_wallet),
-    "wallet {string} has all submitted transactions finalized in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality])
-        .effects(reads_wallet),
-    "wallet {string} has all submitted transactions included in {duration}" => effects(reads_wallet),
-    "I verify each wallet has minimum {int} outputs {string} in {duration}" => effects(|step| {
-        step.get::<OutputState>(1).map(|_| Vec::new())
-    }),
-    "I log wallet balances for all wallets",
-    "tracked wallet fees equal sponsored fee account spent fees",
-}
+const PHRASE: Declaration = Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets]);
 
 /// Which outputs of a wallet count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,6 +80,7 @@ impl fmt::Display for OutputState {
 /// ```gherkin
 /// Then wallet "ALICE" has exactly 10 outputs in 30 seconds
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has {amount} outputs in {duration}")]
 async fn has_outputs(
     world: &mut TrellisWorld,
@@ -119,6 +99,7 @@ async fn has_outputs(
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then wallet "BOB" has 10300 or more LGO in 60 seconds
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has {amount} LGO in {duration}")]
 async fn has_value(
     world: &mut TrellisWorld,
@@ -137,6 +118,7 @@ async fn has_value(
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then wallet "BOB" has 13 or more outputs and 10300 or more LGO in 60 seconds
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has {amount} outputs and {amount} LGO in {duration}")]
 async fn has_both(
     world: &mut TrellisWorld,
@@ -157,6 +139,7 @@ async fn has_both(
 /// ```gherkin
 /// Then wallet "ALICE" has exactly 10 outputs and 10000 LGO in 30 seconds
 /// ```
+#[phrase(variant, effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has exactly {int} outputs and {int} LGO in {duration}")]
 async fn has_exactly(
     world: &mut TrellisWorld,
@@ -177,6 +160,7 @@ async fn has_exactly(
 /// When I prepare transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// Then wallet "ALICE" has 1 or more encumbered outputs in 10 seconds
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has {amount} encumbered outputs in {duration}")]
 async fn has_encumbered(
     world: &mut TrellisWorld,
@@ -200,6 +184,7 @@ async fn has_encumbered(
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then wallet "ALICE" has all submitted transactions finalized in 2 minutes
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]), effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has all submitted transactions finalized in {duration}")]
 async fn all_finalized(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "finalized", within, is_final).await
@@ -212,6 +197,7 @@ async fn all_finalized(world: &mut TrellisWorld, name: String, within: Within) -
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then wallet "ALICE" has all submitted transactions settled in 2 minutes
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]), effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has all submitted transactions settled in {duration}")]
 async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "settled", within, settled(world)).await
@@ -235,6 +221,7 @@ fn is_final(inclusion: &Inclusion) -> bool {
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then wallet "ALICE" has all submitted transactions included in 60 seconds
 /// ```
+#[phrase(effect = UsesWallet(name))]
 #[then(expr = "wallet {string} has all submitted transactions included in {duration}")]
 async fn all_included(world: &mut TrellisWorld, name: String, within: Within) -> Verdict {
     await_transactions(world, &name, "included", within, Inclusion::is_included).await
@@ -259,6 +246,7 @@ async fn await_transactions(
 /// ```gherkin
 /// Then I verify each wallet has minimum 5 outputs "available" in 30 seconds
 /// ```
+#[phrase]
 #[then(expr = "I verify each wallet has minimum {int} outputs {string} in {duration}")]
 async fn each_has(
     world: &mut TrellisWorld,
@@ -277,6 +265,7 @@ async fn each_has(
 /// ```gherkin
 /// When I log wallet balances for all wallets
 /// ```
+#[phrase]
 #[when(expr = "I log wallet balances for all wallets")]
 async fn log_balances(world: &mut TrellisWorld) -> StepResult {
     log_wallets(world, &Wallets::All.open(world).await?).await
@@ -306,6 +295,7 @@ pub(super) async fn log_wallets(world: &TrellisWorld, wallets: &[WalletView]) ->
 /// When I send 3 transactions of 100 LGO each from wallet "ALICE" to wallet "BOB"
 /// Then tracked wallet fees equal sponsored fee account spent fees
 /// ```
+#[phrase]
 #[then(expr = "tracked wallet fees equal sponsored fee account spent fees")]
 async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
     let chain = world.chain()?;

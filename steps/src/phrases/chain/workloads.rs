@@ -16,22 +16,16 @@ use super::{
     wallets::{Wallets, settled},
 };
 use crate::{
-    phrase::{Topic, declare},
+    phrase::{Declaration, Topic, phrase},
     world::TrellisWorld,
 };
 
 /// The deadline of phrases without a timeout.
 const DONE_WITHIN: Duration = Duration::from_mins(10);
 
-declare! {
-    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]);
-    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles",
-    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom",
-    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds",
-    "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom",
-    "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet",
-    "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom",
-}
+const PHRASE: Declaration = Topic::Chains
+    .phrase()
+    .needs_chain(&[ChainFeature::Wallets, ChainFeature::Finality]);
 
 /// Runs cycles in which each user wallet first splits its coins, and then sends payments to the next wallet.
 /// The step then waits until all submitted transactions are final or, with the dialect `logos-qa`, included in a block.
@@ -40,6 +34,7 @@ declare! {
 /// ```gherkin
 /// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles
 /// ```
+#[phrase]
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles"
 )]
@@ -60,6 +55,7 @@ async fn continuous(
 /// ```gherkin
 /// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles with 2 epochs headroom
 /// ```
+#[phrase]
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles with {int} epochs headroom"
 )]
@@ -85,6 +81,7 @@ async fn continuous_with_headroom(
 /// ```gherkin
 /// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles and timeout of 300 seconds
 /// ```
+#[phrase]
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds"
 )]
@@ -115,6 +112,7 @@ async fn continuous_within(
 /// ```gherkin
 /// When I perform continuous transactions on user wallets with 5 coin split outputs of 100 LGO, 5 transactions of 10 LGO each for 3 cycles and timeout of 300 seconds with 2 epochs headroom
 /// ```
+#[phrase]
 #[when(
     expr = "I perform continuous transactions on user wallets with {int} coin split outputs of {int} LGO, {int} transactions of {int} LGO each for {int} cycles and timeout of {int} seconds with {int} epochs headroom"
 )]
@@ -145,6 +143,7 @@ async fn continuous_within_with_headroom(
 /// ```gherkin
 /// When I perform 3 stress continuous cycles with 5 transactions of 10 LGO to the next user wallet
 /// ```
+#[phrase]
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet"
 )]
@@ -163,6 +162,7 @@ async fn stress(
 /// ```gherkin
 /// When I perform 3 stress continuous cycles with 5 transactions of 10 LGO to the next user wallet with 2 epochs headroom
 /// ```
+#[phrase]
 #[when(
     expr = "I perform {int} stress continuous cycles with {int} transactions of {int} LGO to the next user wallet with {int} epochs headroom"
 )]

@@ -8,7 +8,11 @@ use trellis_domain::{KindCounts, KindCountsError, KindName, NameError, NodeName,
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Effect, KindEffect, NodeRef, Reach, StepArguments, Topic, declare, parameter},
+    phrase::{
+        Declaration,
+        Effect::{Does, DoesToAll, Founds},
+        KindEffect, NodeRef, Reach, Topic, parameter, phrase, plain_argument,
+    },
     phrases::{
         chain::await_online,
         lifecycle::{start_nodes, starts},
@@ -18,33 +22,14 @@ use crate::{
 
 parameter!(KindRef, KindList);
 
-declare! {
-    Topic::Cluster.phrase();
-    "a cluster of {node_kinds} node(s)" => effects(|step| {
-        let KindList(counts) = step.get(0)?;
-        Ok(vec![Effect::Founds(Draft::checked_names(counts.nodes())?)])
-    }).also(|step| {
-        let KindList(counts) = step.get(0)?;
-        let kinds = counts.assign(Draft::checked_names(counts.nodes())?);
-        Ok(KindEffect::Founds(kinds.into_iter().collect()).into())
-    }),
-    "I start {node} as {node_kind}" =>
-        effects(starts)
-        .also(|step| Ok(KindEffect::Starts(step.get(0)?, kind_at(step, 1)?).into())),
-    "I restart {node} as {node_kind}" =>
-        effects(|step| step.does(Operation::Restart, 0))
-        .reaches(Reach::NamedNode)
-        .also(|step| Ok(KindEffect::Upgrades(step.get(0)?, kind_at(step, 1)?).into())),
-    "I restart all nodes one after the other as {node_kind}" =>
-        effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)]))
-        .also(|step| Ok(KindEffect::UpgradesAll(None, kind_at(step, 0)?).into())),
-    "I restart all {node_kind} nodes one after the other as {node_kind}" =>
-        effects(|_| Ok(vec![Effect::DoesToAll(Operation::Restart)]))
-        .also(|step| Ok(KindEffect::UpgradesAll(Some(kind_at(step, 0)?), kind_at(step, 1)?).into())),
-}
+plain_argument!(KindRef, KindList);
 
-fn kind_at(step: &StepArguments, position: usize) -> Result<KindName, String> {
-    step.get(position).map(|KindRef(kind)| kind)
+const PHRASE: Declaration = Topic::Cluster.phrase();
+
+impl KindList {
+    fn names(&self) -> Result<Vec<NodeName>, String> {
+        Draft::checked_names(self.0.nodes())
+    }
 }
 
 /// A kind of node from the application file, with or without quotes, such as `sentinel` or `"new"`.
@@ -89,6 +74,10 @@ impl FromStr for KindList {
 /// ```gherkin
 /// Given a cluster of 2 data and 3 sentinel nodes
 /// ```
+#[phrase(
+    effect = Founds(kinds.names()?),
+    effect = KindEffect::Founds(kinds.0.assign(kinds.names()?).into_iter().collect())
+)]
 #[given(expr = "a cluster of {node_kinds} node(s)")]
 async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
     world.replace_cluster().await?;
@@ -106,6 +95,7 @@ async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
 /// Given a cluster of 1 primary node
 /// When I start NODE_2 as standby
 /// ```
+#[phrase(effect = starts(node.clone()), effect = KindEffect::Starts(node, kind.0))]
 #[when(expr = "I start {node} as {node_kind}")]
 async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
     let name = match node.name() {
@@ -139,6 +129,11 @@ async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> Ste
 /// Given a cluster of 3 old nodes
 /// When I restart NODE_1 as "new"
 /// ```
+#[phrase(
+    reaches(Reach::NamedNode),
+    effect = Does(Operation::Restart, node.clone()),
+    effect = KindEffect::Upgrades(node, kind.0)
+)]
 #[when(expr = "I restart {node} as {node_kind}")]
 async fn restart_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -152,6 +147,7 @@ async fn restart_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> S
 /// Given a cluster of 3 old nodes
 /// When I restart all nodes one after the other as "new"
 /// ```
+#[phrase(effect = DoesToAll(Operation::Restart), effect = KindEffect::UpgradesAll(None, kind.0))]
 #[when(expr = "I restart all nodes one after the other as {node_kind}")]
 async fn upgrade_all(world: &mut TrellisWorld, kind: KindRef) -> StepResult {
     let nodes = member_nodes(world.cluster()?, |_| true);
@@ -165,6 +161,10 @@ async fn upgrade_all(world: &mut TrellisWorld, kind: KindRef) -> StepResult {
 /// Given a cluster of 2 api and 1 proxy nodes
 /// When I restart all api nodes one after the other as "upgraded"
 /// ```
+#[phrase(
+    effect = DoesToAll(Operation::Restart),
+    effect = KindEffect::UpgradesAll(Some(from.0), to.0)
+)]
 #[when(expr = "I restart all {node_kind} nodes one after the other as {node_kind}")]
 async fn upgrade_kind(world: &mut TrellisWorld, from: KindRef, to: KindRef) -> StepResult {
     let nodes = world.nodes_of_kind(&from.0)?;

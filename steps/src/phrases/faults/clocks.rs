@@ -9,7 +9,7 @@ use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Companion, Effect, NodeRef, Position, StepArguments, Topic, Within, declare},
+    phrase::{Companion, Declaration, Effect::Does, NodeRef, Position, Topic, Within, phrase},
     world::TrellisWorld,
 };
 
@@ -21,18 +21,7 @@ const WRONG_CLOCK: Companion = Companion(&[
     "the clock of .. is .. behind",
 ]);
 
-declare! {
-    Topic::Faults.phrase();
-    "the clock of {node} is {duration} ahead" => counts_as(&[WRONG_CLOCK]).effects(sets),
-    "the clock of {node} is {duration} behind" => counts_as(&[WRONG_CLOCK]).effects(sets),
-    "I correct the clock of {node}" =>
-        companions(&[(Position::Earlier, WRONG_CLOCK)])
-        .effects(|step| step.does(Operation::SetClock, 0)),
-}
-
-fn sets(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    offset(step.get(1)?).and(step.does(Operation::SetClock, 0))
-}
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 fn offset(offset: Within) -> Result<Duration, String> {
     if offset.is_zero() || *offset > OFFSET_MAX {
@@ -50,6 +39,7 @@ fn offset(offset: Within) -> Result<Duration, String> {
 /// ```gherkin
 /// When the clock of NODE_1 is 5 minutes ahead
 /// ```
+#[phrase(counts_as(&[WRONG_CLOCK]), check = offset(by), effect = Does(Operation::SetClock, node))]
 #[when(expr = "the clock of {node} is {duration} ahead")]
 async fn ahead(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
     set(world, &node, by, CallFault::clock_ahead).await
@@ -62,6 +52,7 @@ async fn ahead(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResul
 /// ```gherkin
 /// When the clock of NODE_1 is 30 seconds behind
 /// ```
+#[phrase(counts_as(&[WRONG_CLOCK]), check = offset(by), effect = Does(Operation::SetClock, node))]
 #[when(expr = "the clock of {node} is {duration} behind")]
 async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResult {
     set(world, &node, by, CallFault::clock_behind).await
@@ -75,6 +66,7 @@ async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResu
 /// And the cluster runs for 5 seconds
 /// And I correct the clock of NODE_1
 /// ```
+#[phrase(companions(&[(Position::Earlier, WRONG_CLOCK)]), effect = Does(Operation::SetClock, node))]
 #[when(expr = "I correct the clock of {node}")]
 async fn correct(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -21,10 +21,12 @@ use super::{
 };
 use crate::{
     phrase::{
-        Companion, Effect, NodeRef, Position, StepArguments, Topic, Within, declare, parameter,
-        unescape,
+        Companion, Declaration,
+        Effect::{self, Does, DoesToAll},
+        NodeRef, Position, Template, Topic, Unrecorded, Within, parameter, phrase, plain_argument,
+        require, unescape,
     },
-    phrases::{lifecycle::log_text, values::visible},
+    phrases::lifecycle::check_log_text,
     world::{TrellisWorld, member_nodes},
 };
 
@@ -52,34 +54,9 @@ pub(crate) struct Ending(Option<Outcome>);
 )]
 pub(crate) struct Point(CrashPoint, Option<Duration>);
 
-declare! {
-    Topic::Faults.phrase();
-    "{node} {crash} {point}" => effects(|step| crashes(step, 1)),
-    "{node} stalls for {duration} and {crash} {point}" => effects(|step| {
-        delay(step.get(1)?).and(crashes(step, 2))
-    }),
-    "{node} is started and {crash} {point}" => effects(|step| {
-        Ok([step.does(Operation::Start, 0)?, crashes(step, 1)?].concat())
-    }),
-    "{node} will {crash} {point}" => counts_as(&[ARMING]).effects(|step| match step.get(2)? {
-        Point(_, None) => crashes(step, 1),
-        Point(..) => Err("this step does not wait; write `within` in a later step `the crash point of .. is reached`".to_owned()),
-    }),
-    "the crash point of {node} is reached within {duration}" => companions(&[(Position::Earlier, ARMING)]).passive(),
-    "{node} is held for {duration} {point}" => effects(|step| {
-        delay(step.get(1)?)?;
-        step.get::<Point>(2).and(step.does(Operation::TraceFiles, 0))
-    }),
-    "the disk of {node} fails {point}" => counts_as(&[SYNC_FAULT]).effects(|step| {
-        step.get::<Point>(1).and(step.does(Operation::DisturbSyncs, 0))
-    }),
-    "{node} {crash} when it next logs {string}" => effects(at_line),
-    "{node} {crash} when it next logs {string} within {duration}" => effects(at_line),
-    "the next new leader {crash}" => needs_kv(&[KvFeature::Leader]).effects(of_leader),
-    "the next new leader {crash} within {duration}" => needs_kv(&[KvFeature::Leader]).effects(of_leader),
-    "I list the file calls of {node}" => effects(|step| step.does(Operation::TraceFiles, 0)).passive(),
-    "I list the file calls of all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
-}
+plain_argument!(Ending, Point);
+
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 /// Waits until the node reaches a file operation, and crashes it there.
 /// Trellis shows the path of the file that matched.
@@ -89,6 +66,7 @@ declare! {
 /// When I keep writing
 /// And NODE_1 loses power before it next syncs "*.wal"
 /// ```
+#[phrase(effect = crashes(node, ending))]
 #[when(expr = "{node} {crash} {point}")]
 async fn crash(
     world: &mut TrellisWorld,
@@ -108,6 +86,7 @@ async fn crash(
 /// When I keep writing
 /// And NODE_1 stalls for 1 second and is killed before it next writes "*.wal"
 /// ```
+#[phrase(check = delay(time), effect = crashes(node, ending))]
 #[when(expr = "{node} stalls for {duration} and {crash} {point}")]
 async fn stall_and_crash(
     world: &mut TrellisWorld,
@@ -127,6 +106,7 @@ async fn stall_and_crash(
 /// When I kill NODE_1
 /// And NODE_1 is started and killed before it next renames "*.tmp"
 /// ```
+#[phrase(effect = Does(Operation::Start, node.clone()), effect = crashes(node, ending))]
 #[when(expr = "{node} is started and {crash} {point}")]
 async fn start_and_crash(
     world: &mut TrellisWorld,
@@ -145,6 +125,11 @@ async fn start_and_crash(
 /// When NODE_1 will be killed after it next writes "*.wal"
 /// And I write 20 keys
 /// ```
+#[phrase(
+    counts_as(&[ARMING]),
+    check = require(point.1.is_none(), "this step does not wait; write `within` in a later step `the crash point of .. is reached`"),
+    effect = crashes(node, ending)
+)]
 #[when(expr = "{node} will {crash} {point}")]
 async fn arm(world: &mut TrellisWorld, node: NodeRef, ending: Ending, point: Point) -> StepResult {
     let fault = aimed(world, &node, ending, &point).await?;
@@ -158,6 +143,7 @@ async fn arm(world: &mut TrellisWorld, node: NodeRef, ending: Ending, point: Poi
 /// And I write 20 keys
 /// And the crash point of NODE_1 is reached within 10 seconds
 /// ```
+#[phrase(companions(&[(Position::Earlier, ARMING)]), passive)]
 #[when(expr = "the crash point of {node} is reached within {duration}")]
 async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -172,6 +158,7 @@ async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ste
 /// When I keep writing
 /// And NODE_1 is held for 2 seconds before it next renames "*.tmp"
 /// ```
+#[phrase(check = delay(time), effect = Does(Operation::TraceFiles, node))]
 #[when(expr = "{node} is held for {duration} {point}")]
 async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Point) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
@@ -185,6 +172,7 @@ async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Poin
 /// When I keep writing
 /// And the disk of NODE_1 fails before it next syncs "*.wal"
 /// ```
+#[phrase(counts_as(&[SYNC_FAULT]), effect = Does(Operation::DisturbSyncs, node))]
 #[when(expr = "the disk of {node} fails {point}")]
 async fn fail(world: &mut TrellisWorld, node: NodeRef, point: Point) -> StepResult {
     let fault = AimedFault::failing_disk(world.resolve(&node).await?, point.0.clone());
@@ -197,6 +185,7 @@ async fn fail(world: &mut TrellisWorld, node: NodeRef, point: Point) -> StepResu
 /// ```gherkin
 /// When NODE_1 is killed when it next logs "saving snapshot"
 /// ```
+#[phrase(check = check_line(&text), effect = Does(ending.operation(), node))]
 #[when(expr = "{node} {crash} when it next logs {string}")]
 async fn crash_at_line(
     world: &mut TrellisWorld,
@@ -212,6 +201,7 @@ async fn crash_at_line(
 /// ```gherkin
 /// When NODE_1 is killed when it next logs "saving snapshot" within 2 minutes
 /// ```
+#[phrase(check = check_line(&text), effect = Does(ending.operation(), node))]
 #[when(expr = "{node} {crash} when it next logs {string} within {duration}")]
 async fn crash_at_line_within(
     world: &mut TrellisWorld,
@@ -243,6 +233,7 @@ async fn crash_at_line_within(
 /// When I kill the leader
 /// And the next new leader is killed
 /// ```
+#[phrase(needs_kv(&[KvFeature::Leader]), effect = Does(ending.operation(), NodeRef::Leader))]
 #[when(expr = "the next new leader {crash}")]
 async fn crash_leader(world: &mut TrellisWorld, ending: Ending) -> StepResult {
     crash_leader_within(world, ending, Within::of(AimedFault::WITHIN)).await
@@ -254,6 +245,7 @@ async fn crash_leader(world: &mut TrellisWorld, ending: Ending) -> StepResult {
 /// When I kill the leader
 /// And the next new leader loses power within 2 minutes
 /// ```
+#[phrase(needs_kv(&[KvFeature::Leader]), effect = Does(ending.operation(), NodeRef::Leader))]
 #[when(expr = "the next new leader {crash} within {duration}")]
 async fn crash_leader_within(
     world: &mut TrellisWorld,
@@ -280,6 +272,7 @@ async fn crash_leader_within(
 /// When I write 20 keys
 /// And I list the file calls of NODE_1
 /// ```
+#[phrase(passive, effect = Does(Operation::TraceFiles, node))]
 #[when(expr = "I list the file calls of {node}")]
 async fn list(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -292,6 +285,7 @@ async fn list(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When I write 20 keys
 /// And I list the file calls of all nodes
 /// ```
+#[phrase(passive, effect = DoesToAll(Operation::TraceFiles))]
 #[when(expr = "I list the file calls of all nodes")]
 async fn list_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -327,27 +321,23 @@ async fn crash_now(world: &TrellisWorld, name: &NodeName, ending: Ending) -> Ste
     Ok(())
 }
 
-/// The effects of a step with a node at 0, a crash at `position`, and a point after that.
-fn crashes(step: &StepArguments, position: usize) -> Result<Vec<Effect>, String> {
-    step.get::<Point>(position + 1)?;
-    let operations = [
-        Operation::TraceFiles,
-        step.get::<Ending>(position)?.operation(),
-    ];
-    let node: NodeRef = step.get(0)?;
-    Ok(operations.map(|it| Effect::Does(it, node.clone())).into())
+/// The effects of a step that crashes `node` at a file call.
+fn crashes(node: NodeRef, ending: Ending) -> Vec<Effect> {
+    vec![
+        Does(Operation::TraceFiles, node.clone()),
+        Does(ending.operation(), node),
+    ]
 }
 
-fn at_line(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    if !visible(&log_text(step, 2)?)?.is_empty() {
-        return Err("this text cannot use recorded values; write it out".to_owned());
-    }
-    step.does(step.get::<Ending>(1)?.operation(), 0)
-}
-
-fn of_leader(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let operation = step.get::<Ending>(0)?.operation();
-    Ok(vec![Effect::Does(operation, NodeRef::Leader)])
+/// Refuses a text that no line can have.
+fn check_line(text: &str) -> Result<(), String> {
+    check_log_text(text)?;
+    let names = Template::plain(text).names(true)?;
+    let is_template = names.iter().any(|(_, it)| *it == Unrecorded::Refused);
+    require(
+        !is_template,
+        "this text cannot use recorded values; write it out",
+    )
 }
 
 impl Ending {

@@ -8,26 +8,13 @@ use trellis_domain::Operation;
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Count, Effect, NodeRef, StepArguments, Topic, declare},
+    phrase::{Count, Declaration, Effect::Does, NodeRef, Topic, phrase, plain_argument},
     world::TrellisWorld,
 };
 
-declare! {
-    Topic::Faults.phrase();
-    "I flip a bit in {string} of {node}" => effects(|step| damages(step, 0)),
-    "I cut {count} byte(s) off the newest {string} of {node}" => effects(|step| {
-        bytes(step.get(0)?).and(damages(step, 1))
-    }),
-    "I delete the newest {string} of {node}" => effects(|step| damages(step, 0)),
-    "I wipe the data of {node}" => effects(|step| step.does(Operation::DamageData, 0)),
-    "damaged nodes may refuse to start",
-}
+plain_argument!(FilePattern);
 
-/// The effects of a step with a pattern at `position`, and a node after it.
-fn damages(step: &StepArguments, position: usize) -> Result<Vec<Effect>, String> {
-    step.get::<FilePattern>(position)?;
-    step.does(Operation::DamageData, position + 1)
-}
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 fn bytes(count: Count) -> Result<u64, String> {
     match *count {
@@ -45,6 +32,7 @@ fn bytes(count: Count) -> Result<u64, String> {
 /// And I flip a bit in "*.wal" of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(effect = Does(Operation::DamageData, node))]
 #[when(expr = "I flip a bit in {string} of {node}")]
 async fn flip(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::FlipBit(files)).await
@@ -58,6 +46,7 @@ async fn flip(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> St
 /// And I cut 7 bytes off the newest "*.wal" of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(check = bytes(count), effect = Does(Operation::DamageData, node))]
 #[when(expr = "I cut {count} byte(s) off the newest {string} of {node}")]
 async fn cut(
     world: &mut TrellisWorld,
@@ -77,6 +66,7 @@ async fn cut(
 /// And I delete the newest "*.snap" of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(effect = Does(Operation::DamageData, node))]
 #[when(expr = "I delete the newest {string} of {node}")]
 async fn delete(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::DeleteNewest(files)).await
@@ -91,6 +81,7 @@ async fn delete(world: &mut TrellisWorld, files: FilePattern, node: NodeRef) -> 
 /// And I wipe the data of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(effect = Does(Operation::DamageData, node))]
 #[when(expr = "I wipe the data of {node}")]
 async fn wipe(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     damage(world, &node, Damage::Wipe).await
@@ -107,6 +98,7 @@ async fn wipe(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// And I flip a bit in "*.wal" of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase]
 #[given(expr = "damaged nodes may refuse to start")]
 fn may_refuse(world: &mut TrellisWorld) {
     world.attempt.journal.allow_refusals();

@@ -6,15 +6,11 @@ use trellis_runtime::{DeclaredFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{NodeRef, OwnEffect, Topic, declare},
+    phrase::{Declaration, Effect::Does, NodeRef, OwnEffect, Topic, phrase},
     world::TrellisWorld,
 };
 
-declare! {
-    Topic::Faults.phrase().effects(|step| step.does(Operation::InjectDeclared, 1));
-    "I inject {word} on {node}" => also(|step| Ok(OwnEffect::Injects(step.get(0)?))),
-    "I heal {word} on {node}" => also(|step| Ok(OwnEffect::Heals(step.get(0)?))),
-}
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 /// Sends the `inject` request of a declared fault to the node, and waits until its `confirm` request succeeds.
 /// If the fault has a `heal` request, it lasts until you heal it, and excuses failures of that node in the meantime.
@@ -22,6 +18,7 @@ declare! {
 /// ```gherkin
 /// When I inject defragmentation on NODE_1
 /// ```
+#[phrase(effect = Does(Operation::InjectDeclared, node), effect = OwnEffect::Injects(name))]
 #[when(expr = "I inject {word} on {node}")]
 async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let fault = DeclaredFault::of(name, world.resolve(&node).await?);
@@ -38,6 +35,7 @@ async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepRe
 /// And the cluster runs for 5 seconds
 /// And I heal maintenance on NODE_1
 /// ```
+#[phrase(effect = Does(Operation::InjectDeclared, node), effect = OwnEffect::Heals(name))]
 #[when(expr = "I heal {word} on {node}")]
 async fn heal(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let is_lasting = world.values()?.file().is_lasting_fault(&name);

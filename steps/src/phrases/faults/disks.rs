@@ -8,7 +8,9 @@ use trellis_runtime::{Fault as _, FullDisk};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Companion, Count, NodeRef, OwnEffect, Position, Topic, declare},
+    phrase::{
+        Companion, Count, Declaration, Effect::Does, NodeRef, OwnEffect, Position, Topic, phrase,
+    },
     world::TrellisWorld,
 };
 
@@ -17,17 +19,7 @@ const MEBIBYTES_MAX: u32 = 4_096;
 
 const FILL: Companion = Companion(&["I fill the disk"]);
 
-declare! {
-    Topic::Faults.phrase();
-    "{node} has a disk of {count} MiB" => effects(|step| {
-        mebibytes(step.get(1)?).and(step.does(Operation::LimitDisk, 0))
-    }),
-    "I fill the disk of {node}" => counts_as(&[FILL]).effects(|step| step.does(Operation::LimitDisk, 0)),
-    "I make room on the disk of {node}" =>
-        companions(&[(Position::Earlier, FILL)])
-        .also(|_| Ok(OwnEffect::Ends(Operation::LimitDisk)))
-        .effects(|step| step.does(Operation::LimitDisk, 0)),
-}
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 fn mebibytes(count: Count) -> Result<u32, String> {
     let size = u32::try_from(*count).ok();
@@ -44,6 +36,7 @@ fn mebibytes(count: Count) -> Result<u32, String> {
 /// Given NODE_1 has a disk of 256 MiB
 /// And a cluster of 3 nodes
 /// ```
+#[phrase(check = mebibytes(size), effect = Does(Operation::LimitDisk, node))]
 #[given(expr = "{node} has a disk of {count} MiB")]
 async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepResult {
     let size = mebibytes(size).map_err(StepError::mistake)?;
@@ -62,6 +55,7 @@ async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepR
 /// ```gherkin
 /// When I fill the disk of NODE_1
 /// ```
+#[phrase(counts_as(&[FILL]), effect = Does(Operation::LimitDisk, node))]
 #[when(expr = "I fill the disk of {node}")]
 async fn fill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = FullDisk::of(world.resolve(&node).await?);
@@ -76,6 +70,11 @@ async fn fill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// And the cluster runs for 5 seconds
 /// And I make room on the disk of NODE_1
 /// ```
+#[phrase(
+    companions(&[(Position::Earlier, FILL)]),
+    effect = Does(Operation::LimitDisk, node),
+    effect = OwnEffect::Ends(Operation::LimitDisk)
+)]
 #[when(expr = "I make room on the disk of {node}")]
 async fn make_room(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = FullDisk::of(world.resolve(&node).await?);

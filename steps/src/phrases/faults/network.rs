@@ -18,8 +18,10 @@ use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     phrase::{
-        Companion, Effect, NodeRef, OwnEffect, Percent, Position, Reach, StepArguments, Topic,
-        Within, declare, parameter,
+        Companion, Declaration,
+        Effect::{self, Does},
+        NodeRef, OwnEffect, Percent, Position, Reach, Topic, Within, does_to_each, parameter,
+        phrase, plain_argument,
     },
     world::{TrellisWorld, managed_nodes},
 };
@@ -45,63 +47,27 @@ impl std::str::FromStr for RateText {
 const FAULT: Companion = Companion(&["I isolate", "I partition", "I cut the link", "the links of"]);
 const CUT: Companion = Companion(&["I cut the link"]);
 
-declare! {
-    Topic::Faults.phrase().reaches(Reach::AllClusters);
-    "I isolate {node}" => counts_as(&[FAULT]).effects(disturbs).also(|_| Ok(OwnEffect::Isolates)),
-    "I partition the network into:" =>
-        counts_as(&[FAULT])
-        .effects(partitions)
-        .also(|_| Ok(OwnEffect::Partitions)),
-    "I cut the link from {node} to {node}" =>
-        counts_as(&[FAULT, CUT]).effects(cuts),
-    "the links of {node} have {duration} delay" =>
-        counts_as(&[FAULT])
-        .effects(|step| {
-            delay(step.get(1)?, Duration::ZERO)?;
-            disturbs(step)
-        }),
-    "the links of {node} have {duration} delay with {duration} jitter" =>
-        counts_as(&[FAULT])
-        .effects(|step| {
-            delay(step.get(1)?, *step.get::<Within>(2)?)?;
-            disturbs(step)
-        }),
-    "the links of {node} lose {percent} of packets" =>
-        counts_as(&[FAULT])
-        .effects(|step| step.get::<Loss>(1).and(disturbs(step))),
-    "the links of {node} carry at most {rate}" =>
-        counts_as(&[FAULT])
-        .effects(|step| step.get::<Rate>(1).and(disturbs(step))),
-    "I heal the link from {node} to {node}" => companions(&[(Position::Earlier, CUT)])
-        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbNetwork))).effects(|step| Ok([disturbs(step)?, step.does(Operation::DisturbNetwork, 1)?].concat())),
-    "I heal the network" => companions(&[(Position::Earlier, FAULT)])
-        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbNetwork))),
+plain_argument!(RateText);
+
+const PHRASE: Declaration = Topic::Faults.phrase().reaches(Reach::AllClusters);
+
+fn partitions(step: &Step) -> Result<(Vec<Effect>, Effect), String> {
+    let named = does_to_each(Operation::DisturbNetwork, Groups::of(step)?.nodes());
+    Ok((named, Effect::DoesToAll(Operation::DisturbNetwork)))
 }
 
-fn disturbs(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    step.does(Operation::DisturbNetwork, 0)
-}
-
-fn partitions(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let named = Groups::of(step)?
-        .nodes()
-        .map(|node| Effect::Does(Operation::DisturbNetwork, node));
-    Ok(named
-        .chain([Effect::DoesToAll(Operation::DisturbNetwork)])
-        .collect())
-}
-
-fn cuts(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let from: NodeRef = step.get(0)?;
-    let to: NodeRef = step.get(1)?;
+fn cuts(from: NodeRef, to: NodeRef) -> Result<Vec<Effect>, String> {
     if from == to {
         return Err(format!(
             "there is no link from {from} to itself; name two nodes"
         ));
     }
-    Ok([from, to]
-        .map(|node| Effect::Does(Operation::DisturbNetwork, node))
-        .into())
+    Ok(does_to_each(Operation::DisturbNetwork, [from, to]))
+}
+
+fn loss(share: Percent) -> Result<Impairment, String> {
+    let loss = Loss::from_percent(share.0).map_err(|error| error.to_string())?;
+    Ok(Impairment::Loss(loss))
 }
 
 fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
@@ -118,6 +84,11 @@ fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
 /// ```gherkin
 /// When I isolate NODE_1
 /// ```
+#[phrase(
+    counts_as(&[FAULT]),
+    effect = Does(Operation::DisturbNetwork, node),
+    effect = OwnEffect::Isolates
+)]
 #[when(expr = "I isolate {node}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -139,6 +110,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 ///   | NODE_1, NODE_2  |
 ///   | the other nodes |
 /// ```
+#[phrase(counts_as(&[FAULT]), effect = partitions(step)?, effect = OwnEffect::Partitions)]
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
     disturb(world, partition_of(world, step).await?).await
@@ -160,6 +132,7 @@ async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFa
 /// ```gherkin
 /// When I cut the link from NODE_1 to NODE_2
 /// ```
+#[phrase(counts_as(&[FAULT, CUT]), effect = cuts(from, to)?)]
 #[when(expr = "I cut the link from {node} to {node}")]
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -174,6 +147,11 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult
 /// ```gherkin
 /// When the links of NODE_1 have 50 ms delay
 /// ```
+#[phrase(
+    counts_as(&[FAULT]),
+    check = delay(mean, Duration::ZERO),
+    effect = Does(Operation::DisturbNetwork, node)
+)]
 #[when(expr = "the links of {node} have {duration} delay")]
 async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> StepResult {
     let impairment = delay(mean, Duration::ZERO).map_err(StepError::mistake)?;
@@ -186,6 +164,11 @@ async fn have_delay(world: &mut TrellisWorld, node: NodeRef, mean: Within) -> St
 /// ```gherkin
 /// When the links of NODE_1 have 50 ms delay with 20 ms jitter
 /// ```
+#[phrase(
+    counts_as(&[FAULT]),
+    check = delay(mean, *jitter),
+    effect = Does(Operation::DisturbNetwork, node)
+)]
 #[when(expr = "the links of {node} have {duration} delay with {duration} jitter")]
 async fn have_jitter(
     world: &mut TrellisWorld,
@@ -204,10 +187,10 @@ async fn have_jitter(
 /// ```gherkin
 /// When the links of NODE_1 lose 5 % of packets
 /// ```
+#[phrase(counts_as(&[FAULT]), check = loss(share), effect = Does(Operation::DisturbNetwork, node))]
 #[when(expr = "the links of {node} lose {percent} of packets")]
 async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepResult {
-    let loss = Loss::from_percent(share.0)?;
-    impair(world, &node, Impairment::Loss(loss)).await
+    impair(world, &node, loss(share).map_err(StepError::mistake)?).await
 }
 
 /// Limits the bandwidth of each link to and from the node.
@@ -218,6 +201,7 @@ async fn lose(world: &mut TrellisWorld, node: NodeRef, share: Percent) -> StepRe
 /// ```gherkin
 /// When the links of NODE_1 carry at most 1 Mbit/s
 /// ```
+#[phrase(counts_as(&[FAULT]), effect = Does(Operation::DisturbNetwork, node))]
 #[when(expr = "the links of {node} carry at most {rate}")]
 async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepResult {
     impair(world, &node, Impairment::Rate(rate.0)).await
@@ -231,6 +215,11 @@ async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepR
 /// And the cluster runs for 5 seconds
 /// And I heal the link from NODE_1 to NODE_2
 /// ```
+#[phrase(
+    companions(&[(Position::Earlier, CUT)]),
+    effect = does_to_each(Operation::DisturbNetwork, [from, to]),
+    effect = OwnEffect::Ends(Operation::DisturbNetwork)
+)]
 #[when(expr = "I heal the link from {node} to {node}")]
 async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -258,6 +247,10 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
 /// And the cluster runs for 5 seconds
 /// And I heal the network
 /// ```
+#[phrase(
+    companions(&[(Position::Earlier, FAULT)]),
+    effect = OwnEffect::Ends(Operation::DisturbNetwork)
+)]
 #[when(expr = "I heal the network")]
 async fn heal(world: &mut TrellisWorld) -> StepResult {
     let healed = world.cluster()?.heal_network();

@@ -10,7 +10,11 @@ use trellis_runtime::{__private::Dependencies as _, CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Companion, Effect, NodeRef, OwnEffect, Position, Topic, Within, declare, parameter},
+    phrase::{
+        Companion, Declaration,
+        Effect::{Does, DoesToAll},
+        NodeRef, OwnEffect, Position, Topic, Within, parameter, phrase, plain_argument,
+    },
     world::{TrellisWorld, member_nodes},
 };
 
@@ -57,21 +61,9 @@ impl FromStr for Outcome {
     }
 }
 
-declare! {
-    Topic::Faults.phrase().effects(|step| step.does(Operation::DisturbSyncs, 0));
-    "I cut the power of {node}" => effects(|step| step.does(Operation::CutPower, 0)),
-    "I cut the power of all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::CutPower)])),
-    "I cut the power of {node} with {outcome}" => effects(|step| step.does(Operation::CutPower, 0)),
-    "I cut the power of all nodes with {outcome}" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::CutPower)])),
-    "all earlier writes have reached the disks" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
-    "the disks keep only what is synced" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::TraceFiles)])).passive(),
-    "the disk of {node} takes {duration} to sync" => counts_as(&[SYNC_FAULT]).effects(|step| {
-        delay(step.get(1)?).and(step.does(Operation::DisturbSyncs, 0))
-    }),
-    "the disk of {node} fails to sync" => counts_as(&[SYNC_FAULT]),
-    "I repair the disk of {node}" => companions(&[(Position::Earlier, SYNC_FAULT)])
-        .also(|_| Ok(OwnEffect::Ends(Operation::DisturbSyncs))),
-}
+plain_argument!(Outcome);
+
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 pub(super) fn delay(delay: Within) -> Result<Duration, String> {
     if delay.is_zero() || *delay > DELAY_MAX {
@@ -89,6 +81,7 @@ pub(super) fn delay(delay: Within) -> Result<Duration, String> {
 /// When I cut the power of NODE_1
 /// And I start NODE_1
 /// ```
+#[phrase(effect = Does(Operation::CutPower, node))]
 #[when(expr = "I cut the power of {node}")]
 async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -104,6 +97,7 @@ async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// And I start the stopped nodes
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(effect = DoesToAll(Operation::CutPower))]
 #[when(expr = "I cut the power of all nodes")]
 async fn cut_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -115,6 +109,7 @@ async fn cut_all(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I cut the power of NODE_1 with torn writes
 /// ```
+#[phrase(effect = Does(Operation::CutPower, node))]
 #[when(expr = "I cut the power of {node} with {outcome}")]
 async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> StepResult {
     let (name, loss) = (world.resolve(&node).await?, outcome.seeded(world.seed()));
@@ -126,6 +121,7 @@ async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> 
 /// ```gherkin
 /// When I cut the power of all nodes with reordered writes
 /// ```
+#[phrase(effect = DoesToAll(Operation::CutPower))]
 #[when(expr = "I cut the power of all nodes with {outcome}")]
 async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult {
     let (cluster, loss) = (world.cluster()?, outcome.seeded(world.seed()));
@@ -141,6 +137,7 @@ async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult 
 /// And I write 20 keys
 /// And I cut the power of NODE_1
 /// ```
+#[phrase(passive, effect = DoesToAll(Operation::TraceFiles))]
 #[given(expr = "all earlier writes have reached the disks")]
 async fn write_back(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -160,6 +157,7 @@ async fn write_back(world: &mut TrellisWorld) -> StepResult {
 /// And I write 20 keys
 /// And I cut the power of NODE_1
 /// ```
+#[phrase(passive, effect = DoesToAll(Operation::TraceFiles))]
 #[given(expr = "the disks keep only what is synced")]
 async fn make_strict(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -175,6 +173,11 @@ async fn make_strict(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When the disk of NODE_1 takes 2 seconds to sync
 /// ```
+#[phrase(
+    counts_as(&[SYNC_FAULT]),
+    check = delay(time),
+    effect = Does(Operation::DisturbSyncs, node)
+)]
 #[when(expr = "the disk of {node} takes {duration} to sync")]
 async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
@@ -192,6 +195,7 @@ async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResu
 /// ```gherkin
 /// When the disk of NODE_1 fails to sync
 /// ```
+#[phrase(counts_as(&[SYNC_FAULT]), effect = Does(Operation::DisturbSyncs, node))]
 #[when(expr = "the disk of {node} fails to sync")]
 async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = CallFault::failing_disk(world.resolve(&node).await?);
@@ -209,6 +213,11 @@ async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// And I write 20 keys
 /// And I repair the disk of NODE_1
 /// ```
+#[phrase(
+    companions(&[(Position::Earlier, SYNC_FAULT)]),
+    effect = Does(Operation::DisturbSyncs, node),
+    effect = OwnEffect::Ends(Operation::DisturbSyncs)
+)]
 #[when(expr = "I repair the disk of {node}")]
 async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -9,7 +9,10 @@ use trellis_scenario::{__private::Scope, FaultKind, Schedule};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, StepArguments, Topic, Within, declare, parameter},
+    phrase::{
+        Declaration, Effect, NodeRef, OwnEffect, RandomFaults, Topic, Within, parameter, phrase,
+        plain_argument,
+    },
     world::TrellisWorld,
 };
 
@@ -53,18 +56,16 @@ impl FromStr for NodeNames {
     }
 }
 
-declare! {
-    Topic::Faults.phrase().also(|step| Ok(OwnEffect::InjectsRandom(step.get::<FaultKinds>(0)?.0)));
-    "I inject random {faults} for {duration}" => effects(|step| injects(step, &Scope::Members)),
-    "I inject random {faults} for {duration}(,) including {node_names}" =>
-        effects(|step| injects(step, &Scope::Including(step.get::<NodeNames>(2)?.0))),
-    "I inject random {faults} for {duration}(,) only on {node_names}" =>
-        effects(|step| injects(step, &Scope::Only(step.get::<NodeNames>(2)?.0))),
-}
+plain_argument!(FaultKinds, NodeNames);
 
-fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
-    let FaultKinds(kinds) = step.get(0)?;
-    Schedule::check(&kinds, *step.get::<Within>(1)?)?;
+const PHRASE: Declaration = Topic::Faults.phrase();
+
+fn injects(
+    FaultKinds(kinds): FaultKinds,
+    duration: Within,
+    scope: &Scope,
+) -> Result<(Vec<Effect>, OwnEffect), String> {
+    Schedule::check(&kinds, *duration)?;
     scope.check(&kinds)?;
     let effects = scope
         .operations(&kinds)
@@ -73,7 +74,13 @@ fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
             Some(name) => Effect::Does(operation, NodeRef::Named(name.clone())),
             None => Effect::DoesToAll(operation),
         });
-    Ok(effects.collect())
+    let effects = effects.collect();
+    let faults = RandomFaults {
+        kinds,
+        duration: *duration,
+        has_scope: !matches!(scope, Scope::Members),
+    };
+    Ok((effects, OwnEffect::InjectsRandom(faults)))
 }
 
 /// Injects [a random schedule](../how-to/find-bugs.md#random-faults) with each of these kinds of faults into the managed nodes.
@@ -87,6 +94,7 @@ fn injects(step: &StepArguments, scope: &Scope) -> Result<Vec<Effect>, String> {
 /// And I inject random kills and partitions for 30 seconds
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(ends_windows, effect = injects(kinds, duration, &Scope::Members)?)]
 #[when(expr = "I inject random {faults} for {duration}")]
 async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -> StepResult {
     inject_in(world, Scope::Members, kinds, duration).await
@@ -97,6 +105,7 @@ async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -
 /// ```gherkin
 /// When I inject random kills and cuts for 30 seconds, including DB
 /// ```
+#[phrase(ends_windows, effect = injects(kinds, duration, &Scope::Including(nodes.0))?)]
 #[when(expr = "I inject random {faults} for {duration}(,) including {node_names}")]
 async fn inject_including(
     world: &mut TrellisWorld,
@@ -112,6 +121,7 @@ async fn inject_including(
 /// ```gherkin
 /// When I inject random power losses for 30 seconds, only on DB
 /// ```
+#[phrase(ends_windows, effect = injects(kinds, duration, &Scope::Only(nodes.0))?)]
 #[when(expr = "I inject random {faults} for {duration}(,) only on {node_names}")]
 async fn inject_only(
     world: &mut TrellisWorld,

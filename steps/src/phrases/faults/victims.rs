@@ -15,7 +15,9 @@ use trellis_sessions::{
 };
 
 use crate::{
-    phrase::{Companion, Effect, NodeRef, OwnEffect, Position, Topic, declare},
+    phrase::{
+        Companion, Declaration, Effect::DoesToAll, NodeRef, OwnEffect, Position, Topic, phrase,
+    },
     phrases::lifecycle::{kill_nodes, start_again},
     world::{TrellisWorld, Victim, member_nodes},
 };
@@ -31,20 +33,7 @@ const WRITES: usize = 3;
 const CHOICE: Companion = Companion(&["I choose .. as the victim"]);
 const LAG: Companion = Companion(&["I kill nodes until every majority needs the victim"]);
 
-declare! {
-    Topic::Faults.phrase();
-    "I choose {node} as the victim" => counts_as(&[CHOICE])
-        .effects(|step| Ok(vec![Effect::Mentions(step.get(0)?)]))
-        .also(|_| Ok(OwnEffect::ChoosesVictim))
-        .passive(),
-    "I kill nodes until every majority needs the victim" => needs_kv(&[KvFeature::Clients])
-        .counts_as(&[LAG])
-        .companions(&[(Position::Earlier, CHOICE)])
-        .effects(|_| Ok(vec![Effect::DoesToAll(Operation::Kill)])),
-    "I start the stopped nodes, the victim and the lagging ones first" => needs_kv(&[KvFeature::Clients])
-        .companions(&[(Position::Earlier, LAG)])
-        .effects(|_| Ok(vec![Effect::DoesToAll(Operation::Start)])),
-}
+const PHRASE: Declaration = Topic::Faults.phrase();
 
 /// Lets later steps call this node `the victim node`, even when it has lost its role or is down.
 ///
@@ -53,6 +42,7 @@ declare! {
 /// And I kill the victim node
 /// And I start the victim node
 /// ```
+#[phrase(counts_as(&[CHOICE]), passive, effect = OwnEffect::ChoosesVictim)]
 #[when(expr = "I choose {node} as the victim")]
 async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -74,6 +64,12 @@ async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// And I kill nodes until every majority needs the victim
 /// And I start the stopped nodes
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Clients]),
+    counts_as(&[LAG]),
+    companions(&[(Position::Earlier, CHOICE)]),
+    effect = DoesToAll(Operation::Kill)
+)]
 #[when(expr = "I kill nodes until every majority needs the victim")]
 async fn kill_minority(world: &mut TrellisWorld) -> StepResult {
     let (victim, kv) = (victim(world)?.name.clone(), world.kv()?);
@@ -105,6 +101,11 @@ async fn kill_minority(world: &mut TrellisWorld) -> StepResult {
 /// And I kill all nodes
 /// And I start the stopped nodes, the victim and the lagging ones first
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Clients]),
+    companions(&[(Position::Earlier, LAG)]),
+    effect = DoesToAll(Operation::Start)
+)]
 #[when(expr = "I start the stopped nodes, the victim and the lagging ones first")]
 async fn start_victim_first(world: &mut TrellisWorld) -> StepResult {
     let (victim, cluster, kv) = (victim(world)?, world.cluster()?, world.kv()?);

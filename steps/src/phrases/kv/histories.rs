@@ -10,7 +10,8 @@ use trellis_sessions::{
 
 use crate::{
     phrase::{
-        Companion, Count, Effect, Position, StepArguments, Topic, Within, declare, parameter,
+        Companion, Count, Declaration, Position, StepRole, Topic, Within, parameter, phrase,
+        plain_argument, require,
     },
     world::{Extension, TrellisWorld, Verdict},
 };
@@ -49,39 +50,9 @@ pub(super) const JUDGEMENT: Companion = Companion(&[
     "no acknowledged write is lost",
 ]);
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Clients]);
-    "{count} client(s) keep reading and writing {count} key(s)" =>
-        needs_kv(&[KvFeature::Keys])
-        .counts_as(&[CLIENTS, KEY_CLIENTS])
-        .companions(&[(Position::Later, JUDGEMENT)])
-        .effects(checked_clients),
-    "clients give up after {duration}" =>
-        companions(&[(Position::Anywhere, CLIENTS)])
-        .effects(|step| {
-            let is_zero = step.get::<Within>(0)?.is_zero();
-            (!is_zero).then(Vec::new).ok_or_else(|| "no answer comes within 0 seconds".to_owned())
-        }),
-    "the clients work for {duration}" => passive().variant().companions(&[(Position::Earlier, CLIENTS)]),
-    "{count} more operation(s) succeed(s) within {duration}" =>
-        companions(&[(Position::Earlier, CLIENTS)])
-        .effects(|step| {
-            let is_zero = step.get::<u64>(0)? == 0;
-            (!is_zero).then(Vec::new).ok_or_else(|| "expected at least 1 operation".to_owned())
-        }),
-    "the history is linearizable" =>
-        needs_kv(&[KvFeature::Keys])
-        .counts_as(&[JUDGEMENT])
-        .companions(&[(Position::Earlier, KEY_CLIENTS)]),
-    "the history shows {anomaly}" =>
-        counts_as(&[JUDGEMENT])
-        .companions(&[(Position::Earlier, CLIENTS)])
-        .effects(|step| step.get::<AnomalyName>(0).map(|_| Vec::new())),
-}
+plain_argument!(AnomalyName);
 
-pub(super) fn checked_clients(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    KvSession::check_clients(step.get(0)?, step.get(1)?).map(|()| Vec::new())
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Clients]);
 
 pub(super) async fn start(
     world: &TrellisWorld,
@@ -107,6 +78,13 @@ pub(super) async fn start(
 /// And I inject random kills and pauses for 30 seconds
 /// Then the history is linearizable
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Keys]),
+    counts_as(&[CLIENTS, KEY_CLIENTS]),
+    companions(&[(Position::Later, JUDGEMENT)]),
+    role(StepRole::StartsClients),
+    check = KvSession::check_clients(*clients, *keys)
+)]
 #[given(expr = "{count} client(s) keep reading and writing {count} key(s)")]
 async fn start_clients(world: &mut TrellisWorld, clients: Count, keys: Count) -> StepResult {
     start(world, ClientKind::Keys, clients, keys).await
@@ -121,6 +99,10 @@ async fn start_clients(world: &mut TrellisWorld, clients: Count, keys: Count) ->
 /// And 6 clients keep reading and writing 2 keys
 /// Then the history is linearizable
 /// ```
+#[phrase(
+    companions(&[(Position::Anywhere, CLIENTS)]),
+    check = require(!limit.is_zero(), "no answer comes within 0 seconds")
+)]
 #[given(expr = "clients give up after {duration}")]
 fn give_up_after(world: &mut TrellisWorld, limit: Within) {
     world.extension_mut::<GiveUpAfter>().0 = Some(*limit);
@@ -137,6 +119,7 @@ fn give_up_after(world: &mut TrellisWorld, limit: Within) {
 /// And the clients work for 10 seconds
 /// Then the history is linearizable
 /// ```
+#[phrase(passive, variant, companions(&[(Position::Earlier, CLIENTS)]))]
 #[when(expr = "the clients work for {duration}")]
 async fn work_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     world.kv()?.let_clients_work(*duration).await
@@ -151,6 +134,10 @@ async fn work_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 /// Then 100 more operations succeed within 30 seconds
 /// And the history is linearizable
 /// ```
+#[phrase(
+    companions(&[(Position::Earlier, CLIENTS)]),
+    check = require(*count > 0, "expected at least 1 operation")
+)]
 #[then(expr = "{count} more operation(s) succeed(s) within {duration}")]
 async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     world.passed(
@@ -172,6 +159,11 @@ async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within)
 /// Then the history is linearizable
 /// And no acknowledged write is lost
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Keys]),
+    counts_as(&[JUDGEMENT]),
+    companions(&[(Position::Earlier, KEY_CLIENTS)])
+)]
 #[then(expr = "the history is linearizable")]
 async fn is_linearizable(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_linearizable(EVIDENCE_WITHIN).await?)
@@ -187,6 +179,7 @@ async fn is_linearizable(world: &mut TrellisWorld) -> Verdict {
 /// And I isolate a follower
 /// Then the history shows a stale read
 /// ```
+#[phrase(counts_as(&[JUDGEMENT]), companions(&[(Position::Earlier, CLIENTS)]))]
 #[then(expr = "the history shows {anomaly}")]
 async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
     world.passed(

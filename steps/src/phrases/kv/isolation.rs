@@ -5,12 +5,15 @@ use std::str::FromStr;
 use cucumber::{Parameter, given, then};
 use trellis_sessions::{
     StepResult,
+    kv::KvSession,
     kv::{ClientKind, Isolation, KvFeature},
 };
 
-use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, checked_clients, start};
+use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};
 use crate::{
-    phrase::{Companion, Count, Position, Topic, declare, parameter},
+    phrase::{
+        Companion, Count, Declaration, Position, StepRole, Topic, parameter, phrase, plain_argument,
+    },
     world::{TrellisWorld, Verdict},
 };
 
@@ -32,17 +35,11 @@ impl FromStr for IsolationName {
 
 const TRANSACTIONS: Companion = Companion(&["{count} clients keep running transactions"]);
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Transactions]);
-    "{count} client(s) keep running transactions on {count} key(s)" =>
-        counts_as(&[CLIENTS, TRANSACTIONS])
-        .companions(&[(Position::Later, JUDGEMENT)])
-        .effects(checked_clients),
-    "the transactions are {isolation}" =>
-        counts_as(&[JUDGEMENT])
-        .companions(&[(Position::Earlier, TRANSACTIONS)])
-        .effects(|step| step.get::<IsolationName>(0).map(|_| Vec::new())),
-}
+plain_argument!(IsolationName);
+
+const PHRASE: Declaration = Topic::KeyValue
+    .phrase()
+    .needs_kv(&[KvFeature::Transactions]);
 
 /// Starts clients in the background whose transactions read lists and append unique values to them.
 /// Trellis first tries reads and appends, for up to 15 seconds.
@@ -53,6 +50,12 @@ declare! {
 /// When 6 clients keep running transactions on 4 keys
 /// Then the transactions are serializable
 /// ```
+#[phrase(
+    counts_as(&[CLIENTS, TRANSACTIONS]),
+    companions(&[(Position::Later, JUDGEMENT)]),
+    role(StepRole::StartsClients),
+    check = KvSession::check_clients(*clients, *keys)
+)]
 #[given(expr = "{count} client(s) keep running transactions on {count} key(s)")]
 async fn start_transactions(world: &mut TrellisWorld, clients: Count, keys: Count) -> StepResult {
     start(world, ClientKind::Transactions, clients, keys).await
@@ -71,6 +74,7 @@ async fn start_transactions(world: &mut TrellisWorld, clients: Count, keys: Coun
 /// Then the transactions are snapshot isolated
 /// And no acknowledged write is lost
 /// ```
+#[phrase(counts_as(&[JUDGEMENT]), companions(&[(Position::Earlier, TRANSACTIONS)]))]
 #[then(expr = "the transactions are {isolation}")]
 async fn are_isolated(world: &mut TrellisWorld, isolation: IsolationName) -> Verdict {
     let confirmed = world.kv()?.confirm_isolation(isolation.0, EVIDENCE_WITHIN);

@@ -17,13 +17,10 @@ use trellis_sessions::{
 use super::histories::JUDGEMENT;
 use crate::{
     phrase::{
-        Absence, Count, Effect, NodeRef, OwnEffect, OwnEffectFn, StepArguments, Topic, Within,
-        declare,
+        Absence, Count, Declaration, Denies, NodeRef, OwnEffect, StepRole, Template, Topic, Within,
+        phrase,
     },
-    phrases::{
-        cluster::require_reachable,
-        values::{load::LOAD, recalls, visible},
-    },
+    phrases::{cluster::require_reachable, values::load::LOAD},
     world::{
         TrellisWorld, Verdict,
         names::{fill, filled},
@@ -38,35 +35,7 @@ const REPLICATE_WITHIN: Duration = Duration::from_secs(30);
 const READ_WITHIN: Duration = Duration::from_secs(15);
 const REFUSED_VALUE: &str = "must not be acknowledged";
 
-const READS_ALL: OwnEffectFn = |_| Ok(OwnEffect::ReadsAbsence(Absence::OfDeletedKeys));
-
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
-    "I write {count} key(s)",
-    "I write {string} to key {string}",
-    "I write {string} to key {string} on {node}",
-    "I delete key {string} on {node}" =>
-        needs_kv(&[KvFeature::Keys, KvFeature::Deletes]).effects(absent_key),
-    "key {string} reads {string} on {node}",
-    "key {string} reads nothing on {node}" => effects(absent_key).denies(|_| true).also(|_| Ok(OwnEffect::ReadsAbsence(Absence::OfNamedKey))),
-    "every node has every acknowledged write within {duration}" => needs_kv(&[KvFeature::Clients]).also(READS_ALL),
-    "no acknowledged write is lost" => needs_kv(&[KvFeature::Clients]).counts_as(&[JUDGEMENT]).also(READS_ALL),
-    "a linearizable read of every acknowledged key gives its value" => variant().also(READS_ALL),
-    "I keep writing" => counts_as(&[LOAD]),
-    "I stop writing",
-    "{count} more write(s) is/are acknowledged within {duration}",
-    "writes are refused within {duration}",
-    "writes are accepted within {duration}",
-}
-
-/// The effects of a phrase that would also pass for another key than the one that was meant.
-fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let key: String = step.get(0)?;
-    Ok(recalls(&key)
-        .chain(visible(&key)?)
-        .chain([Effect::Mentions(step.get(1)?)])
-        .collect())
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
 
 /// Writes this many new keys, one after the other.
 /// Each write is retried for up to 30 seconds, until a node acknowledges it.
@@ -74,6 +43,7 @@ fn absent_key(step: &StepArguments) -> Result<Vec<Effect>, String> {
 /// ```gherkin
 /// When I write 20 keys
 /// ```
+#[phrase(role(StepRole::Writes))]
 #[when(expr = "I write {count} key(s)")]
 async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
     let kv = world.kv()?;
@@ -92,6 +62,11 @@ async fn write_keys(world: &mut TrellisWorld, count: Count) -> StepResult {
 /// ```gherkin
 /// When I write "blue" to key "colour"
 /// ```
+#[phrase(
+    role(StepRole::Writes),
+    effect = Template::lenient(value),
+    effect = Template::lenient(key)
+)]
 #[when(expr = "I write {string} to key {string}")]
 async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> StepResult {
     let (kv, key, value) = (world.kv()?, filled(world, &key), filled(world, &value));
@@ -106,6 +81,11 @@ async fn write_key(world: &mut TrellisWorld, value: String, key: String) -> Step
 /// ```gherkin
 /// When I write "blue" to key "colour" on NODE_1
 /// ```
+#[phrase(
+    role(StepRole::Writes),
+    effect = Template::lenient(value),
+    effect = Template::lenient(key)
+)]
 #[when(expr = "I write {string} to key {string} on {node}")]
 async fn write_key_on(
     world: &mut TrellisWorld,
@@ -132,6 +112,11 @@ async fn write_key_on(
 /// When I write "blue" to key "colour"
 /// And I delete key "colour" on NODE_1
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Keys, KvFeature::Deletes]),
+    effect = Template::plain(key),
+    effect = Denies(true)
+)]
 #[when(expr = "I delete key {string} on {node}")]
 async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> StepResult {
     let node = world.cluster()?.node(&world.resolve(&node).await?)?;
@@ -149,6 +134,7 @@ async fn delete_key_on(world: &mut TrellisWorld, key: String, node: NodeRef) -> 
 /// When I write "blue" to key "colour"
 /// Then key "colour" reads "blue" on NODE_1
 /// ```
+#[phrase(effect = Template::lenient(key), effect = Template::lenient(expected))]
 #[then(expr = "key {string} reads {string} on {node}")]
 async fn key_reads(
     world: &mut TrellisWorld,
@@ -170,6 +156,11 @@ async fn key_reads(
 /// ```gherkin
 /// Then key "unused" reads nothing on NODE_1
 /// ```
+#[phrase(
+    effect = Template::plain(key),
+    effect = Denies(true),
+    effect = OwnEffect::ReadsAbsence(Absence::OfNamedKey)
+)]
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
     let key = fill(world, &key)?;
@@ -221,6 +212,11 @@ async fn expect_read(
 /// When I write 20 keys
 /// Then every node has every acknowledged write within 30 seconds
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Clients]),
+    role(StepRole::ClaimsData),
+    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+)]
 #[then(expr = "every node has every acknowledged write within {duration}")]
 async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     require_reachable(world.cluster()?)?;
@@ -237,6 +233,12 @@ async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// And I restart all nodes one after the other
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Clients]),
+    counts_as(&[JUDGEMENT]),
+    role(StepRole::ClaimsWorkOfClients),
+    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+)]
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_nothing_lost(REPLICATE_WITHIN).await?)
@@ -249,6 +251,11 @@ async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
 /// When I write 20 keys
 /// Then a linearizable read of every acknowledged key gives its value
 /// ```
+#[phrase(
+    variant,
+    role(StepRole::ClaimsData),
+    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+)]
 #[then(expr = "a linearizable read of every acknowledged key gives its value")]
 async fn linearizable(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_at_leader(READ_WITHIN).await?)
@@ -266,6 +273,7 @@ async fn linearizable(world: &mut TrellisWorld) -> Verdict {
 /// And I kill the leader
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(counts_as(&[LOAD]))]
 #[when(expr = "I keep writing")]
 fn keep_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.start_writing()
@@ -279,6 +287,7 @@ fn keep_writing(world: &mut TrellisWorld) -> StepResult {
 /// And the cluster runs for 5 seconds
 /// And I stop writing
 /// ```
+#[phrase(role(StepRole::Writes))]
 #[when(expr = "I stop writing")]
 async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.confirm_writer_works().await?;
@@ -303,6 +312,7 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
 /// And I kill the leader
 /// Then 10 more writes are acknowledged within 30 seconds
 /// ```
+#[phrase]
 #[then(expr = "{count} more write(s) is/are acknowledged within {duration}")]
 async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     let kv = world.kv()?;
@@ -320,6 +330,7 @@ async fn more_writes(world: &mut TrellisWorld, count: Count, within: Within) -> 
 /// When I stop a majority of the nodes
 /// Then writes are refused within 20 seconds
 /// ```
+#[phrase]
 #[then(expr = "writes are refused within {duration}")]
 async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;
@@ -372,6 +383,7 @@ async fn refusal(kv: &KvSession, node: &NodeHandle, within: Within) -> StepResul
 /// When I kill the leader
 /// Then writes are accepted within 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "writes are accepted within {duration}")]
 async fn accepted(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;

@@ -11,26 +11,12 @@ use trellis_sessions::{
 };
 
 use crate::{
-    phrase::{Count, Effect, NodeRef, Topic, Within, declare},
+    phrase::{Count, Declaration, NodeRef, Topic, Within, phrase, require},
     phrases::cluster::require_reachable,
     world::{FOUND_WITHIN, TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
-    "every node answers within {duration}" => needs_kv(&[]),
-    "the nodes agree on a leader within {duration}",
-    "a leader is agreed on within {duration}" => variant(),
-    "another leader is agreed on within {duration}",
-    "no leader is agreed on within {duration}",
-    "{node} is the leader" => effects(|step| match step.get(0)? {
-        NodeRef::Leader => Err("that is always true; name a node".to_owned()),
-        node => Ok(vec![Effect::Mentions(node)]),
-    }),
-    "{node} follows the leader within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Followers]),
-    "{node} has caught up within {duration}" => needs_kv(&[KvFeature::Leader, KvFeature::Progress]),
-    "{count} node(s) has/have a vote within {duration}" => needs_kv(&[KvFeature::Voters]),
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
 
 /// Waits until all running nodes respond to the same poll.
 /// Like the other steps about all running nodes, it fails if a node is unreachable.
@@ -38,6 +24,7 @@ declare! {
 /// ```gherkin
 /// Then every node answers within 10 seconds
 /// ```
+#[phrase(needs_kv(&[]))]
 #[then(expr = "every node answers within {duration}")]
 async fn all_answer(world: &mut TrellisWorld, within: Within) -> Verdict {
     let nodes = running(world)?;
@@ -52,6 +39,7 @@ async fn all_answer(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then the nodes agree on a leader within 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "the nodes agree on a leader within {duration}")]
 async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
     let nodes = running(world)?;
@@ -67,6 +55,7 @@ async fn agree(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then a leader is agreed on within 10 seconds
 /// ```
+#[phrase(variant)]
 #[then(expr = "a leader is agreed on within {duration}")]
 async fn a_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let any = |view: &ReplicaView| view.leader.is_some();
@@ -80,6 +69,7 @@ async fn a_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// When I kill the leader
 /// Then another leader is agreed on within 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "another leader is agreed on within {duration}")]
 async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let former = world.last_named_leader().await?;
@@ -108,6 +98,7 @@ async fn another_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// When I stop a majority of the nodes
 /// Then no leader is agreed on within 10 seconds
 /// ```
+#[phrase]
 #[then(expr = "no leader is agreed on within {duration}")]
 async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
     let goal = "the nodes to answer, and to have no leader that a quorum agrees on";
@@ -134,6 +125,7 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// ```gherkin
 /// Then NODE_1 is the leader
 /// ```
+#[phrase(check = require(node != NodeRef::Leader, "that is always true; name a node"))]
 #[then(expr = "{node} is the leader")]
 async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let (name, seen) = (world.resolve(&node).await?, OnceLock::new());
@@ -164,6 +156,7 @@ async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// When I start the former leader
 /// Then the former leader follows the leader within 10 seconds
 /// ```
+#[phrase(needs_kv(&[KvFeature::Leader, KvFeature::Followers]))]
 #[then(expr = "{node} follows the leader within {duration}")]
 async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -192,6 +185,7 @@ async fn follows(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ver
 /// And I start NODE_3
 /// Then NODE_3 has caught up within 30 seconds
 /// ```
+#[phrase(needs_kv(&[KvFeature::Leader, KvFeature::Progress]))]
 #[then(expr = "{node} has caught up within {duration}")]
 async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -208,6 +202,7 @@ async fn caught_up(world: &mut TrellisWorld, node: NodeRef, within: Within) -> V
 /// ```gherkin
 /// Then 3 nodes have a vote within 10 seconds
 /// ```
+#[phrase(needs_kv(&[KvFeature::Voters]))]
 #[then(expr = "{count} node(s) has/have a vote within {duration}")]
 async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
     if *count == 0 {

@@ -6,15 +6,11 @@ use trellis_domain::Operation;
 use trellis_sessions::{StepResult, kv::KvFeature};
 
 use crate::{
-    phrase::{NodeRef, Topic, declare},
+    phrase::{Declaration, Effect::Does, NodeRef, Topic, phrase},
     world::TrellisWorld,
 };
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Membership]);
-    "I add {node} to the voters",
-    "I remove {node} from the voters" => effects(|step| step.does(Operation::Kill, 0)),
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Membership]);
 
 /// Makes a running node a voter, so start a new node first.
 /// If the request fails, for example because the leader changes, Trellis retries it for 30 seconds or the `within` of the application file.
@@ -24,6 +20,7 @@ declare! {
 /// And I add NODE_4 to the voters
 /// Then 4 nodes have a vote within 10 seconds
 /// ```
+#[phrase]
 #[when(expr = "I add {node} to the voters")]
 async fn add(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -39,6 +36,7 @@ async fn add(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When I remove NODE_3 from the voters
 /// Then 2 nodes have a vote within 10 seconds
 /// ```
+#[phrase(effect = Does(Operation::Kill, node))]
 #[when(expr = "I remove {node} from the voters")]
 async fn remove(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -3,12 +3,13 @@
 use cucumber::{given, then};
 use trellis_sessions::{
     StepResult,
+    kv::KvSession,
     kv::{ClientKind, KvFeature},
 };
 
-use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, checked_clients, start};
+use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};
 use crate::{
-    phrase::{Companion, Count, Position, Topic, declare},
+    phrase::{Companion, Count, Declaration, Position, StepRole, Topic, phrase},
     world::{TrellisWorld, Verdict},
 };
 
@@ -18,21 +19,7 @@ const MESSAGES: Companion = Companion(&[
     "{count} clients keep enqueuing to and dequeuing from",
 ]);
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Logs]);
-    "{count} client(s) keep sending to and polling {count} log(s)" =>
-        counts_as(&[CLIENTS, LOGS, MESSAGES])
-        .companions(&[(Position::Later, JUDGEMENT)])
-        .effects(checked_clients),
-    "the logs are consistent" => counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, LOGS)]),
-    "{count} client(s) keep enqueuing to and dequeuing from {count} queue(s)" =>
-        needs_kv(&[KvFeature::Queues])
-            .counts_as(&[CLIENTS, MESSAGES])
-            .companions(&[(Position::Later, JUDGEMENT)])
-            .effects(checked_clients),
-    "no message is doubled" =>
-        or_kv(KvFeature::Queues).counts_as(&[JUDGEMENT]).companions(&[(Position::Earlier, MESSAGES)]),
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Logs]);
 
 /// Starts clients in the background that send unique messages to the logs `log-1`, `log-2` and so on.
 /// Each client stays with one node, and polls each log for the messages after the last offset that it has seen.
@@ -42,6 +29,12 @@ declare! {
 /// When 6 clients keep sending to and polling 2 logs
 /// Then the logs are consistent
 /// ```
+#[phrase(
+    counts_as(&[CLIENTS, LOGS, MESSAGES]),
+    companions(&[(Position::Later, JUDGEMENT)]),
+    role(StepRole::StartsClients),
+    check = KvSession::check_clients(*clients, *logs)
+)]
 #[given(expr = "{count} client(s) keep sending to and polling {count} log(s)")]
 async fn start_logs(world: &mut TrellisWorld, clients: Count, logs: Count) -> StepResult {
     start(world, ClientKind::Logs, clients, logs).await
@@ -57,6 +50,7 @@ async fn start_logs(world: &mut TrellisWorld, clients: Count, logs: Count) -> St
 /// And I restart NODE_1
 /// Then the logs are consistent
 /// ```
+#[phrase(counts_as(&[JUDGEMENT]), companions(&[(Position::Earlier, LOGS)]))]
 #[then(expr = "the logs are consistent")]
 async fn are_consistent(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_logs(EVIDENCE_WITHIN).await?)
@@ -71,6 +65,13 @@ async fn are_consistent(world: &mut TrellisWorld) -> Verdict {
 /// When 4 clients keep enqueuing to and dequeuing from 2 queues
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(
+    needs_kv(&[KvFeature::Queues]),
+    counts_as(&[CLIENTS, MESSAGES]),
+    companions(&[(Position::Later, JUDGEMENT)]),
+    role(StepRole::StartsClients),
+    check = KvSession::check_clients(*clients, *queues)
+)]
 #[given(expr = "{count} client(s) keep enqueuing to and dequeuing from {count} queue(s)")]
 async fn start_queues(world: &mut TrellisWorld, clients: Count, queues: Count) -> StepResult {
     start(world, ClientKind::Queues, clients, queues).await
@@ -85,6 +86,11 @@ async fn start_queues(world: &mut TrellisWorld, clients: Count, queues: Count) -
 /// When 4 clients keep enqueuing to and dequeuing from 2 queues
 /// Then no message is doubled
 /// ```
+#[phrase(
+    or_kv(KvFeature::Queues),
+    counts_as(&[JUDGEMENT]),
+    companions(&[(Position::Earlier, MESSAGES)])
+)]
 #[then(expr = "no message is doubled")]
 async fn none_doubled(world: &mut TrellisWorld) -> Verdict {
     world.passed(world.kv()?.confirm_no_doubles(EVIDENCE_WITHIN).await?)

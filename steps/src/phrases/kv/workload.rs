@@ -12,7 +12,7 @@ use trellis_sessions::{
 };
 
 use crate::{
-    phrase::{Count, Effect, StepArguments, Topic, Within, declare},
+    phrase::{Count, Declaration, StepRole, Topic, Within, phrase, require},
     phrases::values::load::LOAD,
     world::TrellisWorld,
 };
@@ -23,19 +23,11 @@ const LARGEST_KEY: &str = "trellis-largest";
 /// Longer than an election.
 const LARGEST_WITHIN: Duration = Duration::from_secs(10);
 
-declare! {
-    Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
-    "the written values have {count} KiB" => effects(sized),
-    "the written values have up to {count} KiB" => effects(sized),
-    "I keep writing, and overwrite every second key" => counts_as(&[LOAD]),
-    "I write {count} time(s), for at most {duration}" => needs_kv(&[KvFeature::Clients]),
-}
+const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Keys]);
 
-fn sized(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    if (1..=KIB_MAX).contains(&*step.get::<Count>(0)?) {
-        return Ok(Vec::new());
-    }
-    Err(format!("expected a size from 1 to {KIB_MAX} KiB"))
+fn check_size(size: Count) -> Result<(), String> {
+    let problem = format!("expected a size from 1 to {KIB_MAX} KiB");
+    require((1..=KIB_MAX).contains(&*size), &problem)
 }
 
 /// Pads each value that a step or a client writes to a key, and checks the padding in each read.
@@ -47,6 +39,7 @@ fn sized(step: &StepArguments) -> Result<Vec<Effect>, String> {
 /// Given the written values have 20 KiB
 /// When I write 20 keys
 /// ```
+#[phrase(check = check_size(size))]
 #[given(expr = "the written values have {count} KiB")]
 async fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
     pad(world, *size * KIB..=*size * KIB).await
@@ -58,6 +51,7 @@ async fn large_values(world: &mut TrellisWorld, size: Count) -> StepResult {
 /// Given the written values have up to 20 KiB
 /// When I write 20 keys
 /// ```
+#[phrase(check = check_size(size))]
 #[given(expr = "the written values have up to {count} KiB")]
 async fn mixed_values(world: &mut TrellisWorld, size: Count) -> StepResult {
     pad(world, 0..=*size * KIB).await
@@ -89,6 +83,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
 /// And I kill the leader
 /// Then no acknowledged write is lost
 /// ```
+#[phrase(counts_as(&[LOAD]))]
 #[when(expr = "I keep writing, and overwrite every second key")]
 fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
     start_overwriting(world.kv()?)
@@ -104,6 +99,7 @@ fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
 /// And I write 1000 times, for at most 20 seconds
 /// And I resume the paused nodes
 /// ```
+#[phrase(needs_kv(&[KvFeature::Clients]), role(StepRole::Writes))]
 #[when(expr = "I write {count} time(s), for at most {duration}")]
 async fn write_for(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
     let acknowledged = try_writes(world.kv()?, *count, *within).await?;

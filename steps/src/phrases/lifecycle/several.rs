@@ -7,9 +7,12 @@ use trellis_domain::{NameError, NodeName, NodeState, Operation};
 use trellis_runtime::{__private::Dependencies as _, Cluster};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{STOPS, stop_nodes};
+use super::stop_nodes;
 use crate::{
-    phrase::{Effect, NodeRef, StepArguments, Topic, declare, parameter},
+    phrase::{
+        Declaration, Effect::DoesToAll, NodeRef, SnapshotEffect, Topic, does_to_each, parameter,
+        phrase, plain_argument,
+    },
     world::{TrellisWorld, managed_nodes},
 };
 
@@ -47,28 +50,16 @@ impl NodeList {
     }
 }
 
-fn each(operation: Operation, step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let NodeList(nodes) = step.get(0)?;
-    Ok(nodes
-        .into_iter()
-        .map(|it| Effect::Does(operation, it))
-        .collect())
-}
+plain_argument!(NodeList);
 
-declare! {
-    Topic::Lifecycle.phrase();
-    "I stop {node_list}" => effects(|step| each(Operation::Stop, step)).also(STOPS),
-    "I kill {node_list}" => effects(|step| each(Operation::Kill, step)),
-    "I pause {node_list}" => effects(|step| each(Operation::Pause, step)),
-    "I kill all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Kill)])),
-    "I pause all nodes" => effects(|_| Ok(vec![Effect::DoesToAll(Operation::Pause)])),
-}
+const PHRASE: Declaration = Topic::Lifecycle.phrase();
 
 /// Stops these nodes at the same time, in the same way as `I stop {node}`.
 ///
 /// ```gherkin
 /// When I stop NODE_1 and NODE_2
 /// ```
+#[phrase(effect = does_to_each(Operation::Stop, nodes.0), effect = SnapshotEffect::Stops)]
 #[when(expr = "I stop {node_list}")]
 async fn stop(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     stop_nodes(world, &nodes.resolve(world).await?).await
@@ -79,6 +70,7 @@ async fn stop(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
 /// ```gherkin
 /// When I kill NODE_2 and NODE_3
 /// ```
+#[phrase(effect = does_to_each(Operation::Kill, nodes.0))]
 #[when(expr = "I kill {node_list}")]
 async fn kill(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     kill_nodes(world.cluster()?, &nodes.resolve(world).await?).await
@@ -89,6 +81,7 @@ async fn kill(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
 /// ```gherkin
 /// When I pause NODE_1 and NODE_2
 /// ```
+#[phrase(effect = does_to_each(Operation::Pause, nodes.0))]
 #[when(expr = "I pause {node_list}")]
 async fn pause(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     pause_nodes(world.cluster()?, &nodes.resolve(world).await?).await
@@ -100,6 +93,7 @@ async fn pause(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
 /// ```gherkin
 /// When I kill all nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Kill))]
 #[when(expr = "I kill all nodes")]
 async fn kill_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
@@ -112,6 +106,7 @@ async fn kill_all(world: &mut TrellisWorld) -> StepResult {
 /// ```gherkin
 /// When I pause all nodes
 /// ```
+#[phrase(effect = DoesToAll(Operation::Pause))]
 #[when(expr = "I pause all nodes")]
 async fn pause_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;

@@ -5,43 +5,50 @@ use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{
     __private::{OtherFields, advice_for, first_difference},
-    Condition, ValueRef, is_same_in_any_order, parse_json, shown,
+    ValueRef, is_same_in_any_order, parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState,
-    effects::{doc_string, of_answer, recalls, rows, searches, visible},
+    effects::{check_of_answer, conditions, doc_string},
     last_answer::{answer_for_absence, known_value, last_answer, unread_answer, value_in_answer},
 };
 use crate::{
-    phrase::{ConditionText, Effect, StepArguments, Topic, declare, unescape},
+    phrase::{ConditionText, Declaration, Denies, SearchedText, Template, Topic, phrase, require},
     world::{TrellisWorld, Verdict},
 };
 
 /// The number of characters of a condition in a message.
 const SHOWN_CHARS_MAX: usize = 1_000;
 
-declare! {
-    Topic::Values.phrase().passive();
-    "the answer has {condition}" => effects(|step| of_answer(&[step.get(0)?])),
-    "the answer has:" => effects(|step| of_answer(&rows(step)?)),
-    "the answer contains {string}" => effects(searches),
-    "the answer does not contain {string}" => effects(|step| Ok([visible(&step.get::<String>(0)?)?, searches(step)?].concat())).denies(|_| true),
-    "the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(0)?).collect())),
-    "the header {string} of the answer is {string}" => effects(|step| Ok(recalls(&step.get::<String>(1)?).collect())),
-    "the answer is:" => effects(doc_string),
-    "the answer is, in any order:" => effects(doc_string),
-    "the answer includes:" => effects(some_fields),
+const PHRASE: Declaration = Topic::Values.phrase().passive();
+
+fn expected_json(step: &Step) -> Result<Template, String> {
+    doc_string(step).map(Template::plain)
 }
 
-fn some_fields(step: &StepArguments) -> Result<Vec<Effect>, String> {
+fn check_some_fields(step: &Step) -> Result<(), String> {
     let expected = step.docstring.as_deref().map(parse_json);
-    if matches!(expected, Some(Ok(Value::Object(fields))) if fields.is_empty()) {
-        return Err("every object includes {}; write some of its fields".to_owned());
-    }
-    doc_string(step)
+    let is_empty = matches!(expected, Some(Ok(Value::Object(fields))) if fields.is_empty());
+    require(
+        !is_empty,
+        "every object includes {}; write some of its fields",
+    )
+}
+
+fn check_part(text: &SearchedText) -> Result<(), String> {
+    require(
+        !text.as_str().is_empty(),
+        "every answer contains the empty text; write a part of the answer",
+    )
+}
+
+/// The templates of the conditions in the table.
+fn rows_of_answer(step: &Step) -> Result<Vec<Template>, String> {
+    let template = |it: &ConditionText| check_of_answer(it).and_then(|()| it.template());
+    conditions(step)?.iter().map(template).collect()
 }
 
 /// Asserts that the last response, or the output of the last command, meets a condition.
@@ -52,10 +59,10 @@ fn some_fields(step: &StepArguments) -> Result<Vec<Effect>, String> {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer has /total = 12
 /// ```
+#[phrase(check = check_of_answer(&condition))]
 #[then(expr = "the answer has {condition}")]
 async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
-    let conditions = [condition.to_string()];
-    check_answer(world, &conditions).await
+    check_answer(world, &[condition]).await
 }
 
 /// Asserts that the last response meets all conditions in the table, which has one condition in each row.
@@ -67,9 +74,10 @@ async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdi
 ///   | /status = paid |
 ///   | /total >= 10   |
 /// ```
+#[phrase(effect = rows_of_answer(step)?)]
 #[then(expr = "the answer has:")]
 async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
-    let conditions = rows(step).map_err(StepError::mistake)?;
+    let conditions = conditions(step).map_err(StepError::mistake)?;
     check_answer(world, &conditions).await
 }
 
@@ -81,8 +89,9 @@ async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer contains "paid"
 /// ```
+#[phrase(check = check_part(&text))]
 #[then(expr = "the answer contains {string}")]
-fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
+fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Contains, &text)
 }
 
@@ -92,8 +101,9 @@ fn answer_contains(world: &mut TrellisWorld, text: String) -> Verdict {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer does not contain "cancelled"
 /// ```
+#[phrase(check = check_part(&text), effect = Denies(true))]
 #[then(expr = "the answer does not contain {string}")]
-fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
+fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Lacks, &text)
 }
 
@@ -104,8 +114,9 @@ fn answer_lacks(world: &mut TrellisWorld, text: String) -> Verdict {
 /// When I send GET /ping to NODE_1
 /// Then the answer is "pong"
 /// ```
+#[phrase]
 #[then(expr = "the answer is {string}")]
-fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
+fn answer_is_text(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Is, &text)
 }
 
@@ -117,8 +128,9 @@ fn answer_is_text(world: &mut TrellisWorld, text: String) -> Verdict {
 /// When I send GET /orders/7 to NODE_1
 /// Then the header "Content-Type" of the answer is "application/json"
 /// ```
+#[phrase]
 #[then(expr = "the header {string} of the answer is {string}")]
-fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdict {
+fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> Verdict {
     let (expected, shown) = expected_text(world, &expected)?;
     let response = last_answer(world)?;
     match response.header(&name) {
@@ -147,6 +159,7 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: String) -> Verdic
 ///   {"id": 7, "status": "paid", "total": 12}
 ///   """
 /// ```
+#[phrase(effect = expected_json(step)?)]
 #[then(expr = "the answer is:")]
 async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -164,6 +177,7 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
 ///   ["tea", "coffee"]
 ///   """
 /// ```
+#[phrase(effect = expected_json(step)?)]
 #[then(expr = "the answer is, in any order:")]
 async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -191,6 +205,7 @@ async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdic
 ///   {"status": "paid"}
 ///   """
 /// ```
+#[phrase(check = check_some_fields(step), effect = expected_json(step)?)]
 #[then(expr = "the answer includes:")]
 async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -199,18 +214,12 @@ async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
     .await
 }
 
-/// The condition in `text`, with its recorded values.
-pub(super) fn condition_of(world: &mut TrellisWorld, text: &str) -> StepResult<Condition> {
-    let text = world.extension_mut::<ValueState>().fill_condition(text)?;
-    text.parse().map_err(StepError::mistake)
-}
-
 /// Passes if the last answer meets all conditions.
-async fn check_answer(world: &mut TrellisWorld, conditions: &[String]) -> Verdict {
+async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) -> Verdict {
     let mut is_refuted = false;
     let mut unmet = Vec::new();
     for text in conditions {
-        let condition = condition_of(world, text)?;
+        let condition = world.extension_mut::<ValueState>().condition(text)?;
         let response = unread_answer(world)?;
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;
@@ -239,7 +248,7 @@ enum Relation {
 }
 
 /// Passes if the text of the last answer and `expected` are in this `relation`.
-fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &str) -> Verdict {
+fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &SearchedText) -> Verdict {
     let (expected, shown) = expected_text(world, expected)?;
     let response = match relation {
         Relation::Is | Relation::Contains => last_answer(world)?,
@@ -282,10 +291,9 @@ fn has_in_string(json: &Value, part: &str) -> bool {
 }
 
 /// The `written` text with its recorded values, and its form for messages, which show no recorded header.
-fn expected_text(world: &mut TrellisWorld, written: &str) -> StepResult<(String, String)> {
-    let written = unescape(written);
-    let text = world.extension_mut::<ValueState>().fill(&written)?;
-    let is_private = text != written && is_received(&text);
+fn expected_text(world: &mut TrellisWorld, written: &SearchedText) -> StepResult<(String, String)> {
+    let text = world.extension_mut::<ValueState>().fill(written)?;
+    let is_private = text != written.as_str() && is_received(&text);
     let shown = if is_private { "***" } else { &text }.to_owned();
     Ok((text, shown))
 }
@@ -296,7 +304,9 @@ async fn compare_answer(
     difference: fn(&Value, &Value) -> Option<String>,
 ) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default();
-    let text = world.extension_mut::<ValueState>().fill_json(text)?;
+    let text = world
+        .extension_mut::<ValueState>()
+        .fill_json(&text.into())?;
     let expected = parse_json(&text).map_err(|problem| {
         StepError::mistake(problem).within("the text below the step is not JSON")
     })?;

@@ -18,17 +18,17 @@ use trellis_domain::{Evidence, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
-    effects::{sends, sends_body, takes_time},
+    effects::takes_time,
     exchanges::keep_exchange,
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
-    outgoing::request_of,
+    outgoing::{body, request_of},
     requests::{ANSWER_WITHIN, accept, unanswered},
 };
 use crate::{
     phrase::{
-        Companion, NodeRef, OwnEffect,
+        Companion, Declaration, NodeRef, OwnEffect,
         Position::{Earlier, Later},
-        RequestText, Topic, Within, declare,
+        RequestText, Topic, Within, phrase,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -40,19 +40,7 @@ const AWAIT: Companion = Companion(&[
     "no answer arrives",
 ]);
 
-declare! {
-    Topic::Values.phrase();
-    "I begin sending {request} to {node}" => effects(sends).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]),
-    "I begin sending {request} to {node}:" => effects(sends_body).counts_as(&[BEGIN]).companions(&[(Later, AWAIT)]),
-}
-
-declare! {
-    Topic::Values.phrase().counts_as(&[AWAIT]).companions(&[(Earlier, BEGIN)]);
-    "the answer arrives within {duration}" => also(|_| Ok(OwnEffect::GetsAnswer)),
-    "the answer arrives within {duration}, expecting {int}" => also(|_| Ok(OwnEffect::GetsAnswer)),
-    "the request ends within {duration}" => also(|_| Ok(OwnEffect::GetsAnswer)),
-    "no answer arrives for {duration}" => effects(|step| takes_time(step, 0).map(|()| Vec::new())),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
 /// The requests that no step has seen end, the oldest first.
 #[derive(Default)]
@@ -207,6 +195,7 @@ impl Pending {
 /// And I kill NODE_2
 /// Then the answer arrives within 20 seconds
 /// ```
+#[phrase(counts_as(&[BEGIN]), companions(&[(Later, AWAIT)]))]
 #[when(expr = "I begin sending {request} to {node}")]
 async fn begin_sending(
     world: &mut TrellisWorld,
@@ -225,6 +214,7 @@ async fn begin_sending(
 ///   """
 /// Then the answer arrives within 20 seconds
 /// ```
+#[phrase(counts_as(&[BEGIN]), companions(&[(Later, AWAIT)]), effect = body(step)?)]
 #[when(expr = "I begin sending {request} to {node}:")]
 async fn begin_sending_body(
     world: &mut TrellisWorld,
@@ -286,6 +276,7 @@ async fn begin(
 /// Then the answer arrives within 20 seconds
 /// And the answer has /id
 /// ```
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
 #[then(expr = "the answer arrives within {duration}")]
 async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_answer(world, *within, None).await
@@ -297,6 +288,7 @@ async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// When I begin sending POST /orders to NODE_1
 /// Then the answer arrives within 20 seconds, expecting 201
 /// ```
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
 #[then(expr = "the answer arrives within {duration}, expecting {int}")]
 async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32) -> Verdict {
     await_answer(world, *within, Some(status)).await
@@ -326,6 +318,7 @@ async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option
 /// And I kill NODE_1
 /// Then the request ends within 5 seconds
 /// ```
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
 #[then(expr = "the request ends within {duration}")]
 async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;
@@ -348,6 +341,7 @@ async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// And I begin sending POST /orders to NODE_1
 /// Then no answer arrives for 2 seconds
 /// ```
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), check = takes_time(time))]
 #[then(expr = "no answer arrives for {duration}")]
 async fn hangs(world: &mut TrellisWorld, time: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;

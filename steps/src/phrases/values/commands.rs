@@ -12,14 +12,15 @@ use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState, await_claim,
-    effects::{awaitable, input, of_answer, runs, visible_for},
+    effects::{check_of_answer, input},
     exchanges::keep_exchange,
     last_answer::keep_answer,
     waits::await_response,
 };
 use crate::{
     phrase::{
-        ConditionText, Effect, NodeRef, NodesRef, OwnEffect, StepArguments, Topic, Within, declare,
+        CommandText, ConditionText, Declaration, NodeRef, NodesRef, OwnEffect, Topic, Within,
+        phrase,
     },
     world::{TrellisWorld, Verdict},
 };
@@ -27,34 +28,16 @@ use crate::{
 /// How long a command may take.
 const DONE_WITHIN: Duration = Duration::from_secs(30);
 
-declare! {
-    Topic::Values.phrase();
-    "I run {string} on {node}" => effects(runs).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I run {string} on {node}, expecting exit code {int}" => effects(runs).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I run {string} on {node}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I run {string} on {node}, expecting exit code {int}:" => effects(runs_with_input).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "{string} succeeds on {nodes} with {condition} within {duration}" => effects(awaits_output).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "{string} succeeds on {nodes} within {duration}" => effects(|step| {
-        awaitable(step, 1)?;
-        runs(step)
-    }),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
-fn runs_with_input(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok([runs(step)?, input(step)?].concat())
-}
-
-fn awaits_output(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let condition: String = step.get(2)?;
-    if condition.starts_with("status") {
+fn check_of_output(condition: &ConditionText) -> Result<(), String> {
+    if condition.as_str().starts_with("status") {
         return Err(
             "a command that succeeds has the status 0; for a field of its output, write /status"
                 .to_owned(),
         );
     }
-    awaitable(step, 1)?;
-    let denied = visible_for(step, 1, &condition)?;
-    Ok([denied, runs(step)?, of_answer(&[condition])?].concat())
+    check_of_answer(condition)
 }
 
 /// Runs a command on your machine against the node, and keeps its output for `the answer has`.
@@ -66,8 +49,9 @@ fn awaits_output(step: &StepArguments) -> Result<Vec<Effect>, String> {
 /// When I run "redis-cli -p {{ node.client.port }} ping" on NODE_1
 /// Then the answer is "PONG"
 /// ```
+#[phrase(effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}")]
-async fn run(world: &mut TrellisWorld, command: String, node: NodeRef) -> StepResult {
+async fn run(world: &mut TrellisWorld, command: CommandText, node: NodeRef) -> StepResult {
     run_command(world, &command, &node, 0, None).await
 }
 
@@ -76,10 +60,11 @@ async fn run(world: &mut TrellisWorld, command: String, node: NodeRef) -> StepRe
 /// ```gherkin
 /// When I run "test -e {{ node.data }}/lock" on NODE_1, expecting exit code 1
 /// ```
+#[phrase(effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}, expecting exit code {int}")]
 async fn run_expecting(
     world: &mut TrellisWorld,
-    command: String,
+    command: CommandText,
     node: NodeRef,
     code: i32,
 ) -> StepResult {
@@ -95,10 +80,11 @@ async fn run_expecting(
 ///   set colour blue
 ///   """
 /// ```
+#[phrase(effect = input(step)?, effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}:")]
 async fn run_input(
     world: &mut TrellisWorld,
-    command: String,
+    command: CommandText,
     node: NodeRef,
     step: &Step,
 ) -> StepResult {
@@ -113,10 +99,11 @@ async fn run_input(
 ///   select * from missing;
 ///   """
 /// ```
+#[phrase(effect = input(step)?, effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}, expecting exit code {int}:")]
 async fn run_input_expecting(
     world: &mut TrellisWorld,
-    command: String,
+    command: CommandText,
     node: NodeRef,
     code: i32,
     step: &Step,
@@ -126,7 +113,7 @@ async fn run_input_expecting(
 
 async fn run_command(
     world: &mut TrellisWorld,
-    command: &str,
+    command: &CommandText,
     node: &NodeRef,
     code: i32,
     input: Option<&str>,
@@ -138,7 +125,7 @@ async fn run_command(
     let mut request = Request::command(&state.template(command)?);
     if let Some(lines) = input {
         // Some programs ignore a last line without its end.
-        request = request.with_body(state.template(lines)? + "\n");
+        request = request.with_body(state.template(&lines.into())? + "\n");
     }
     let command = client.rendered(&request, &names);
     let command = command.strip_prefix("run ").unwrap_or(&command);
@@ -176,10 +163,11 @@ async fn run_command(
 /// ```gherkin
 /// Then "redis-cli -p {{ node.client.port }} ping" succeeds on every node within 10 seconds
 /// ```
+#[phrase(check = nodes.check_awaitable())]
 #[then(expr = "{string} succeeds on {nodes} within {duration}")]
 async fn succeeds(
     world: &mut TrellisWorld,
-    command: String,
+    command: CommandText,
     nodes: NodesRef,
     within: Within,
 ) -> Verdict {
@@ -197,10 +185,15 @@ async fn succeeds(
 /// ```gherkin
 /// Then "redis-cli -p {{ node.client.port }} llen jobs" succeeds on NODE_1 with / = 0 within 10 seconds
 /// ```
+#[phrase(
+    check = check_of_output(&condition),
+    check = nodes.check_awaitable(),
+    effect = OwnEffect::GetsAnswer
+)]
 #[then(expr = "{string} succeeds on {nodes} with {condition} within {duration}")]
 async fn output_meets(
     world: &mut TrellisWorld,
-    command: String,
+    command: CommandText,
     nodes: NodesRef,
     condition: ConditionText,
     within: Within,

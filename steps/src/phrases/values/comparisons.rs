@@ -1,42 +1,30 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
 use cucumber::then;
-use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier, ValueRef};
+use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
-use super::{
-    ValueState, await_claim,
-    effects::{reads, reads_at, rises},
-};
+use super::{ValueState, await_claim, effects::check_wait};
 use crate::{
     phrase::{
-        Count, EffectClaim, NodesRef, OwnEffect, Rise, StepArguments, Topic, ValueText, Within,
-        declare,
+        Count, Declaration, EffectClaim, NodesRef, OwnEffect, Rise, Topic, ValueText, Within,
+        phrase,
     },
     phrases::cluster::kinds::KindRef,
     world::{Marks, TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Values.phrase();
-    "the nodes agree on {value} within {duration}" => effects(reads),
-    "the {node_kind} nodes agree on {value} within {duration}" => effects(|step| reads_at(step, 1)),
-    "every node has a different {value} within {duration}" => effects(reads),
-    "{value} differs by at most {count} between nodes within {duration}" => effects(reads),
-    "{value} adds up to {count} over all nodes within {duration}" => effects(reads),
-    "{value} rises by {count} on {nodes} within {duration}" => effects(rises).also(claims_rise),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
-fn claims_rise(step: &StepArguments) -> Result<OwnEffect, String> {
-    let nodes: NodesRef = step.get(2)?;
-    let rise = rise_of(&step.get(0)?, &nodes);
-    Ok(OwnEffect::Claims(if nodes.is_zero() {
+fn claims_rise(value: &ValueText, nodes: &NodesRef) -> OwnEffect {
+    let rise = rise_of(value, nodes);
+    OwnEffect::Claims(if nodes.is_zero() {
         EffectClaim::NeverRises(rise)
     } else {
         EffectClaim::Rises(rise)
-    }))
+    })
 }
 
 fn rise_of(value: &ValueText, nodes: &NodesRef) -> Rise {
@@ -52,10 +40,7 @@ pub(super) fn claim(
     comparison: Comparison,
 ) -> StepResult<(NodeValues, Claim)> {
     let values = world.values()?;
-    let text = world
-        .extension_mut::<ValueState>()
-        .fill_condition(&value.to_string())?;
-    let value: ValueRef = text.parse().map_err(StepError::mistake)?;
+    let value = world.extension_mut::<ValueState>().value(value)?;
     let claim = Claim::compares(values.file(), &value, comparison, values.size());
     Ok((values, claim.map_err(StepError::mistake)?))
 }
@@ -76,6 +61,7 @@ async fn wait(
 /// ```gherkin
 /// Then the nodes agree on status/leader within 10 seconds
 /// ```
+#[phrase(effect = value.watched()?)]
 #[then(expr = "the nodes agree on {value} within {duration}")]
 async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Same, within).await
@@ -87,6 +73,7 @@ async fn agree(world: &mut TrellisWorld, value: ValueText, within: Within) -> Ve
 /// Given a cluster of 2 data and 3 sentinel nodes
 /// Then the sentinel nodes agree on master/port within 10 seconds
 /// ```
+#[phrase(effect = value.watched()?)]
 #[then(expr = "the {node_kind} nodes agree on {value} within {duration}")]
 async fn agree_in_kind(
     world: &mut TrellisWorld,
@@ -104,6 +91,7 @@ async fn agree_in_kind(
 /// ```gherkin
 /// Then every node has a different status/id within 10 seconds
 /// ```
+#[phrase(effect = value.watched()?)]
 #[then(expr = "every node has a different {value} within {duration}")]
 async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> Verdict {
     wait(world, &value, Comparison::Different, within).await
@@ -114,6 +102,7 @@ async fn differ(world: &mut TrellisWorld, value: ValueText, within: Within) -> V
 /// ```gherkin
 /// Then status/height differs by at most 2 between nodes within 30 seconds
 /// ```
+#[phrase(effect = value.watched()?)]
 #[then(expr = "{value} differs by at most {count} between nodes within {duration}")]
 async fn spread(
     world: &mut TrellisWorld,
@@ -129,6 +118,7 @@ async fn spread(
 /// ```gherkin
 /// Then metric connections adds up to 3 over all nodes within 10 seconds
 /// ```
+#[phrase(effect = value.watched()?)]
 #[then(expr = "{value} adds up to {count} over all nodes within {duration}")]
 async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: Within) -> Verdict {
     wait(world, &value, Comparison::AddsUpTo(*count), within).await
@@ -145,6 +135,11 @@ async fn sum(world: &mut TrellisWorld, value: ValueText, count: Count, within: W
 /// When I send POST /orders to NODE_1
 /// Then metric orders_total rises by 1 on NODE_1 within 5 seconds
 /// ```
+#[phrase(
+    check = check_wait(&nodes, within),
+    effect = value.watched()?,
+    effect = claims_rise(&value, &nodes)
+)]
 #[then(expr = "{value} rises by {count} on {nodes} within {duration}")]
 async fn rise(
     world: &mut TrellisWorld,

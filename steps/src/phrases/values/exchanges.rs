@@ -22,15 +22,23 @@ struct Exchanges {
     journal: Option<Journal>,
     kept: VecDeque<Exchange>,
     dropped: usize,
-    /// The number of the last step that records a secret. Until it has done so, any answer may have a secret that cannot be masked.
-    secret_step: u64,
-    /// The number of the last step that has done so.
-    concealed_step: u64,
+    /// The number of the last step that records a secret.
+    last_planned_secret: u64,
+    /// The number of the last step whose secret is masked by now.
+    last_masked_secret: u64,
+}
+
+impl Exchanges {
+    /// Whether the scenario ended before a planned secret was recorded, so that no answer can be masked.
+    fn has_unknown_secret(&self) -> bool {
+        self.last_planned_secret > self.last_masked_secret
+    }
 }
 
 #[async_trait]
 impl Extension for Exchanges {
     async fn release(self: Box<Self>) {
+        let has_unknown_secret = self.has_unknown_secret();
         let Some(journal) = self.journal else { return };
         if self.dropped > 0 {
             let text = format!(
@@ -40,7 +48,7 @@ impl Extension for Exchanges {
             journal.attach(ClusterEvent::Note { text });
         }
         for mut exchange in self.kept {
-            if self.secret_step > self.concealed_step {
+            if has_unknown_secret {
                 // A body may repeat a part of an earlier answer.
                 exchange.answer = None;
                 exchange.body = None;
@@ -88,7 +96,7 @@ pub(super) fn keep_exchange(
         .last()
         .map_or(0, |it| it.steps.end);
     let exchanges = world.extension_mut::<Exchanges>();
-    exchanges.secret_step = exchanges.secret_step.max(planned);
+    exchanges.last_planned_secret = exchanges.last_planned_secret.max(planned);
     exchanges.journal = Some(journal);
     if exchanges.kept.len() == EXCHANGES_MAX {
         exchanges.kept.pop_front();
@@ -113,11 +121,7 @@ pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: 
     secrets.retain(|secret| (secret.steps.start..=secret.steps.end).contains(&step));
     let state = world.extension_mut::<ValueState>();
     for secret in secrets {
-        let value = state
-            .fill_condition(&secret.value)
-            .ok()
-            .and_then(|it| it.parse().ok());
-        if let Some(value) = value
+        if let Ok(value) = state.value(&secret.value)
             && let Ok(part) = response.part(&response.recorded_as(value)).await
         {
             part.value.iter().for_each(conceal);
@@ -157,11 +161,11 @@ pub(super) fn target_of_link(text: &str) -> Option<&str> {
 pub(super) fn expect_secret(world: &mut TrellisWorld) {
     let step = world.attempt.steps.begun;
     let exchanges = world.extension_mut::<Exchanges>();
-    exchanges.secret_step = exchanges.secret_step.max(step);
+    exchanges.last_planned_secret = exchanges.last_planned_secret.max(step);
 }
 
 /// Notes that the current step has concealed its secret.
 pub(super) fn secret_is_concealed(world: &mut TrellisWorld) {
     let step = world.attempt.steps.begun;
-    world.extension_mut::<Exchanges>().concealed_step = step;
+    world.extension_mut::<Exchanges>().last_masked_secret = step;
 }

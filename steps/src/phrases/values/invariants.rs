@@ -16,15 +16,11 @@ use trellis_domain::VerdictKind;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
-use super::{
-    comparisons,
-    effects::{always_has, has, reads},
-    watched::claim_with_role,
-};
+use super::{comparisons, watched::claim_with_role};
 use crate::{
     phrase::{
-        Companion, ConditionText, NodeRef, NodesRef, Position, RoleRef, StepArguments, Topic,
-        ValueText, Within, declare,
+        Companion, ConditionText, Declaration, NodeRef, NodesRef, Position, RoleRef, Topic,
+        ValueText, Within, phrase, require,
     },
     world::{Ending, Extension, Passed, TrellisWorld, Verdict},
 };
@@ -35,24 +31,7 @@ const TAKEOVER_WITHIN: Duration = Duration::from_hours(1);
 /// The phrases that `nodes may be silent for` applies to.
 pub(crate) const INVARIANT: Companion = Companion(&["from now on", "for {duration}"]);
 
-declare! {
-    Topic::Values.phrase();
-    "nodes may be silent for {duration}" =>
-        companions(&[(Position::Later, INVARIANT)])
-        .effects(|step| {
-            if step.get::<Within>(0)?.is_zero() {
-                return Err("every node is silent between two polls; allow more than 0 seconds".to_owned());
-            }
-            Ok(Vec::new())
-        }),
-    "for {duration}, {nodes} has/have {condition}" =>
-        counts_as(&[INVARIANT])
-        .effects(|step| definite(step, 1).and_then(|()| always_has(step))),
-    "from now on, {nodes} has/have {condition}" =>
-        counts_as(&[INVARIANT])
-        .effects(|step| definite(step, 0).and_then(|()| has(step))),
-    "from now on, {value} never falls on any node" => counts_as(&[INVARIANT]).effects(reads),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
 /// The claims `from now on`.
 #[derive(Default)]
@@ -89,6 +68,11 @@ impl Extension for Invariants {
 /// When nodes may be silent for 20 seconds
 /// Then from now on, at most 1 node has status/role = leader
 /// ```
+#[phrase(
+    companions(&[(Position::Later, INVARIANT)]),
+    ends_windows,
+    check = require(!duration.is_zero(), "every node is silent between two polls; allow more than 0 seconds")
+)]
 #[given(expr = "nodes may be silent for {duration}")]
 fn allow_silence(world: &mut TrellisWorld, duration: Within) {
     world.attempt.steps.silence_max = Some(*duration);
@@ -101,6 +85,7 @@ fn allow_silence(world: &mut TrellisWorld, duration: Within) {
 /// When I stop a majority of the nodes
 /// Then for 5 seconds, no node has status/role = leader
 /// ```
+#[phrase(counts_as(&[INVARIANT]), check = definite(&nodes), effect = condition.watched()?)]
 #[then(expr = "for {duration}, {nodes} has/have {condition}")]
 async fn has_always(
     world: &mut TrellisWorld,
@@ -131,6 +116,7 @@ async fn has_always(
 /// Then from now on, at most 1 node has status/role = leader
 /// When I restart all nodes one after the other
 /// ```
+#[phrase(counts_as(&[INVARIANT]), check = definite(&nodes), effect = condition.watched()?)]
 #[then(expr = "from now on, {nodes} has/have {condition}")]
 async fn has_from_now_on(
     world: &mut TrellisWorld,
@@ -149,6 +135,7 @@ async fn has_from_now_on(
 /// Then from now on, status/height never falls on any node
 /// When I restart NODE_2
 /// ```
+#[phrase(counts_as(&[INVARIANT]), effect = value.watched()?)]
 #[then(expr = "from now on, {value} never falls on any node")]
 async fn never_fall(world: &mut TrellisWorld, value: ValueText) -> Verdict {
     let (values, claim) = comparisons::claim(world, &value, Comparison::NeverFalls)?;
@@ -163,13 +150,15 @@ async fn claim(
 ) -> StepResult<(NodeValues, Claim)> {
     let node = nodes.node();
     let role = node.as_ref().and_then(NodeRef::present_role);
-    claim_with_role(world, nodes, &[condition.to_string()], role).await
+    claim_with_role(world, nodes, std::slice::from_ref(condition), role).await
 }
 
-/// Refuses `a replica node` at `position`: the invariant would follow one node, not any.
-fn definite(step: &StepArguments, position: usize) -> Result<(), String> {
-    let node = step.get::<NodesRef>(position)?.node();
-    match node.filter(|node| node.role().is_some_and(|role| role.is_any())) {
+/// Refuses `a replica node` as `nodes`: the invariant would follow one node, not any.
+fn definite(nodes: &NodesRef) -> Result<(), String> {
+    match nodes
+        .node()
+        .filter(|node| node.role().is_some_and(|role| role.is_any()))
+    {
         Some(node) => Err(format!(
             "an invariant cannot be about `{node}`; write `at least 1 node`, or name the node"
         )),

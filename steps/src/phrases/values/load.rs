@@ -16,13 +16,12 @@ use trellis_settings::Limit;
 
 use super::{
     ValueState,
-    effects::{body, request},
-    outgoing::request_of,
+    outgoing::{body, request_of},
 };
 use crate::{
     phrase::{
-        Companion, Count, Effect, NodesRef, Percent, Position, RequestText, StepArguments, Topic,
-        VALUE, Within, declare,
+        Companion, Count, Declaration, NodesRef, Percent, Position, RequestText, Topic, VALUE,
+        Within, phrase,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -34,48 +33,13 @@ const SEED: u64 = 0;
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
 const SENDING: Companion = Companion(&["I keep sending"]);
 
-declare! {
-    Topic::Values.phrase();
-    "I keep sending {request} {count} times a second" => effects(sends).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second:" => effects(sends_body).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second, expecting {int}" => effects(sends).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second, expecting {int}:" =>
-        effects(sends_body).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second to {nodes}" => effects(aims).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second to {nodes}:" =>
-        effects(aims_body).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second to {nodes}, expecting {int}" =>
-        effects(aims).counts_as(&[LOAD, SENDING]),
-    "I keep sending {request} {count} times a second to {nodes}, expecting {int}:" =>
-        effects(aims_body).counts_as(&[LOAD, SENDING]),
-    "no request has failed" => companions(&[(Position::Earlier, SENDING)]),
-    "requests may keep failing" => companions(&[(Position::Earlier, LOAD)]),
-    "the cluster runs for {duration}" => passive(),
-    "the slowest of {percent} of answers took less than {duration}" => effects(|step| {
-        step.get::<Percent>(0).map(|_| Vec::new())
-    }),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
-fn sends(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    checked_rate(step.get(1)?).and_then(|_| request(step))
-}
-
-fn sends_body(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok([sends(step)?, body(step)?].concat())
-}
-
-fn aims(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let nodes: NodesRef = step.get(2)?;
-    let mut effects = sends(step)?;
+fn check_aim(nodes: &NodesRef) -> Result<(), String> {
     match nodes.node() {
-        Some(node) => effects.push(Effect::Mentions(node)),
-        None => _ = nodes.to_string().parse::<Aim>()?,
+        Some(_) => Ok(()),
+        None => nodes.to_string().parse::<Aim>().map(drop),
     }
-    Ok(effects)
-}
-
-fn aims_body(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok([aims(step)?, body(step)?].concat())
 }
 
 /// The workloads on one cluster, and their measurements.
@@ -174,6 +138,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 /// When I keep sending GET /products 20 times a second
 /// And the cluster runs for 30 seconds
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate))]
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
     start(world, &request, rate, None, None, None).await
@@ -187,6 +152,7 @@ async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Coun
 ///   {"cart": "cart-{{ sequence }}", "product": "tea"}
 ///   """
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), effect = body(step)?)]
 #[when(expr = "I keep sending {request} {count} times a second:")]
 async fn keep_sending_body(
     world: &mut TrellisWorld,
@@ -202,6 +168,7 @@ async fn keep_sending_body(
 /// ```gherkin
 /// When I keep sending GET /missing 20 times a second, expecting 404
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate))]
 #[when(expr = "I keep sending {request} {count} times a second, expecting {int}")]
 async fn keep_expecting(
     world: &mut TrellisWorld,
@@ -220,6 +187,7 @@ async fn keep_expecting(
 ///   {"name": "tea", "price": -1}
 ///   """
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), effect = body(step)?)]
 #[when(expr = "I keep sending {request} {count} times a second, expecting {int}:")]
 async fn keep_sending_body_expecting(
     world: &mut TrellisWorld,
@@ -238,6 +206,7 @@ async fn keep_sending_body_expecting(
 /// Given a cluster of 2 api and 1 proxy nodes
 /// When I keep sending GET /products 20 times a second to the proxy node
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), check = check_aim(&nodes))]
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}")]
 async fn keep_sending_to(
     world: &mut TrellisWorld,
@@ -256,6 +225,12 @@ async fn keep_sending_to(
 ///   {"cart": "cart-{{ sequence }}", "product": "tea"}
 ///   """
 /// ```
+#[phrase(
+    counts_as(&[LOAD, SENDING]),
+    check = checked_rate(rate),
+    check = check_aim(&nodes),
+    effect = body(step)?
+)]
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}:")]
 async fn keep_sending_body_to(
     world: &mut TrellisWorld,
@@ -272,6 +247,7 @@ async fn keep_sending_body_to(
 /// ```gherkin
 /// When I keep sending GET /admin 20 times a second to NODE_1, expecting 401
 /// ```
+#[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), check = check_aim(&nodes))]
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}")]
 async fn keep_expecting_of(
     world: &mut TrellisWorld,
@@ -291,6 +267,12 @@ async fn keep_expecting_of(
 ///   {"cart": "cart-{{ sequence }}", "product": "tea"}
 ///   """
 /// ```
+#[phrase(
+    counts_as(&[LOAD, SENDING]),
+    check = checked_rate(rate),
+    check = check_aim(&nodes),
+    effect = body(step)?
+)]
 #[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}:")]
 async fn keep_sending_body_expecting_of(
     world: &mut TrellisWorld,
@@ -319,7 +301,7 @@ async fn start(
         prepared = with_cookies(prepared, &Arc::new(jar.snapshot()));
     }
     let rate = checked_rate(rate).map_err(StepError::mistake)?;
-    let requests = Requests::per_second(rate, state.template(&request.to_string())?);
+    let requests = Requests::per_second(rate, state.template(request)?);
     let mut requests = with_prepared(requests, prepared);
     if let Some(status) = status {
         requests = requests.expecting(status);
@@ -362,6 +344,7 @@ async fn start(
 /// And requests may keep failing
 /// And I stop a majority of the nodes
 /// ```
+#[phrase(companions(&[(Position::Earlier, LOAD)]))]
 #[when(expr = "requests may keep failing")]
 fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
     if let Some(kv) = world.observations()?.kv() {
@@ -380,6 +363,7 @@ fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
 /// When I keep sending GET /products 20 times a second
 /// And the cluster runs for 30 seconds
 /// ```
+#[phrase(passive)]
 #[when(expr = "the cluster runs for {duration}")]
 async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     let context = current_load(world)?.context;
@@ -406,6 +390,7 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 /// And the cluster runs for 30 seconds
 /// Then the slowest of 99 % of answers took less than 200 ms
 /// ```
+#[phrase]
 #[then(expr = "the slowest of {percent} of answers took less than {duration}")]
 async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> Verdict {
     let load = current_load(world)?;
@@ -424,6 +409,7 @@ async fn slowest(world: &mut TrellisWorld, percent: Percent, within: Within) -> 
 /// And I restart NODE_2
 /// Then no request has failed
 /// ```
+#[phrase(companions(&[(Position::Earlier, SENDING)]))]
 #[then(expr = "no request has failed")]
 async fn none_failed(world: &mut TrellisWorld) -> Verdict {
     let load = current_load(world)?;

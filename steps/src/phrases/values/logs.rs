@@ -17,56 +17,35 @@ use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
     ValueState,
-    effects::{
-        awaitable, exact_takes_time, recalls, takes_time, text_and_nodes, visible, visible_for,
-    },
+    effects::{check_wait, takes_time},
 };
 use crate::{
     phrase::{
-        Amount, Effect, EffectClaim, NodeRef, NodesRef, OwnEffect, StepArguments, Topic, Within,
-        declare, unescape,
+        Amount, Declaration, Denies, EffectClaim, NodeRef, NodesRef, OwnEffect, SearchedText,
+        Topic, Within, phrase, require,
     },
-    phrases::lifecycle::log_text,
-    world::{Marks, TrellisWorld, Verdict, names},
+    phrases::lifecycle::check_log_text,
+    world::{Marks, TrellisWorld, Verdict},
 };
 
 /// The most nodes whose line a failure quotes.
 const QUOTED_MAX: usize = 5;
 
-declare! {
-    Topic::Values.phrase();
-    "{nodes} log(s) {string} within {duration}" => effects(|step| {
-        if step.get::<NodesRef>(0)?.quantifier() == Ok(Quantifier::No) {
-            return Err("`no node logs .. within` would pass at once; write `for 10 seconds, no node logs ..`".to_owned());
-        }
-        awaitable(step, 0)?;
-        exact_takes_time(step, 0, 2)?;
-        searches(step)
-    }).also(|step| {
-        let is_zero = step.get::<NodesRef>(0)?.is_zero();
-        Ok(OwnEffect::Claims(if is_zero { EffectClaim::LogsNowhere } else { EffectClaim::Logs }))
-    }),
-    "{nodes} has/have logged {string}" => effects(searches),
-    "{node} has logged {amount} line(s) matching {string}" => effects(|step| {
-        let text = log_text(step, 2)?;
-        let denied = visible(&text)?;
-        pattern(&names::sampled(&text))?;
-        if step.get::<Amount>(1)? == Amount::AtLeast(0) {
-            return Err("every log has 0 or more lines; expect at least 1".to_owned());
-        }
-        Ok(recalls(&text).chain(denied).chain([Effect::Mentions(step.get(0)?)]).collect())
-    }).denies(|step| matches!(step.get(1), Ok(Amount::AtMost(_) | Amount::Exactly(0)))),
-    "for {duration}, no node logs {string}" => effects(|step| {
-        let text = log_text(step, 1)?;
-        takes_time(step, 0)?;
-        Ok(recalls(&text).chain(visible(&text)?).collect())
-    }).also(|_| Ok(OwnEffect::Claims(EffectClaim::NeverLogs))).denies(|_| true),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
-/// `{nodes}` at 0 and a text at 1.
-fn searches(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let denied = visible_for(step, 0, &log_text(step, 1)?)?;
-    Ok([denied, text_and_nodes(step, 1, 0)?].concat())
+fn claims_line(nodes: &NodesRef, within: Within) -> Result<OwnEffect, String> {
+    if nodes.quantifier() == Ok(Quantifier::No) {
+        return Err(
+            "`no node logs .. within` would pass at once; write `for 10 seconds, no node logs ..`"
+                .to_owned(),
+        );
+    }
+    check_wait(nodes, within)?;
+    Ok(OwnEffect::Claims(if nodes.is_zero() {
+        EffectClaim::LogsNowhere
+    } else {
+        EffectClaim::Logs
+    }))
 }
 
 /// Those of the kind of `nodes`, if it has one.
@@ -86,7 +65,7 @@ fn window(world: &TrellisWorld) -> Option<(LogMarks, String)> {
 
 fn log_search(
     world: &mut TrellisWorld,
-    text: &str,
+    text: &SearchedText,
     nodes: Quantifier,
     since: LogMarks,
 ) -> StepResult<LogSearch> {
@@ -95,7 +74,7 @@ fn log_search(
         let text = "logs are only available for managed nodes, and the scenario has none";
         return Err(StepError::mistake(text));
     }
-    let text = world.extension_mut::<ValueState>().fill(&unescape(text))?;
+    let text = world.extension_mut::<ValueState>().fill(text)?;
     Ok(LogSearch::new(text, nodes, world.nodes_folder(), since))
 }
 
@@ -190,11 +169,12 @@ fn failure(search: &LogSearch, nodes: &[NodeName], problem: &str) -> StepError {
 /// When I restart NODE_2
 /// Then NODE_2 logs "listening" within 10 seconds
 /// ```
+#[phrase(effect = claims_line(&nodes, within)?, check = check_log_text(text.as_str()))]
 #[then(expr = "{nodes} log(s) {string} within {duration}")]
 async fn logs_within(
     world: &mut TrellisWorld,
     nodes: NodesRef,
-    text: String,
+    text: SearchedText,
     within: Within,
 ) -> Verdict {
     logging_among(world, &nodes)?;
@@ -245,8 +225,9 @@ async fn logs_within(
 /// ```gherkin
 /// Then no node has logged "data loss"
 /// ```
+#[phrase(check = check_log_text(text.as_str()))]
 #[then(expr = "{nodes} has/have logged {string}")]
-async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> Verdict {
+async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: SearchedText) -> Verdict {
     let logging = logging_among(world, &nodes)?;
     let nodes = nodes.resolve(world).await?;
     let mut search = log_search(world, &text, nodes, LogMarks::default())?;
@@ -262,17 +243,21 @@ async fn has_logged(world: &mut TrellisWorld, nodes: NodesRef, text: String) -> 
 /// ```gherkin
 /// Then NODE_1 has logged 3 or less lines matching "term [0-9]+"
 /// ```
+#[phrase(
+    check = check_log_text(text.as_str()),
+    check = pattern(&text.sampled()),
+    check = require(amount != Amount::AtLeast(0), "every log has 0 or more lines; expect at least 1"),
+    effect = Denies(matches!(amount, Amount::AtMost(_) | Amount::Exactly(0)))
+)]
 #[then(expr = "{node} has logged {amount} line(s) matching {string}")]
 async fn has_logged_lines(
     world: &mut TrellisWorld,
     node: NodeRef,
     amount: Amount,
-    text: String,
+    text: SearchedText,
 ) -> Verdict {
     let name = world.resolve(&node).await?;
-    let text = world
-        .extension_mut::<ValueState>()
-        .fill_pattern(&unescape(&text))?;
+    let text = world.extension_mut::<ValueState>().fill_pattern(&text)?;
     let log = log_file(&world.nodes_folder(), &name);
     let pattern = pattern(&text).map_err(StepError::mistake)?;
     world.read_log_files().await?;
@@ -335,8 +320,14 @@ fn pattern(text: &str) -> Result<Regex, String> {
 /// When I restart a follower
 /// Then for 5 seconds, no node logs "election"
 /// ```
+#[phrase(
+    check = check_log_text(text.as_str()),
+    check = takes_time(duration),
+    effect = Denies(true),
+    effect = OwnEffect::Claims(EffectClaim::NeverLogs)
+)]
 #[then(expr = "for {duration}, no node logs {string}")]
-async fn never_logs(world: &mut TrellisWorld, duration: Within, text: String) -> Verdict {
+async fn never_logs(world: &mut TrellisWorld, duration: Within, text: SearchedText) -> Verdict {
     Marks::note_window(world);
     if window(world).is_none() {
         world.read_log_files().await?;

@@ -4,17 +4,11 @@ use cucumber::then;
 use trellis_scenario::Query;
 
 use crate::{
-    phrase::{Effect, Percent, Topic, declare, unescape},
+    phrase::{Declaration, Effect::QueriesMetrics, Percent, Topic, phrase, unescape},
     world::{TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Values.phrase();
-    "the query {string} stays below {float}" => effects(|_| Ok(vec![Effect::QueriesMetrics])),
-    "the query {string} stays below {float} for {percent} of the time" => effects(|step| {
-        step.get::<Percent>(2).map(|_| vec![Effect::QueriesMetrics])
-    }),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
 /// Asserts that no series of the PromQL query has reached the threshold since the cluster became ready.
 /// The step fails if the query has no data.
@@ -23,6 +17,7 @@ declare! {
 /// ```gherkin
 /// Then the query "rate(errors{cluster='$cluster'}[10s])" stays below 5
 /// ```
+#[phrase(effect = QueriesMetrics)]
 #[then(expr = "the query {string} stays below {float}")]
 async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) -> Verdict {
     mostly_stays_below(world, query, threshold, Percent(100.0)).await
@@ -33,6 +28,7 @@ async fn stays_below(world: &mut TrellisWorld, query: String, threshold: f64) ->
 /// ```gherkin
 /// Then the query "queue_length{cluster='$cluster'}" stays below 100 for 95 % of the time
 /// ```
+#[phrase(effect = QueriesMetrics)]
 #[then(expr = "the query {string} stays below {float} for {percent} of the time")]
 async fn mostly_stays_below(
     world: &mut TrellisWorld,

@@ -12,9 +12,9 @@ use trellis_apps::{
 use trellis_sessions::{StepError, StepResult};
 use trellis_settings::Cell;
 
-use super::{ValueState, effects::form_rows};
+use super::{ValueState, effects::input};
 use crate::{
-    phrase::{RequestText, media_type_of},
+    phrase::{RequestText, Template, media_type_of, rows_of},
     world::TrellisWorld,
 };
 
@@ -27,7 +27,7 @@ pub(super) fn request_of(
     let values = world.values()?;
     let cluster = world.cluster()?.clone();
     let state = world.extension_mut::<ValueState>();
-    let text = state.template(&written.to_string())?;
+    let text = state.template(written)?;
     let mut request = values
         .file()
         .request(&text)
@@ -64,9 +64,24 @@ pub(super) fn request_of(
         request = with_media_type(request, &media_type);
     }
     if let Some(text) = &step.docstring {
-        request = request.with_body(state.template(text)?);
+        request = request.with_body(state.template(&text.into())?);
     }
     Ok(request)
+}
+
+/// The templates of the body in the doc string, or of the form in the table.
+pub(super) fn body(step: &Step) -> Result<Vec<Template>, String> {
+    if step.table.is_none() {
+        return Ok(vec![input(step)?]);
+    }
+    let values = form_rows(step)?.into_iter().map(|[_, value]| value);
+    Ok(values.map(Template::of_request).collect())
+}
+
+/// The names and values of the form in the table.
+fn form_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
+    rows_of(step, ["field", "value"])
+        .map_err(|problem| format!("the step needs a doc string, or a form; for a form, {problem}"))
 }
 
 /// The template for a cell. A secret such as that of `Bearer env(TOKEN)` is read and concealed.
@@ -78,9 +93,9 @@ pub(super) fn cell_template(world: &mut TrellisWorld, cell: &str) -> StepResult<
     let state = world.extension_mut::<ValueState>();
     if matches!(rest, Cell::Variable { .. }) {
         readable::conceal(rest.text());
-        return Ok(state.template(before)? + &data::placeholder(&rest.text().into()));
+        return Ok(state.template(&before.into())? + &data::placeholder(&rest.text().into()));
     }
-    state.template(&format!("{before}{}", rest.text()))
+    state.template(&format!("{before}{}", rest.text()).into())
 }
 
 fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> StepResult<Field> {
@@ -96,7 +111,7 @@ fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> Ste
         }
         return Ok(Field::Text(template));
     };
-    let path = world.extension_mut::<ValueState>().fill(path)?;
+    let path = world.extension_mut::<ValueState>().fill(&path.into())?;
     let content = read_beside(app, &path).map_err(StepError::mistake)?;
     let name = path.rsplit('/').next().unwrap_or_default();
     Ok(Field::Upload(name.to_owned(), content))

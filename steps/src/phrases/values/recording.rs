@@ -3,38 +3,22 @@
 use cucumber::when;
 use readable::__private::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::{__private::Section, ValueRef};
+use trellis_apps::__private::Section;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState,
     answers::abridged,
-    effects::{recalls_of_value, records},
+    effects::records,
     exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
     last_answer::{unread_answer, value_in_answer},
 };
 use crate::{
-    phrase::{Effect, OwnEffect, StepArguments, Topic, ValueText, declare},
-    world::{TrellisWorld, names},
+    phrase::{Declaration, OwnEffect, Topic, ValueText, phrase},
+    world::TrellisWorld,
 };
 
-declare! {
-    Topic::Values.phrase().passive();
-    "I record {value} of the answer as {string}" => effects(records_value),
-    "I record {value} of the answer as secret {string}" => effects(records_value).also(|step| step.get(0).map(OwnEffect::RecordsSecret)),
-    "I record the header {string} of the answer as {string}" => effects(|step| records(step, 1)),
-}
-
-fn records_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    Ok([reads_value(step)?, records(step, 1)?].concat())
-}
-
-/// The effects of a phrase whose first parameter is a value of the last response.
-pub(crate) fn reads_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
-    let text: String = step.get(0)?;
-    names::sampled(&text).parse::<ValueRef>()?;
-    Ok(recalls_of_value(&text))
-}
+const PHRASE: Declaration = Topic::Values.phrase().passive();
 
 /// Saves a value of the last response under a name.
 /// Later steps, tables and bodies refer to the value as `{{ name }}`.
@@ -44,9 +28,10 @@ pub(crate) fn reads_value(step: &StepArguments) -> Result<Vec<Effect>, String> {
 /// And I record /id of the answer as "order"
 /// And I send GET /orders/{{ order }} to NODE_2
 /// ```
+#[phrase(effect = records(name)?)]
 #[when(expr = "I record {value} of the answer as {string}")]
 async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    record(world, &value.to_string(), name, false).await
+    record(world, &value, name, false).await
 }
 
 /// Saves a secret from the last response, such as a token.
@@ -59,10 +44,11 @@ async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String)
 ///   | header        | value              |
 ///   | Authorization | Bearer {{ token }} |
 /// ```
+#[phrase(effect = records(name)?, effect = OwnEffect::RecordsSecret(value))]
 #[when(expr = "I record {value} of the answer as secret {string}")]
 async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     expect_secret(world);
-    record(world, &value.to_string(), name, true).await?;
+    record(world, &value, name, true).await?;
     secret_is_concealed(world);
     Ok(())
 }
@@ -74,14 +60,16 @@ async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String)
 /// When I send GET /orders/7 to NODE_1
 /// And I record the header "ETag" of the answer as "version"
 /// ```
+#[phrase(effect = records(name)?)]
 #[when(expr = "I record the header {string} of the answer as {string}")]
 async fn record_header(world: &mut TrellisWorld, header: String, name: String) -> StepResult {
-    record(world, &format!("headers/{header}"), name, false).await
+    let Ok(value) = format!("headers/{header}").parse();
+    record(world, &value, name, false).await
 }
 
 async fn record(
     world: &mut TrellisWorld,
-    value: &str,
+    value: &ValueText,
     name: String,
     is_secret: bool,
 ) -> StepResult {
@@ -96,11 +84,10 @@ async fn record(
 /// A value that the last response must have.
 pub(crate) async fn required_value(
     world: &mut TrellisWorld,
-    value: &str,
+    value: &ValueText,
     is_secret: bool,
 ) -> StepResult<Value> {
-    let value = world.extension_mut::<ValueState>().fill_condition(value)?;
-    let value: ValueRef = value.parse().map_err(StepError::mistake)?;
+    let value = world.extension_mut::<ValueState>().value(value)?;
     let response = unread_answer(world)?;
     let value = response.recorded_as(value);
     let section = Section::of(&value).unwrap_or(Section::Body);

@@ -10,30 +10,19 @@ use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState,
-    effects::{sends, sends_body, template},
     exchanges::keep_exchange,
     last_answer::{keep_answer, require_reading_of_error},
-    outgoing::{cell_template, request_of},
+    outgoing::{body, cell_template, request_of},
 };
 use crate::{
-    phrase::{NodeRef, OwnEffect, RequestText, Topic, declare, rows_of},
+    phrase::{Declaration, NodeRef, OwnEffect, RequestText, Template, Topic, phrase, rows_of},
     world::TrellisWorld,
 };
 
 /// How long a node may take to answer a request.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-declare! {
-    Topic::Values.phrase();
-    "I send {request} to {node}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I send {request} to {node}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I send {request} to {node}, expecting {int}" => effects(sends).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "I send {request} to {node}, expecting {int}:" => effects(sends_body).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "requests carry these headers:" =>
-        effects(|step| header_rows(step).map(|_| Vec::new()))
-        .passive(),
-    "requests keep cookies" => passive(),
-}
+const PHRASE: Declaration = Topic::Values.phrase();
 
 /// Sends one request to the node, and keeps the response for assertions such as `the answer has`.
 /// The step fails if the status is not 2xx, or if no response arrives within 10 seconds.
@@ -41,6 +30,7 @@ declare! {
 /// ```gherkin
 /// When I send GET /health to NODE_1
 /// ```
+#[phrase(effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}")]
 async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
     send_request(world, &request, &node, None, None).await
@@ -60,6 +50,7 @@ async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> 
 ///   | field | value    |
 ///   | user  | customer |
 /// ```
+#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}:")]
 async fn send_body(
     world: &mut TrellisWorld,
@@ -76,6 +67,7 @@ async fn send_body(
 /// ```gherkin
 /// When I send GET /missing to NODE_1, expecting 404
 /// ```
+#[phrase(effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int}")]
 async fn send_expecting(
     world: &mut TrellisWorld,
@@ -94,6 +86,7 @@ async fn send_expecting(
 ///   {"name": "tea", "price": -1}
 ///   """
 /// ```
+#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int}:")]
 async fn send_body_expecting(
     world: &mut TrellisWorld,
@@ -212,6 +205,7 @@ pub(super) fn unexpected(client: &NodeClient, shown: &str) -> StepError {
 ///   | Accept | application/json |
 /// And I send GET /products to NODE_1
 /// ```
+#[phrase(passive, effect = header_templates(step)?)]
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     for [name, value] in header_rows(step).map_err(StepError::mistake)? {
@@ -225,10 +219,14 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     Ok(())
 }
 
+fn header_templates(step: &Step) -> Result<Vec<Template>, String> {
+    let values = header_rows(step)?.into_iter().map(|[_, value]| value);
+    Ok(values.map(Template::of_request).collect())
+}
+
 fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
     let rows = rows_of(step, ["header", "value"])?;
-    for (index, [name, value]) in rows.iter().enumerate() {
-        template(value)?;
+    for (index, [name, _]) in rows.iter().enumerate() {
         if rows[..index]
             .iter()
             .any(|[it, _]| it.eq_ignore_ascii_case(name))
@@ -252,6 +250,7 @@ fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
 ///   | user  | customer |
 /// And I send GET /orders to NODE_1
 /// ```
+#[phrase(passive)]
 #[given(expr = "requests keep cookies")]
 fn keep_cookies(world: &mut TrellisWorld) {
     world.extension_mut::<ValueState>().cookies = Some(Arc::default());

@@ -10,27 +10,27 @@ use trellis_apps::{
 use trellis_clock::Instant;
 
 use super::{
-    answers::condition_of,
-    await_claim,
-    effects::{answers, answers_with, body},
+    ValueState, await_claim,
+    effects::check_of_answer,
     exchanges::keep_exchange,
     last_answer::{
         forget_answer, keep_answer, note_skipped_response, require_reading_before_absence,
     },
-    outgoing::request_of,
+    outgoing::{body, request_of},
 };
 use crate::{
-    phrase::{ConditionText, NodesRef, OwnEffect, RequestText, Topic, Within, declare},
+    phrase::{
+        ConditionText, Declaration, Effect, NodesRef, OwnEffect, RequestText, Topic, Within, phrase,
+    },
     world::{TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Values.phrase();
-    "{nodes} answer(s) {request} with {int} within {duration}" => effects(answers),
-    "{nodes} answer(s) {request} with {condition} within {duration}" => effects(answers_with).also(|_| Ok(OwnEffect::GetsAnswer)),
-    "{nodes} answer(s) {request} with {condition} within {duration}:" =>
-        effects(|step| Ok([answers_with(step)?, body(step)?].concat()))
-        .also(|_| Ok(OwnEffect::GetsAnswer)),
+const PHRASE: Declaration = Topic::Values.phrase();
+
+/// Like a watch, a named request or a call may have any method, as a query of GraphQL needs.
+fn polls(request: &RequestText) -> Option<Effect> {
+    let has_method = request.as_str().starts_with(char::is_uppercase);
+    has_method.then(|| request.repeated())
 }
 
 /// Repeats a GET or HEAD request until the nodes respond with this status.
@@ -40,6 +40,7 @@ declare! {
 /// ```gherkin
 /// Then every node answers GET /health with 200 within 10 seconds
 /// ```
+#[phrase(check = nodes.check_awaitable(), effect = request.repeated())]
 #[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
@@ -71,6 +72,12 @@ async fn answer_within(
 /// ```gherkin
 /// Then NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds
 /// ```
+#[phrase(
+    check = nodes.check_awaitable(),
+    check = check_of_answer(&condition),
+    effect = polls(&request),
+    effect = OwnEffect::GetsAnswer
+)]
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}")]
 async fn answer_meets(
     world: &mut TrellisWorld,
@@ -100,6 +107,13 @@ async fn answer_meets(
 ///   select count(*) from orders
 ///   """
 /// ```
+#[phrase(
+    check = nodes.check_awaitable(),
+    check = check_of_answer(&condition),
+    effect = polls(&request),
+    effect = body(step)?,
+    effect = OwnEffect::GetsAnswer
+)]
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}:")]
 async fn answer_to_body_meets(
     world: &mut TrellisWorld,
@@ -133,7 +147,7 @@ pub(super) async fn await_response(
     let quantifier = nodes.resolve(world).await?;
     let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
-    let condition = condition_of(world, &condition.to_string())?;
+    let condition = world.extension_mut::<ValueState>().condition(condition)?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) = claim_of_responses(
         quantifier,

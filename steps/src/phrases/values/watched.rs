@@ -1,35 +1,34 @@
 //! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
 use cucumber::{gherkin::Step, then, when};
-use trellis_apps::{__private::existence_of, Claim, Condition, Quantifier};
+use trellis_apps::{__private::existence_of, Claim, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState, await_claim,
-    effects::{has, has_all_within, has_within, reads, records, rows},
+    effects::{conditions, records},
 };
 use crate::{
-    phrase::{ConditionText, Effect, NodeRef, NodesRef, Topic, ValueText, Within, declare},
+    phrase::{
+        ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
+        phrase,
+    },
     world::{LEADER, TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Values.phrase();
-    "{nodes} has/have {condition}" => effects(has),
-    "{nodes} has/have {condition} within {duration}" => effects(has_within),
-    "{nodes} has/have all of these within {duration}:" => effects(has_all_within),
-    "I record {value} of {node} as {string}" => passive().effects(|step| {
-        let mentions = vec![Effect::Mentions(step.get(1)?)];
-        Ok([reads(step)?, mentions, records(step, 2)?].concat())
-    }),
+const PHRASE: Declaration = Topic::Values.phrase();
+
+fn watched_in_table(step: &Step) -> Result<Vec<(Template, Effect)>, String> {
+    let effects = |it: &ConditionText| Ok((it.template()?, it.watched()?));
+    conditions(step)?.iter().map(effects).collect()
 }
 
 /// The claim that a phrase makes. A node that it names by a role must have that role at the same time.
 async fn claim(
     world: &mut TrellisWorld,
     nodes: &NodesRef,
-    conditions: &[String],
+    conditions: &[ConditionText],
 ) -> StepResult<(NodeValues, Claim)> {
     let node = nodes.node();
     let role = match &node {
@@ -42,17 +41,14 @@ async fn claim(
 pub(super) async fn claim_with_role(
     world: &mut TrellisWorld,
     nodes: &NodesRef,
-    conditions: &[String],
+    conditions: &[ConditionText],
     role: Option<&str>,
 ) -> StepResult<(NodeValues, Claim)> {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let state = world.extension_mut::<ValueState>();
-    let mut parsed = Vec::new();
-    for text in conditions {
-        let condition = state.fill_condition(text)?.parse::<Condition>();
-        parsed.push(condition.map_err(StepError::mistake)?);
-    }
+    let parsed = conditions.iter().map(|it| state.condition(it));
+    let mut parsed = parsed.collect::<StepResult<Vec<_>>>()?;
     if let (Some(role), Quantifier::Node(node)) = (role, &nodes) {
         parsed.extend(values.file().role_condition(role, node));
     }
@@ -65,9 +61,10 @@ pub(super) async fn claim_with_role(
 /// ```gherkin
 /// Then exactly 1 node has status/role = leader
 /// ```
+#[phrase(effect = condition.watched()?)]
 #[then(expr = "{nodes} has/have {condition}")]
 async fn has_now(world: &mut TrellisWorld, nodes: NodesRef, condition: ConditionText) -> Verdict {
-    let (values, mut claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let (values, mut claim) = claim(world, &nodes, &[condition]).await?;
     let proof = values.watcher().prove(&mut claim);
     world.passed(world.interruptible(proof).await??.evidence)
 }
@@ -78,6 +75,7 @@ async fn has_now(world: &mut TrellisWorld, nodes: NodesRef, condition: Condition
 /// ```gherkin
 /// Then every node has status/height >= 10 within 30 seconds
 /// ```
+#[phrase(check = nodes.check_awaitable(), effect = condition.watched()?)]
 #[then(expr = "{nodes} has/have {condition} within {duration}")]
 async fn has_in_time(
     world: &mut TrellisWorld,
@@ -85,7 +83,7 @@ async fn has_in_time(
     condition: ConditionText,
     within: Within,
 ) -> Verdict {
-    let (values, claim) = claim(world, &nodes, &[condition.to_string()]).await?;
+    let (values, claim) = claim(world, &nodes, &[condition]).await?;
     await_claim(world, &values, claim, *within).await
 }
 
@@ -97,6 +95,10 @@ async fn has_in_time(
 ///   | status/role = follower |
 ///   | status/term >= 2       |
 /// ```
+#[phrase(
+    check = nodes.check_awaitable(),
+    effect = watched_in_table(step)?
+)]
 #[then(expr = "{nodes} has/have all of these within {duration}:")]
 async fn has_all_in_time(
     world: &mut TrellisWorld,
@@ -104,7 +106,7 @@ async fn has_all_in_time(
     within: Within,
     step: &Step,
 ) -> Verdict {
-    let conditions = rows(step).map_err(StepError::mistake)?;
+    let conditions = conditions(step).map_err(StepError::mistake)?;
     let (values, claim) = claim(world, &nodes, &conditions).await?;
     await_claim(world, &values, claim, *within).await
 }
@@ -117,6 +119,7 @@ async fn has_all_in_time(
 /// And I kill the leader
 /// Then every node has status/term > {{ term }} within 10 seconds
 /// ```
+#[phrase(passive, effect = value.watched()?, effect = records(name)?)]
 #[when(expr = "I record {value} of {node} as {string}")]
 async fn record(
     world: &mut TrellisWorld,
@@ -126,17 +129,15 @@ async fn record(
 ) -> StepResult {
     let node = world.resolve(&node).await?;
     let values = world.values()?;
-    let text = world
-        .extension_mut::<ValueState>()
-        .fill_condition(&value.to_string())?;
+    let value = world.extension_mut::<ValueState>().value(&value)?;
     let nodes = Quantifier::Node(node.clone());
-    let conditions = vec![existence_of(text.parse().map_err(StepError::mistake)?)];
+    let conditions = vec![existence_of(value.clone())];
     let mut claim =
         Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::mistake)?;
     let view = values.watcher().check(&mut claim);
     let view = world.interruptible(view).await??;
     let found = claim.value_of(&node, &view);
-    let found = found.ok_or_else(|| StepError::violation(format!("{node} has no {text}")))?;
+    let found = found.ok_or_else(|| StepError::violation(format!("{node} has no {value}")))?;
     world
         .extension_mut::<ValueState>()
         .recorded

@@ -11,9 +11,13 @@ use trellis_sessions::{
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
 
-use super::{build_on, builds, recalls, record, submit_to, submits_invalid};
+use super::{build_on, record, submit_to};
 use crate::{
-    phrase::{Companion, Effect, NodeRef, Position, Recorded, Topic, Within, declare},
+    phrase::{
+        Companion, Declaration,
+        Effect::{Does, Recalls, Records, UsesWallet},
+        NodeRef, Position, Recorded, Topic, Within, phrase, require,
+    },
     phrases::chain::{
         records::{named_transaction, recorded_transaction, require_evidence},
         wallets::wallet,
@@ -32,37 +36,9 @@ pub(super) const INVALID: Companion = Companion(&[
     "I submit a self-transfer",
 ]);
 
-declare! {
-    Topic::Chains.phrase().needs_chain(&[ChainFeature::Wallets, ChainFeature::ExactFees]);
-    "I submit an exactly funded self-transfer from wallet {string} via {node} as {string}" =>
-        counts_as(&[SELF_TRANSFER])
-        .effects(|step| {
-            Ok([step.does(Operation::Submit, 1)?, builds(step, 2, &[0])?].concat())
-        }),
-    "I submit a self-transfer underfunded by {int} LGO from wallet {string} via {node} as {string}" =>
-        counts_as(&[SELF_TRANSFER, INVALID])
-        .effects(|step| {
-            if step.get::<u64>(0)? == 0 {
-                return Err("expected at least 1 LGO".to_owned());
-            }
-            Ok([step.does(Operation::Submit, 2)?, builds(step, 3, &[1])?].concat())
-        }),
-    "wallet {string} is debited exactly the fee of transaction {string} in {duration}" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .companions(&[(Position::Earlier, SELF_TRANSFER)])
-        .effects(|step| {
-            Ok([step.wallets(&[0])?, vec![Effect::Recalls(Recorded::Transaction, step.get(1)?)]].concat())
-        }),
-    "gas prices on {node} at the genesis block equal the genesis gas prices" =>
-        needs_chain(&[ChainFeature::GasPrices]),
-    "I submit a stateless-invalid transfer transaction {string} to {node}" =>
-        counts_as(&[INVALID])
-        .effects(submits_invalid),
-    "transaction {string} is rejected during preverification" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .companions(&[(Position::Earlier, INVALID)])
-        .effects(recalls),
-}
+const PHRASE: Declaration = Topic::Chains
+    .phrase()
+    .needs_chain(&[ChainFeature::Wallets, ChainFeature::ExactFees]);
 
 /// Submits a transaction in which the wallet pays itself, with the lowest fee that the node accepts now.
 /// The wallet pays that fee even if there is a sponsored fee account.
@@ -71,6 +47,12 @@ declare! {
 /// ```gherkin
 /// When I submit an exactly funded self-transfer from wallet "ALICE" via NODE_1 as "EXACT"
 /// ```
+#[phrase(
+    counts_as(&[SELF_TRANSFER]),
+    effect = Does(Operation::Submit, node),
+    effect = UsesWallet(from),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "I submit an exactly funded self-transfer from wallet {string} via {node} as {string}"
 )]
@@ -86,6 +68,13 @@ async fn exact(world: &mut TrellisWorld, from: String, node: NodeRef, alias: Str
 /// When I submit a self-transfer underfunded by 1 LGO from wallet "ALICE" via NODE_1 as "CHEAP"
 /// Then transaction "CHEAP" is not included for 3 blocks in 60 seconds
 /// ```
+#[phrase(
+    counts_as(&[SELF_TRANSFER, INVALID]),
+    check = require(shortfall > 0, "expected at least 1 LGO"),
+    effect = Does(Operation::Submit, node),
+    effect = UsesWallet(from),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "I submit a self-transfer underfunded by {int} LGO from wallet {string} via {node} as {string}"
 )]
@@ -137,6 +126,12 @@ async fn underfunded(
 /// When I submit an exactly funded self-transfer from wallet "ALICE" via NODE_1 as "EXACT"
 /// Then wallet "ALICE" is debited exactly the fee of transaction "EXACT" in 60 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    companions(&[(Position::Earlier, SELF_TRANSFER)]),
+    effect = UsesWallet(name),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "wallet {string} is debited exactly the fee of transaction {string} in {duration}")]
 async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: Within) -> Verdict {
     let (named, payer) = (
@@ -173,6 +168,7 @@ async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: 
 /// ```gherkin
 /// Then gas prices on NODE_1 at the genesis block equal the genesis gas prices
 /// ```
+#[phrase(needs_chain(&[ChainFeature::GasPrices]))]
 #[then(expr = "gas prices on {node} at the genesis block equal the genesis gas prices")]
 async fn genesis_prices(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let name = world.resolve(&node).await?;
@@ -189,6 +185,11 @@ async fn genesis_prices(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
 /// ```gherkin
 /// When I submit a stateless-invalid transfer transaction "EMPTY" to NODE_1
 /// ```
+#[phrase(
+    counts_as(&[INVALID]),
+    effect = Records(Recorded::Transaction, alias),
+    effect = Does(Operation::Submit, node)
+)]
 #[when(expr = "I submit a stateless-invalid transfer transaction {string} to {node}")]
 async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) -> StepResult {
     let node = world.resolve(&node).await?;
@@ -211,6 +212,11 @@ async fn without_inputs(world: &mut TrellisWorld, alias: String, node: NodeRef) 
 /// When I submit a stateless-invalid transfer transaction "EMPTY" to NODE_1
 /// Then transaction "EMPTY" is rejected during preverification
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    companions(&[(Position::Earlier, INVALID)]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "transaction {string} is rejected during preverification")]
 fn rejected(world: &mut TrellisWorld, alias: String) -> Verdict {
     let problem = match recorded_transaction(world, &alias)?.answer {

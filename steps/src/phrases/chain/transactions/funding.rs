@@ -14,9 +14,13 @@ use trellis_sessions::{
 };
 use trellis_settings::Dialect;
 
-use super::{build, builds, record, submit};
+use super::{build, record, submit};
 use crate::{
-    phrase::{Effect, NodeRef, Recorded, StepArguments, Topic, cell, declare, rows_of},
+    phrase::{
+        Declaration,
+        Effect::{self, Does, Records, UsesWallet},
+        NodeRef, Recorded, Topic, cell, phrase, require, rows_of,
+    },
     phrases::chain::wallets::{Wallets, wallet},
     world::{TrellisWorld, records::known_by_id},
 };
@@ -31,47 +35,7 @@ const TRANSFERS: [&str; 5] = [
 /// The most transactions, or outputs, of one step.
 const COUNT_MAX: usize = 10_000;
 
-declare! {
-    Topic::Chains.phrase();
-    "wallet {string} sends {int} notes of {int} LGO to {node} funding wallet as {string}" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .effects(|step| {
-            count(step, 1)?;
-            Ok([step.wallets(&[0])?, vec![Effect::Mentions(step.get(3)?), named(step.get(4)?)]].concat())
-        }),
-    "I fund a transaction paying {int} LGO from {node} wallet to wallet {string} as {string}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
-        .effects(|step| {
-            Ok([step.does(Operation::Submit, 1)?, builds(step, 3, &[2])?].concat())
-        }),
-    "I fund {int} transactions paying {int} LGO from {node} wallet to wallet {string} retrying every {int} seconds for {int} seconds each as prefix {string}" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
-        .effects(|step| {
-            if step.get::<u32>(4)? == 0 {
-                return Err("expected at least 1 second between attempts".to_owned());
-            }
-            let names = numbered(&step.get::<String>(6)?, count(step, 0)?).into_iter().map(named);
-            Ok([step.does(Operation::Submit, 2)?, step.wallets(&[3])?, names.collect()].concat())
-        }),
-    "I concurrently fund the following transfers:" =>
-        needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding])
-        .effects(|step| {
-            Ok(transfers(step)?.into_iter().flat_map(Transfer::effects).collect())
-        }),
-    "I drain wallet {string} into {string}" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .effects(|step| {
-            if step.get::<String>(0)? == step.get::<String>(1)? {
-                return Err("a wallet cannot be drained into itself".to_owned());
-            }
-            step.wallets(&[0, 1])
-        }),
-    "I drain all {node} wallets into {string}" =>
-        needs_chain(&[ChainFeature::Wallets])
-        .effects(|step| {
-            Ok([vec![Effect::Mentions(step.get(0)?)], step.wallets(&[1])?].concat())
-        }),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// A payment that the wallet of a node funds.
 struct Transfer {
@@ -131,12 +95,9 @@ fn named(alias: String) -> Effect {
     Effect::Records(Recorded::Transaction, alias)
 }
 
-fn count(step: &StepArguments, position: usize) -> Result<usize, String> {
-    let count = step
-        .get(position)
-        .ok()
-        .filter(|it| (1..=COUNT_MAX).contains(it));
-    count.ok_or_else(|| format!("expected a number from 1 to {COUNT_MAX}"))
+fn check_count(count: usize) -> Result<(), String> {
+    let problem = format!("expected a number from 1 to {COUNT_MAX}");
+    require((1..=COUNT_MAX).contains(&count), &problem)
 }
 
 fn numbered(prefix: &str, count: usize) -> Vec<String> {
@@ -165,6 +126,12 @@ fn transfers(step: &Step) -> Result<Vec<Transfer>, String> {
 /// ```gherkin
 /// When wallet "ALICE" sends 5 notes of 100 LGO to NODE_1 funding wallet as "TOP_UP"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    check = check_count(notes),
+    effect = UsesWallet(from),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "wallet {string} sends {int} notes of {int} LGO to {node} funding wallet as {string}"
 )]
@@ -191,6 +158,12 @@ async fn top_up(
 /// ```gherkin
 /// When I fund a transaction paying 100 LGO from NODE_1 wallet to wallet "BOB" as "TX_1"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding]),
+    effect = Does(Operation::Submit, node),
+    effect = UsesWallet(to),
+    effect = Records(Recorded::Transaction, alias)
+)]
 #[when(
     expr = "I fund a transaction paying {int} LGO from {node} wallet to wallet {string} as {string}"
 )]
@@ -213,6 +186,14 @@ async fn fund(
 /// ```gherkin
 /// When I fund 3 transactions paying 100 LGO from NODE_1 wallet to wallet "BOB" retrying every 2 seconds for 60 seconds each as prefix "TX"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding]),
+    check = require(every > 0, "expected at least 1 second between attempts"),
+    check = check_count(count),
+    effect = Does(Operation::Submit, node),
+    effect = UsesWallet(to),
+    effect = numbered(&prefix, count).into_iter().map(named).collect::<Vec<_>>()
+)]
 #[when(
     expr = "I fund {int} transactions paying {int} LGO from {node} wallet to wallet {string} retrying every {int} seconds for {int} seconds each as prefix {string}"
 )]
@@ -257,6 +238,10 @@ async fn fund_many(
 ///   | 100    | ALICE           | BOB              | NODE_1 | TX_1  |
 ///   | 50     | BOB             | ALICE            | NODE_2 | TX_2  |
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets, ChainFeature::NodeFunding]),
+    effect = transfers(step)?.into_iter().flat_map(Transfer::effects).collect::<Vec<_>>()
+)]
 #[when(expr = "I concurrently fund the following transfers:")]
 async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let transfers = transfers(step).map_err(StepError::mistake)?;
@@ -275,6 +260,12 @@ async fn fund_concurrently(world: &mut TrellisWorld, step: &Step) -> StepResult 
 /// ```gherkin
 /// When I drain wallet "ALICE" into "BOB"
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Wallets]),
+    check = require(from != to, "a wallet cannot be drained into itself"),
+    effect = UsesWallet(from),
+    effect = UsesWallet(to)
+)]
 #[when(expr = "I drain wallet {string} into {string}")]
 async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult {
     drain_all(world, vec![wallet(world, &from).await?], &to).await
@@ -286,6 +277,7 @@ async fn drain(world: &mut TrellisWorld, from: String, to: String) -> StepResult
 /// ```gherkin
 /// When I drain all NODE_1 wallets into "BOB"
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Wallets]), effect = UsesWallet(to))]
 #[when(expr = "I drain all {node} wallets into {string}")]
 async fn drain_node(world: &mut TrellisWorld, node: NodeRef, to: String) -> StepResult {
     let node = world.resolve(&node).await?;

@@ -11,60 +11,24 @@ use trellis_sessions::{
     chain::{ChainFeature, Witnesses},
 };
 
-use super::{node_names, recalls};
+use super::node_names;
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, Recorded, Topic, ValueText, Within, declare},
+    phrase::{
+        Declaration,
+        Effect::{Mentions, Recalls, Records},
+        NodeRef, OwnEffect, Recorded, Topic, ValueText, Within, phrase,
+    },
     phrases::{
         chain::{
             chain_for_invariant,
             records::{chain_records, recorded_transaction, require_evidence},
         },
-        values::{invariants::INVARIANT, reads_value, required_value},
+        values::{invariants::INVARIANT, required_value},
     },
     world::{TrellisWorld, Verdict},
 };
 
-declare! {
-    Topic::Chains.phrase();
-    "I record {value} of the answer as transaction {string}" =>
-        passive()
-        .effects(|step| {
-            Ok([reads_value(step)?, vec![Effect::Records(Recorded::Transaction, step.get(1)?)]].concat())
-        }),
-    "transaction {string} is included on {node} in {duration}" =>
-        needs_chain(&[ChainFeature::Transactions])
-        .effects(|step| {
-            Ok([recalls(step)?, vec![Effect::Mentions(step.get(1)?)]].concat())
-        }),
-    "transaction {string} is finalized on {node} in {duration}" =>
-        needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality])
-        .effects(|step| {
-            Ok([recalls(step)?, vec![Effect::Mentions(step.get(1)?)]].concat())
-        }),
-    "all transactions with prefix {string} are finalized on {node} in {duration}" =>
-        needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality])
-        .effects(|step| {
-            Ok(vec![Effect::Mentions(step.get(1)?)])
-        })
-        .also(|step| step.get(0).map(OwnEffect::RecallsPrefix)),
-    "transaction {string} is not included in {duration}" => needs_chain(&[ChainFeature::Transactions]).counts_as(&[INVARIANT]).effects(recalls),
-    "transaction {string} is not included for {int} blocks in {duration}" =>
-        needs_chain(&[ChainFeature::Transactions]).counts_as(&[INVARIANT])
-        .effects(recalls),
-    "transaction {string} is pending in mempool of nodes in {duration}:" =>
-        needs_chain(&[ChainFeature::Mempool])
-        .effects(|step| {
-            let nodes = node_names(step)?;
-            let mentions = |node| Effect::Mentions(NodeRef::Named(node));
-            Ok([recalls(step)?, nodes.into_iter().map(mentions).collect()].concat())
-        }),
-    "transaction {string} is not pending in mempool of all nodes in {duration}" =>
-        needs_chain(&[ChainFeature::Mempool])
-        .effects(recalls),
-    "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}" =>
-        needs_chain(&[ChainFeature::Mempool]).counts_as(&[INVARIANT])
-        .effects(recalls),
-}
+const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Names a transaction by the id, or hash, in the last response or in the output of the last command.
 /// The id must be 64 hexadecimal digits, in either case and with or without `0x`.
@@ -76,9 +40,10 @@ declare! {
 /// And I record /hash of the answer as transaction "payment"
 /// Then transaction "payment" is included on NODE_1 in 30 seconds
 /// ```
+#[phrase(passive, effect = Records(Recorded::Transaction, alias))]
 #[when(expr = "I record {value} of the answer as transaction {string}")]
 async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) -> StepResult {
-    let found = required_value(world, &value.to_string(), false).await?;
+    let found = required_value(world, &value, false).await?;
     let id = found
         .as_str()
         .and_then(|it| it.trim().to_ascii_lowercase().parse::<TxId>().ok());
@@ -101,6 +66,10 @@ async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) ->
 /// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// Then transaction "TX_1" is included on NODE_2 in 60 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Transactions]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "transaction {string} is included on {node} in {duration}")]
 async fn included(
     world: &mut TrellisWorld,
@@ -123,6 +92,10 @@ async fn included(
 /// When I submit funded transfer transaction "rent" of 10 LGO from wallet "ALICE" to wallet "BOB"
 /// Then transaction "rent" is finalized on NODE_1 in 60 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "transaction {string} is finalized on {node} in {duration}")]
 async fn one_finalized(
     world: &mut TrellisWorld,
@@ -147,6 +120,10 @@ async fn one_finalized(
 /// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// Then all transactions with prefix "TX" are finalized on NODE_2 in 2 minutes
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality]),
+    effect = OwnEffect::RecallsPrefix(prefix)
+)]
 #[then(expr = "all transactions with prefix {string} are finalized on {node} in {duration}")]
 async fn finalized(
     world: &mut TrellisWorld,
@@ -192,6 +169,11 @@ async fn finalized(
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
 /// Then transaction "FORGED" is not included in 10 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Transactions]),
+    counts_as(&[INVARIANT]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "transaction {string} is not included in {duration}")]
 async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
@@ -215,6 +197,11 @@ async fn not_included(world: &mut TrellisWorld, alias: String, within: Within) -
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
 /// Then transaction "FORGED" is not included for 3 blocks in 60 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Transactions]),
+    counts_as(&[INVARIANT]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(expr = "transaction {string} is not included for {int} blocks in {duration}")]
 async fn not_included_for(
     world: &mut TrellisWorld,
@@ -262,6 +249,11 @@ fn note_earlier_finality(world: &TrellisWorld, alias: &str, id: &TxId) -> StepRe
 ///   | node_name |
 ///   | NODE_1    |
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Mempool]),
+    effect = Recalls(Recorded::Transaction, alias),
+    effect = node_names(step)?.into_iter().map(NodeRef::Named).map(Mentions).collect::<Vec<_>>()
+)]
 #[then(expr = "transaction {string} is pending in mempool of nodes in {duration}:")]
 async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: &Step) -> Verdict {
     let nodes = node_names(step).map_err(StepError::mistake)?;
@@ -317,6 +309,7 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
 /// When I submit funded transfer transaction "TX_1" of 100 LGO from wallet "ALICE" to wallet "BOB"
 /// Then transaction "TX_1" is not pending in mempool of all nodes in 60 seconds
 /// ```
+#[phrase(needs_chain(&[ChainFeature::Mempool]), effect = Recalls(Recorded::Transaction, alias))]
 #[then(expr = "transaction {string} is not pending in mempool of all nodes in {duration}")]
 async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) -> Verdict {
     let id = world.transaction_id(&alias)?;
@@ -338,6 +331,11 @@ async fn not_pending(world: &mut TrellisWorld, alias: String, within: Within) ->
 /// When I submit invalid transfer transaction "FORGED" to NODE_1
 /// Then transaction "FORGED" remains not pending in mempool of all nodes for 3 blocks in 60 seconds
 /// ```
+#[phrase(
+    needs_chain(&[ChainFeature::Mempool]),
+    counts_as(&[INVARIANT]),
+    effect = Recalls(Recorded::Transaction, alias)
+)]
 #[then(
     expr = "transaction {string} remains not pending in mempool of all nodes for {int} blocks in {duration}"
 )]

@@ -3,14 +3,15 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::{Parameter, gherkin::Step, when};
-use trellis_domain::{EndpointName, NameError};
-use trellis_network::{Impairment, Loss, NetworkFault, Rate};
+use trellis_domain::{EndpointName, NameError, Operation};
+use trellis_network::{Impairment, NetworkFault};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{CUT, FAULT, RateText, cuts, delay, disturb, disturbs, partition_of, partitions};
+use super::{CUT, FAULT, RateText, cuts, delay, disturb, loss, partition_of, partitions};
 use crate::{
     phrase::{
-        NodeRef, OwnEffect, Percent, Reach, StepArguments, Topic, Within, declare, parameter,
+        Declaration, Effect::Does, NodeRef, OwnEffect, Percent, Reach, Topic, Within, parameter,
+        phrase, plain_argument,
     },
     world::TrellisWorld,
 };
@@ -30,35 +31,12 @@ impl FromStr for PortName {
     }
 }
 
-declare! {
-    Topic::Faults.phrase().reaches(Reach::AllClusters).counts_as(&[FAULT]);
-    "I isolate {node} on port {port_name}" =>
-        effects(disturbs).also(|step| on_port(step, 1, Some(OwnEffect::Isolates))),
-    "I partition the network on port {port_name} into:" =>
-        effects(partitions).also(|step| on_port(step, 0, Some(OwnEffect::Partitions))),
-    "I cut the link from {node} to {node} on port {port_name}" =>
-        counts_as(&[FAULT, CUT]).effects(cuts).also(|step| on_port(step, 2, None)),
-    "the links of {node} have {duration} delay on port {port_name}" =>
-        effects(|step| delay(step.get(1)?, Duration::ZERO).and(disturbs(step)))
-        .also(|step| on_port(step, 2, None)),
-    "the links of {node} have {duration} delay with {duration} jitter on port {port_name}" =>
-        effects(|step| delay(step.get(1)?, *step.get::<Within>(2)?).and(disturbs(step)))
-        .also(|step| on_port(step, 3, None)),
-    "the links of {node} lose {percent} of packets on port {port_name}" =>
-        effects(|step| step.get::<Loss>(1).and(disturbs(step))).also(|step| on_port(step, 2, None)),
-    "the links of {node} carry at most {rate} on port {port_name}" =>
-        effects(|step| step.get::<Rate>(1).and(disturbs(step))).also(|step| on_port(step, 2, None)),
-}
+plain_argument!(PortName);
 
-/// The effect of a step whose argument at this `position` is a port.
-fn on_port(
-    step: &StepArguments,
-    position: usize,
-    effect: Option<OwnEffect>,
-) -> Result<OwnEffect, String> {
-    let PortName(port) = step.get(position)?;
-    Ok(OwnEffect::OnPort(port, effect.map(Box::new)))
-}
+const PHRASE: Declaration = Topic::Faults
+    .phrase()
+    .reaches(Reach::AllClusters)
+    .counts_as(&[FAULT]);
 
 /// Drops the packets of one port between the node and all others.
 /// That includes the connections that the node opens to this port of other nodes.
@@ -66,6 +44,10 @@ fn on_port(
 /// ```gherkin
 /// When I isolate NODE_1 on port p2p
 /// ```
+#[phrase(
+    effect = Does(Operation::DisturbNetwork, node),
+    effect = port.limiting(Some(OwnEffect::Isolates))
+)]
 #[when(expr = "I isolate {node} on port {port_name}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef, port: PortName) -> StepResult {
     let name = world.resolve(&node).await?;
@@ -83,6 +65,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef, port: PortName) -> Ste
 ///   | NODE_1, NODE_2 |
 ///   | NODE_3         |
 /// ```
+#[phrase(effect = partitions(step)?, effect = port.limiting(Some(OwnEffect::Partitions)))]
 #[when(expr = "I partition the network on port {port_name} into:")]
 async fn partition(world: &mut TrellisWorld, port: PortName, step: &Step) -> StepResult {
     port.disturb(world, partition_of(world, step).await?).await
@@ -94,6 +77,7 @@ async fn partition(world: &mut TrellisWorld, port: PortName, step: &Step) -> Ste
 /// ```gherkin
 /// When I cut the link from NODE_1 to NODE_2 on port p2p
 /// ```
+#[phrase(counts_as(&[FAULT, CUT]), effect = cuts(from, to)?, effect = port.limiting(None))]
 #[when(expr = "I cut the link from {node} to {node} on port {port_name}")]
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef, port: PortName) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -106,6 +90,11 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef, port: PortNam
 /// ```gherkin
 /// When the links of NODE_1 have 50 ms delay on port p2p
 /// ```
+#[phrase(
+    check = delay(mean, Duration::ZERO),
+    effect = Does(Operation::DisturbNetwork, node),
+    effect = port.limiting(None)
+)]
 #[when(expr = "the links of {node} have {duration} delay on port {port_name}")]
 async fn have_delay(
     world: &mut TrellisWorld,
@@ -122,6 +111,11 @@ async fn have_delay(
 /// ```gherkin
 /// When the links of NODE_1 have 50 ms delay with 10 ms jitter on port p2p
 /// ```
+#[phrase(
+    check = delay(mean, *jitter),
+    effect = Does(Operation::DisturbNetwork, node),
+    effect = port.limiting(None)
+)]
 #[when(
     expr = "the links of {node} have {duration} delay with {duration} jitter on port {port_name}"
 )]
@@ -141,6 +135,11 @@ async fn have_jitter(
 /// ```gherkin
 /// When the links of NODE_1 lose 5 % of packets on port p2p
 /// ```
+#[phrase(
+    check = loss(share),
+    effect = Does(Operation::DisturbNetwork, node),
+    effect = port.limiting(None)
+)]
 #[when(expr = "the links of {node} lose {percent} of packets on port {port_name}")]
 async fn lose(
     world: &mut TrellisWorld,
@@ -148,8 +147,8 @@ async fn lose(
     share: Percent,
     port: PortName,
 ) -> StepResult {
-    let loss = Loss::from_percent(share.0)?;
-    port.impair(world, &node, Impairment::Loss(loss)).await
+    port.impair(world, &node, loss(share).map_err(StepError::mistake)?)
+        .await
 }
 
 /// Limits the bandwidth of one port on each link to and from the node.
@@ -157,6 +156,7 @@ async fn lose(
 /// ```gherkin
 /// When the links of NODE_1 carry at most 1 Mbit/s on port p2p
 /// ```
+#[phrase(effect = Does(Operation::DisturbNetwork, node), effect = port.limiting(None))]
 #[when(expr = "the links of {node} carry at most {rate} on port {port_name}")]
 async fn carry(
     world: &mut TrellisWorld,
@@ -168,6 +168,11 @@ async fn carry(
 }
 
 impl PortName {
+    /// The effect of a fault on this port, which may have an `effect` of its own.
+    fn limiting(self, effect: Option<OwnEffect>) -> OwnEffect {
+        OwnEffect::OnPort(self.0, effect.map(Box::new))
+    }
+
     async fn impair(
         self,
         world: &TrellisWorld,

@@ -1,0 +1,214 @@
+//! The meaning of one step: what its declaration and the types of its arguments say that it does.
+//!
+//! The check and the run both read it, so neither has to look at the words of the step.
+
+use std::{fmt::Display, str::FromStr};
+
+use trellis_domain::Operation;
+
+use super::{
+    Amount, ChainEffect, Count, Effect, KindEffect, NodeRef, OwnEffect, Percent, Recorded,
+    SnapshotEffect, Template, Within, template::Unrecorded,
+};
+
+#[derive(Default)]
+pub(crate) struct Meaning {
+    pub(crate) effects: Vec<Effect>,
+    /// The effect that follows those.
+    pub(crate) own: Option<OwnEffect>,
+    /// The names in its templates, each with what happens unless a step has recorded it.
+    pub(crate) names: Vec<(String, Unrecorded)>,
+    /// The files that it uploads, relative to the application file.
+    pub(crate) uploads: Vec<String>,
+    /// Whether it passes if its texts match nothing.
+    pub(crate) denies: bool,
+    mentioned: Vec<NodeRef>,
+    templates: Vec<Template>,
+}
+
+/// The type of a parameter of a step definition.
+pub(crate) trait Argument {
+    /// Adds the effects that an argument of this type has in every phrase.
+    ///
+    /// # Errors
+    /// A malformed argument.
+    fn state(&self, _meaning: &mut Meaning) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// What may follow `effect =` in a declaration.
+pub(crate) trait Effects {
+    fn add_to(self, meaning: &mut Meaning);
+}
+
+/// Says whether the step passes if its texts match nothing. `{nodes}` and `{condition}` say that by themselves.
+pub(crate) struct Denies(pub(crate) bool);
+
+/// A node that need not belong to the scenario.
+pub(crate) struct Unknown(pub(crate) NodeRef);
+
+impl Meaning {
+    /// That of a step of the user.
+    pub(crate) fn of(effects: Vec<Effect>) -> Self {
+        Self {
+            effects,
+            ..Self::default()
+        }
+    }
+
+    /// Puts the nodes and the recorded values that the step needs before its other effects.
+    ///
+    /// # Errors
+    /// A template that would let a claim of absence pass.
+    pub(crate) fn finish(mut self) -> Result<Self, String> {
+        for template in &self.templates {
+            self.names.extend(template.names(self.denies)?);
+        }
+        let mut mentioned = std::mem::take(&mut self.mentioned);
+        let mut handled: Vec<NodeRef> = self.effects.iter().filter_map(node_of).collect();
+        handled.dedup();
+        for node in &handled {
+            forget(&mut mentioned, node);
+        }
+        let required = self
+            .names
+            .iter()
+            .filter(|(_, it)| *it == Unrecorded::Refused);
+        let recalls = required.map(|(name, _)| Effect::Recalls(Recorded::Value, name.clone()));
+        let needs: Vec<Effect> = mentioned
+            .into_iter()
+            .map(Effect::Mentions)
+            .chain(recalls)
+            .collect();
+        self.effects.splice(..0, needs);
+        Ok(self)
+    }
+
+    /// Whether the step inserts the value of this name, if there is one.
+    pub(crate) fn inserts(&self, name: &str) -> bool {
+        let recalls =
+            |it: &Effect| matches!(it, Effect::Recalls(Recorded::Value, own) if own == name);
+        self.effects.iter().any(recalls) || self.names.iter().any(|(own, _)| own == name)
+    }
+
+    pub(super) fn mention(&mut self, node: Option<NodeRef>) {
+        self.mentioned.extend(node);
+    }
+
+    pub(super) fn read(&mut self, template: Template) {
+        self.templates.push(template);
+    }
+}
+
+/// The node that an effect checks by itself, or adds to the scenario.
+fn node_of(effect: &Effect) -> Option<NodeRef> {
+    match effect {
+        Effect::Does(_, node) => Some(node.clone()),
+        Effect::Configures(name) | Effect::Adopts(name) | Effect::OptsIn(name, _) => {
+            Some(NodeRef::Named(name.clone()))
+        }
+        _ => None,
+    }
+}
+
+/// Removes only one mention, because a new node cannot also be its own peer.
+fn forget(mentioned: &mut Vec<NodeRef>, node: &NodeRef) {
+    if let Some(index) = mentioned.iter().position(|it| it == node) {
+        mentioned.remove(index);
+    }
+}
+
+/// A `check =` that refuses the step with `problem`, unless `holds` is true.
+pub(crate) fn require(holds: bool, problem: &str) -> Result<(), String> {
+    holds.then_some(()).ok_or_else(|| problem.to_owned())
+}
+
+/// A `{string}` as a `T`.
+pub(crate) fn parsed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
+    text.parse().map_err(|error: T::Err| error.to_string())
+}
+
+pub(crate) fn does_to_each(
+    operation: Operation,
+    nodes: impl IntoIterator<Item = NodeRef>,
+) -> Vec<Effect> {
+    let does = |node| Effect::Does(operation, node);
+    nodes.into_iter().map(does).collect()
+}
+
+impl Argument for NodeRef {
+    fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
+        meaning.mention(Some(self.clone()));
+        Ok(())
+    }
+}
+
+/// Implements [`Argument`] for types without effects.
+macro_rules! plain_argument {
+    ($($kind:ty),+) => { $(impl $crate::phrase::Argument for $kind {})+ };
+}
+
+pub(crate) use plain_argument;
+
+plain_argument!(String, u8, u32, u64, u128, usize, i32, f64);
+plain_argument!(Amount, Count, Percent, Within);
+
+impl Effects for Effect {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.effects.push(self);
+    }
+}
+
+impl Effects for Denies {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.denies |= self.0;
+    }
+}
+
+impl Effects for Unknown {
+    fn add_to(self, meaning: &mut Meaning) {
+        forget(&mut meaning.mentioned, &self.0);
+    }
+}
+
+impl Effects for Template {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.read(self);
+    }
+}
+
+impl<T: Effects> Effects for Vec<T> {
+    fn add_to(self, meaning: &mut Meaning) {
+        for effects in self {
+            effects.add_to(meaning);
+        }
+    }
+}
+
+impl<T: Effects> Effects for Option<T> {
+    fn add_to(self, meaning: &mut Meaning) {
+        if let Some(effects) = self {
+            effects.add_to(meaning);
+        }
+    }
+}
+
+impl<A: Effects, B: Effects> Effects for (A, B) {
+    fn add_to(self, meaning: &mut Meaning) {
+        self.0.add_to(meaning);
+        self.1.add_to(meaning);
+    }
+}
+
+macro_rules! own_effects {
+    ($($kind:ty),+) => {
+        $(impl Effects for $kind {
+            fn add_to(self, meaning: &mut Meaning) {
+                meaning.own = Some(self.into());
+            }
+        })+
+    };
+}
+
+own_effects!(OwnEffect, KindEffect, SnapshotEffect, ChainEffect);
