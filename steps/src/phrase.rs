@@ -36,7 +36,8 @@ pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::Index;
 pub(crate) use meaning::{
-    Argument, Denies, Effects, Meaning, Unknown, does_to_each, parsed, plain_argument, require,
+    Argument, Denies, Effects, Meaning, Unknown, Upload, does_to_each, parsed, plain_argument,
+    require,
 };
 pub(crate) use media_type::media_type_of;
 pub use own_effect::RandomFaults;

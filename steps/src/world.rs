@@ -2,6 +2,7 @@
 
 mod app;
 mod apps;
+pub(crate) mod arguments;
 mod attempt;
 mod boot;
 mod chain;

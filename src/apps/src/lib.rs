@@ -46,15 +46,16 @@ pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
 #[doc(hidden)]
 pub mod __private {
     pub use crate::data::{
-        difference::{OtherFields, first_difference},
+        difference::{OtherFields, first_difference, json_with_values},
         json::written_number,
         recorded::{Form, Tag, Text, is_name},
         template::{SEQUENCE, check_functions},
+        value::untyped,
     };
     pub use crate::file::chain::{has_mempool, mines_for_owner};
     pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
     pub use crate::file::kinds::runs_alike;
-    pub use crate::file::lookup::{copied_from, read_beside};
+    pub use crate::file::lookup::{check_beside, copied_from, read_beside};
     pub use crate::file::needed_kind;
     pub use crate::file::promises::{Promises, promises_of};
     pub use crate::node::{
@@ -74,6 +75,7 @@ pub mod __private {
         keys::{
             answerers::with_answerers,
             doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
+            operands::broken_statement,
             padding::{LARGEST_VALUE, pad_values},
         },
         ports::takes_request,
@@ -81,7 +83,7 @@ pub mod __private {
         starts::{has_release, releases_of},
     };
     pub use crate::request::{
-        condition::{advice_for, denies, existence_of},
+        condition::{advice_for, condition_with_values, denies, existence_of},
         cookies::CookieJar,
         parts::{
             named_in_filter, recalled_by, with_cookies, with_form, with_media_type, with_recorded,

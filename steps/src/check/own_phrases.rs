@@ -19,7 +19,7 @@ use trellis_apps::{AppFile, WrittenPhrase};
 pub(super) use self::composites::composite_phrase;
 use self::{
     arguments::{ARGUMENTS_MAX, Parameter, parameters_of, stray},
-    call::{Call, has_data},
+    call::{Call, Filled, has_data},
     columns::Column,
     trie::Trie,
 };
@@ -165,7 +165,11 @@ impl OwnPhrases {
             ..it
         };
         let is_sample = tried.is_some();
-        let mut calls = vec![Call::new(phrase, step.clone(), 0, is_sample)?];
+        let first = Filled {
+            step: step.clone(),
+            variables: Vec::new(),
+        };
+        let mut calls = vec![Call::new(phrase, first, None, 0, is_sample)?];
         let mut open = HashSet::from([&phrase.written.expression]);
         let mut steps = Vec::new();
         let mut skipped = 0;
@@ -179,10 +183,8 @@ impl OwnPhrases {
                     tried.insert(call.step.value.clone(), count - call.begin);
                 }
                 open.remove(&call.phrase.written.expression);
-                let function = call
-                    .phrase
-                    .function
-                    .map(|it| (it, placed(call.step.clone())));
+                let function = call.phrase.function;
+                let function = function.map(|it| (it, placed(call.written_step())));
                 calls.pop();
                 steps.extend(function.map(|(definition, step)| {
                     let inner = InnerStep {
@@ -197,32 +199,33 @@ impl OwnPhrases {
                 continue;
             };
             let inline = call.inline(template);
-            let shown = inline.value.clone();
-            let known = tried.as_ref().and_then(|it| it.get(&shown));
-            if let Some(length) = known.filter(|_| !has_data(&inline)) {
+            let shown = inline.shown();
+            let known = tried.as_ref().and_then(|it| it.get(&inline.step.value));
+            if let Some(length) = known.filter(|_| !has_data(&inline.step)) {
                 skipped += length;
                 continue;
             }
-            let named = call.with_most_named(template);
-            let (definition, step, arguments) = if let Some(named) = named {
+            let filled = if let Some(named) = call.with_most_named(template) {
                 named
-            } else if let Some(inner) = self.inner_phrase(&shown)? {
+            } else if let Some(inner) = self.inner_phrase(&inline.step.value)? {
                 let name = &inner.written.expression;
                 if !open.insert(name) {
                     let outer = calls.iter().map(|it| &it.phrase.written.expression);
                     return Err(format!("never ends: {} -> {name}", joined(outer, " -> ")));
                 }
-                calls.push(Call::new(inner, inline, count, is_sample)?);
+                calls.push(Call::new(inner, inline, calls.last(), count, is_sample)?);
                 continue;
             } else {
-                (self.definition_of(&shown)?, inline, Vec::new())
+                inline
             };
+            let Filled { step, variables } = filled.settled();
+            let definition = self.definition_of(&step.value)?;
             let step = placed(step);
             steps.push((
                 definition,
                 InnerStep {
                     step,
-                    arguments,
+                    arguments: variables,
                     shown,
                     row: calls.iter().find_map(|it| it.row),
                     is_outer: false,
@@ -294,7 +297,7 @@ impl OwnPhrase {
         let regex = regex.or_else(|| compile(&expression)).ok_or(
             "is not a valid expression; its parameters must be those of the step reference, such as {count}, {node} or {string}, and `(`, `{` and `/` need a backslash",
         )?;
-        let phrase = Self {
+        let mut phrase = Self {
             written: written.clone(),
             expression,
             parameters,
@@ -308,13 +311,17 @@ impl OwnPhrase {
             each_row: parsed(&written.each_row)?,
             function,
         };
-        phrase.check_parameters()?;
+        let texts = [&written.steps[..], &written.each_row].concat();
+        let columns = phrase.columns.iter_mut().map(|it| &mut it.parameter);
+        for parameter in phrase.parameters.iter_mut().chain(columns) {
+            parameter.is_in_braces = parameter.is_in(&texts);
+        }
+        phrase.check_parameters(&texts)?;
         phrase.check_columns()?;
         Ok(phrase)
     }
 
-    fn check_parameters(&self) -> Result<(), String> {
-        let texts = [&self.written.steps[..], &self.written.each_row].concat();
+    fn check_parameters(&self, texts: &[String]) -> Result<(), String> {
         if texts.is_empty() {
             return Err("has no steps".to_owned());
         }
@@ -329,12 +336,12 @@ impl OwnPhrase {
         if let Some(second) = all.iter().find(|it| !names.insert(&it.name)) {
             return Err(format!("has {{{}}} twice; rename one of them", second.name));
         }
-        if let Some(name) = stray(&texts, &all) {
+        if let Some(name) = stray(texts, &all) {
             return Err(format!(
                 "has no parameter {{{name}}}; if you mean that text, write {{ {name} }}"
             ));
         }
-        match self.parameters.iter().find(|it| !it.is_in(&texts)) {
+        match self.parameters.iter().find(|it| !it.is_used_in(texts)) {
             Some(unused) if self.function.is_none() => Err(format!(
                 "does not use {{{}}} in any of its steps",
                 unused.name

@@ -63,6 +63,8 @@ struct Planner<'a> {
     /// Whether a step has isolated a node.
     has_isolated: bool,
     has_victim: bool,
+    /// Whether a step has run a program or the user's code, which may have written files.
+    may_have_files: bool,
     open_faults: Vec<checkpoints::OpenFault>,
     windows: Windows<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
@@ -111,6 +113,7 @@ pub(crate) fn plan(
         focus: dependencies::Focus::default(),
         has_isolated: false,
         has_victim: false,
+        may_have_files: false,
         open_faults: Vec::new(),
         windows: Windows::default(),
         unread_damage: Vec::new(),
@@ -187,6 +190,7 @@ impl Planner<'_> {
         }
         if !definition.is_shipped() {
             self.plan.last_allowance = self.step_number;
+            self.may_have_files = true;
             self.kinds.clear();
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
@@ -195,6 +199,9 @@ impl Planner<'_> {
             Ok(meaning) => {
                 if definition.is_assertion {
                     self.check_doubtful_names(&meaning, step);
+                }
+                for path in &meaning.uploads {
+                    self.check_upload(path, step);
                 }
                 for effect in meaning.effects {
                     if self.focus.app.is_none() {

@@ -15,10 +15,7 @@ use trellis_report::{ClusterEvent, Fact};
 use trellis_sessions::StepResult;
 
 use super::{board::Board, hooks::AttemptKey, log_lines};
-use crate::{
-    phrases::values::record_argument,
-    world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts},
-};
+use crate::world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts};
 
 /// The kind of the fact that the failed step was to start nodes. A search tells failures apart by it.
 pub const FAILED_START: &str = "failed_start";
@@ -214,11 +211,13 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
         return world.run_defined(step).await;
     };
     for inner in &expansion.steps {
-        for (name, value) in &inner.arguments {
-            record_argument(world, name, value)?;
-        }
         log_lines::mark(world);
-        if let Err(error) = world.run_defined(&inner.step).await {
+        let mut arguments = inner.arguments.iter();
+        let ran = match arguments.try_for_each(|it| world.record_argument(it)) {
+            Ok(()) => world.run_defined(&inner.step).await,
+            failed => failed,
+        };
+        if let Err(error) = ran {
             let fact = Fact::new(FAILED_INNER_STEP, None, readable::text(&inner.origin()));
             world.attempt.journal.observe(|| vec![fact]);
             return Err(inner.failure(step, &error));

@@ -18,7 +18,6 @@ pub(crate) struct Meaning {
     pub(crate) own: Option<OwnEffect>,
     /// The names in its templates, each with what happens unless a step has recorded it.
     pub(crate) names: Vec<(String, Unrecorded)>,
-    /// The files that it uploads, relative to the application file.
     pub(crate) uploads: Vec<String>,
     /// Whether it passes if its texts match nothing.
     pub(crate) denies: bool,
@@ -45,6 +44,9 @@ pub(crate) trait Effects {
 /// Says whether the step passes if its texts match nothing. `{nodes}` and `{condition}` say that by themselves.
 pub(crate) struct Denies(pub(crate) bool);
 
+/// A file that the step sends, relative to the application file.
+pub(crate) struct Upload(pub(crate) String);
+
 /// A node that need not belong to the scenario.
 pub(crate) struct Unknown(pub(crate) NodeRef);
 
@@ -65,6 +67,7 @@ impl Meaning {
         for template in &self.templates {
             self.names.extend(template.names(self.denies)?);
         }
+        self.denies |= self.templates.iter().any(|it| it.denies);
         let mut mentioned = std::mem::take(&mut self.mentioned);
         let mut handled: Vec<NodeRef> = self.effects.iter().filter_map(node_of).collect();
         handled.dedup();
@@ -83,13 +86,6 @@ impl Meaning {
             .collect();
         self.effects.splice(..0, needs);
         Ok(self)
-    }
-
-    /// Whether the step inserts the value of this name, if there is one.
-    pub(crate) fn inserts(&self, name: &str) -> bool {
-        let recalls =
-            |it: &Effect| matches!(it, Effect::Recalls(Recorded::Value, own) if own == name);
-        self.effects.iter().any(recalls) || self.names.iter().any(|(own, _)| own == name)
     }
 
     pub(super) fn mention(&mut self, node: Option<NodeRef>) {
@@ -169,6 +165,12 @@ impl Effects for Denies {
 impl Effects for Unknown {
     fn add_to(self, meaning: &mut Meaning) {
         forget(&mut meaning.mentioned, &self.0);
+    }
+}
+
+impl Effects for Upload {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.uploads.push(self.0);
     }
 }
 

@@ -1,6 +1,9 @@
 //! Tables: rows of a step's data table by the names of its columns.
 
 use cucumber::gherkin::Step;
+use readable::__private::joined;
+
+use super::invisible_in;
 
 /// The cells of each row, in the order of `columns`, whatever their order in the feature.
 ///
@@ -51,7 +54,18 @@ fn positions(table: &[Vec<String>], columns: &[&str]) -> Result<Vec<usize>, Stri
     let position = |column: &&str| header.iter().position(|found| found.trim() == *column);
     let positions: Vec<usize> = columns.iter().filter_map(position).collect();
     if positions.len() != columns.len() || header.len() != columns.len() {
-        return Err(format!("{expected}; this one has {}", header.join(", ")));
+        // Otherwise the expected and the found columns would look equal.
+        let shown = header.iter().map(|it| match invisible_in(it) {
+            Some(_) => format!("{it:?}"),
+            None => it.clone(),
+        });
+        return Err(format!("{expected}; this one has {}", joined(shown, ", ")));
+    }
+    let is_rule = |cell: &String| cell.contains("---") && cell.chars().all(|it| " -:".contains(it));
+    if columns.len() > 1 && rows.first().is_some_and(|row| row.iter().all(is_rule)) {
+        return Err(
+            "the row of dashes below the headings would be read as data; remove it".to_owned(),
+        );
     }
     if rows.is_empty() {
         return Err(format!("{expected} and at least one row"));
@@ -94,6 +108,10 @@ mod tests {
         assert!(error(&other).ends_with("this one has a, c"));
         let more = table(&[&["a", "b", "c"], &["1", "2", "3"]]);
         assert!(error(&more).ends_with("this one has a, b, c"));
+        let pasted = table(&[&["\u{feff}a", "b"], &["1", "2"]]);
+        assert!(error(&pasted).ends_with(r#"this one has "\u{feff}a", b"#));
+        let markdown = table(&[&["a", "b"], &["---", ":---"], &["1", "2"]]);
+        assert!(error(&markdown).starts_with("the row of dashes"));
         let empty = table(&[&["a", "b"]]);
         assert!(error(&empty).ends_with("at least one row"));
         assert_eq!(

@@ -12,7 +12,7 @@ pub(crate) struct Template {
     /// The tags that begin before this byte are code, because they are in a filter or outside quotes.
     code_end: usize,
     /// Whether it is a condition with `!=`.
-    denies: bool,
+    pub(super) denies: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

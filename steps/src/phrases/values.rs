@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
 use trellis_apps::{Claim, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepResult};
@@ -32,17 +31,6 @@ mod waits;
 mod watched;
 
 pub(super) use recording::required_value;
-
-/// Records `value` as `name`. A text gets the recorded values that it uses.
-pub(crate) fn record_argument(world: &mut TrellisWorld, name: &str, value: &Value) -> StepResult {
-    let state = world.extension_mut::<ValueState>();
-    let value = match value {
-        Value::String(text) => state.fill(&text.into())?.into(),
-        other => other.clone(),
-    };
-    state.recorded.insert(name.to_owned(), value);
-    Ok(())
-}
 
 impl NodesRef {
     /// The quantifier, with a role as the node that has it now.

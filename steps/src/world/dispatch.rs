@@ -223,7 +223,7 @@ impl TrellisWorld {
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
         }
         if definition.is_assertion {
-            note_unrecorded(self, &meaning);
+            note_unrecorded(self, &meaning.names);
         }
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
         let windows = &mut self.attempt.steps.windows;

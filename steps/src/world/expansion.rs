@@ -2,8 +2,9 @@
 
 use cucumber::gherkin::Step;
 use regex::Regex;
-use serde_json::Value;
 use trellis_sessions::StepError;
+
+use super::arguments::Variable;
 
 /// One use of such a phrase.
 #[derive(Debug)]
@@ -21,8 +22,8 @@ pub(crate) struct Expansion {
 #[derive(Debug)]
 pub(crate) struct InnerStep {
     pub(crate) step: Step,
-    /// The arguments that it refers to like recorded values, by their names.
-    pub(crate) arguments: Vec<(String, Value)>,
+    /// The arguments that it refers to like recorded values, each after those that it needs.
+    pub(crate) arguments: Vec<Variable>,
     /// Its text with these in their places, for messages.
     pub(crate) shown: String,
     /// The index of the row of the data table for which it runs.

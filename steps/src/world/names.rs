@@ -5,13 +5,13 @@ use std::{collections::BTreeMap, sync::Arc};
 use readable::__private::joined;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, Form, SEQUENCE, Text},
+    __private::{CookieJar, Form, SEQUENCE, Text, condition_with_values, json_with_values},
     Condition, ValueRef, data,
 };
 use trellis_sessions::{StepError, StepResult};
 
 use super::{Extension, TrellisWorld};
-use crate::phrase::{ConditionText, Meaning, Unrecorded, ValueText};
+use crate::phrase::{ConditionText, Unrecorded, ValueText};
 
 /// The arguments of an own phrase are recorded under names that begin like this.
 pub(crate) const ARGUMENT_PREFIX: &str = "_argument_";
@@ -41,10 +41,10 @@ pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
     fill(world, text).unwrap_or_else(|_| text.to_owned())
 }
 
-/// Tells the user about each name in an assertion that stays text.
-pub(crate) fn note_unrecorded(world: &TrellisWorld, meaning: &Meaning) {
+/// Tells the user about each of these names that stays text.
+pub(crate) fn note_unrecorded(world: &TrellisWorld, names: &[(String, Unrecorded)]) {
     let state = world.extension::<ValueState>();
-    for (name, fate) in &meaning.names {
+    for (name, fate) in names {
         let is_recorded = state.is_some_and(|it| it.recorded.contains_key(name));
         if !is_recorded && matches!(fate, Unrecorded::Doubtful | Unrecorded::Noted) {
             world.report(&format!(
@@ -65,8 +65,7 @@ impl ValueState {
 
     /// The same for a condition. A value that is its whole literal keeps its type.
     pub(crate) fn condition(&self, written: &ConditionText) -> StepResult<Condition> {
-        let text = data::fill_condition(&self.with_placeholders(written, false)?);
-        text.parse().map_err(StepError::mistake)
+        condition_with_values(&self.with_placeholders(written, false)?).map_err(StepError::mistake)
     }
 
     /// The same for a reference to a value.
@@ -82,9 +81,11 @@ impl ValueState {
         Ok(text.replaced(|_, written| literal(written)))
     }
 
-    /// The same for JSON.
-    pub(crate) fn fill_json(&self, text: &Text) -> StepResult<String> {
-        Ok(data::fill_json(&self.with_placeholders(text, false)?))
+    /// The same for JSON that a response is compared with.
+    pub(crate) fn expected_json(&self, text: &Text) -> StepResult<Value> {
+        json_with_values(&self.with_placeholders(text, false)?).map_err(|problem| {
+            StepError::mistake(problem).within("the text below the step is not JSON")
+        })
     }
 
     /// The template for a request, a header, a body or a command. The values are inserted when it is sent.

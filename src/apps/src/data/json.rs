@@ -30,6 +30,7 @@ const SHORT_CHARS_MAX: usize = 15;
 const SHOWN_CHARS_MAX: usize = 1_000;
 
 const NUMBER_KEY: &str = "$trellis::number";
+const DIGITS_KEY: &str = "$trellis::digits";
 const MISSING_KEY: &str = "$trellis::missing";
 
 /// A text that gives no value.
@@ -115,7 +116,19 @@ pub fn written_number(text: &str) -> Option<Value> {
 
 /// The text of a number that is not a [`Value::Number`].
 pub(crate) fn number_text(value: &Value) -> Option<&str> {
-    reserved(value, NUMBER_KEY)?.as_str()
+    reserved(value, NUMBER_KEY)
+        .or_else(|| reserved(value, DIGITS_KEY))?
+        .as_str()
+}
+
+/// A number that also equals the string of its `text`.
+pub(crate) fn digits(text: &str) -> Value {
+    json!({ DIGITS_KEY: text })
+}
+
+/// The string of a value that [`digits`] has made.
+pub(crate) fn digits_text(value: &Value) -> Option<&str> {
+    reserved(value, DIGITS_KEY)?.as_str()
 }
 
 /// A decimal number within the limits.

@@ -22,10 +22,15 @@ struct Inserted {
     /// A string without its quotes, or else JSON.
     text: String,
     is_string: bool,
+    /// Whether it is a string of digits that also equals their number.
+    is_untyped: bool,
 }
 
 /// A text that stands for `value`.
 pub fn placeholder(value: &Value) -> String {
+    if let Some(digits) = json::digits_text(value) {
+        return format!("{MARK}d{}{MARK}", hex::encode(digits));
+    }
     match value {
         Value::String(text) => format!("{MARK}s{}{MARK}", hex::encode(text)),
         other => format!("{MARK}j{}{MARK}", hex::encode(json::json_text(other))),
@@ -51,6 +56,21 @@ pub fn fill_text(text: &str) -> String {
 
 /// Inserts the values into JSON: escaped within a string, and with their type outside.
 pub fn fill_json(text: &str) -> String {
+    fill_json_with(text, Inserted::into_json)
+}
+
+/// The same for JSON that a response is compared with, where digits without a type fit both a number and a string.
+pub(crate) fn fill_expected_json(text: &str) -> String {
+    fill_json_with(text, |value| {
+        if value.is_untyped {
+            json::digits(&value.text).to_string()
+        } else {
+            value.into_json()
+        }
+    })
+}
+
+fn fill_json_with(text: &str, as_json: fn(Inserted) -> String) -> String {
     let mut quotes = Quotes::default();
     fill(text, |before, value| {
         if quotes.are_open_after(before) {
@@ -59,7 +79,7 @@ pub fn fill_json(text: &str) -> String {
             // It continues a number, so its leading zeros count.
             value.text
         } else {
-            value.into_json()
+            as_json(value)
         }
     })
 }
@@ -112,6 +132,33 @@ pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
     condition.split_at(end.map_or(condition.len(), |end| begin + end))
 }
 
+/// The digits without a type that are the whole literal of `condition`.
+pub(crate) fn digits_as_operand(condition: &str) -> Option<String> {
+    let (_, test) = split_reference(condition.trim());
+    whole_digits(test.trim().split_once(' ')?.1.trim())
+}
+
+fn whole_digits(literal: &str) -> Option<String> {
+    let value = Inserted::decode(literal.strip_prefix(MARK)?.strip_suffix(MARK)?)?;
+    value.is_untyped.then_some(value.text)
+}
+
+/// The first string in a part of `statement` that has a quote or a line break, unless SQL would take it for escaped.
+pub(crate) fn unescaped_value(statement: &str) -> Option<String> {
+    let mut found = None;
+    fill(statement, |_, value| {
+        let is_special = value
+            .text
+            .replace("''", "")
+            .contains(['\'', '"', '`', '\\', '\n', '\r']);
+        if value.is_string && is_special {
+            found.get_or_insert(value.text);
+        }
+        String::new()
+    });
+    found.filter(|_| !is_placeholder(statement.trim()))
+}
+
 fn fill_literal(text: &str, operator: &str) -> String {
     let is_quoted = text.starts_with('"');
     if !text.contains(MARK) {
@@ -125,6 +172,9 @@ fn fill_literal(text: &str, operator: &str) -> String {
         } else {
             Value::from(fill(text, |_, value| regex::escape(&value.text))).to_string()
         };
+    }
+    if let Some(digits) = whole_digits(text) {
+        return digits;
     }
     if is_quoted || text.starts_with(['[', '{']) {
         return fill_json(text);
@@ -281,10 +331,11 @@ fn fill(text: &str, mut insert: impl FnMut(&str, Inserted) -> String) -> String 
 
 impl Inserted {
     fn decode(code: &str) -> Option<Self> {
-        let bytes = hex::decode(code.strip_prefix(['s', 'j'])?).ok()?;
+        let bytes = hex::decode(code.strip_prefix(['s', 'd', 'j'])?).ok()?;
         Some(Self {
             text: String::from_utf8(bytes).ok()?,
-            is_string: code.starts_with('s'),
+            is_string: !code.starts_with('j'),
+            is_untyped: code.starts_with('d'),
         })
     }
 

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::{
     fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables},
+    text::as_text,
     value::split_at_filter,
 };
 
@@ -190,10 +191,13 @@ impl Tag {
     }
 
     /// An encoded secret is still a secret, and a short header is recognised only by the text `before` it.
-    fn pass_on_secrecy(&self, value: &Value, recorded: &BTreeMap<String, Value>, before: &str) {
+    pub fn pass_on_secrecy(&self, value: &Value, recorded: &BTreeMap<String, Value>, before: &str) {
         let is_secret = |it: &str| is_received(it) || self.form != Form::Name && masked(it) != it;
-        let mut sources = self.names.iter().filter_map(|name| recorded[name].as_str());
-        if let Some(inserted) = value.as_str()
+        let mut sources = self
+            .names
+            .iter()
+            .filter_map(|name| text_of(&recorded[name]));
+        if let Some(inserted) = text_of(value)
             && (is_received(inserted) || sources.any(is_secret))
         {
             conceal_after(&fill_text(before), inserted);
@@ -262,24 +266,43 @@ fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
     Ok(paths)
 }
 
-/// The result of `expression`.
+/// The result of `expression`. Digits without a type are numbers if that makes a difference, as it does in `a + b`.
 fn computed(
     expression: &str,
     names: &[String],
     recorded: &BTreeMap<String, Value>,
 ) -> Result<Value, String> {
-    let variables: Variables = names
+    let compute = |read: fn(&Value) -> minijinja::Value| {
+        let variables = names
+            .iter()
+            .map(|name| (name.clone(), read(&recorded[name])));
+        let variables: Variables = variables.collect();
+        let text = template::render(&format!("{{{{ ({expression}) | tojson }}}}"), &variables);
+        json::parse_json(&text.map_err(|error| template::explain(&error))?)
+    };
+    let plain = compute(|it| json::digits_text(it).map_or_else(|| operand(it), Into::into));
+    let has_digits = names
         .iter()
-        .map(|name| (name.clone(), operand(&recorded[name])))
-        .collect();
-    let text = template::render(&format!("{{{{ ({expression}) | tojson }}}}"), &variables);
-    json::parse_json(&text.map_err(|error| template::explain(&error))?)
+        .any(|it| json::digits_text(&recorded[it]).is_some());
+    let numeric = has_digits.then(|| compute(operand).ok()).flatten();
+    let differs = |it: &Value| plain.clone().map(as_text) != Ok(as_text(it.clone()));
+    numeric.filter(differs).map_or(plain, Ok)
 }
 
 fn operand(value: &Value) -> minijinja::Value {
-    let integer = json::number_text(value).and_then(|it| it.parse::<i128>().ok());
-    integer.map_or_else(
-        || minijinja::Value::from(Serde(value)),
-        minijinja::Value::from,
-    )
+    let Some(text) = json::number_text(value) else {
+        return minijinja::Value::from(Serde(value));
+    };
+    let number = match text.parse::<i128>() {
+        Ok(integer) => Some(minijinja::Value::from(integer)),
+        Err(_) => json::number(text).as_f64().map(minijinja::Value::from),
+    };
+    // Digits such as `007` or `1.10` would lose their form as a number.
+    let keeps_form =
+        |it: &minijinja::Value| json::digits_text(value).is_none() || it.to_string() == text;
+    number.filter(keeps_form).unwrap_or_else(|| text.into())
+}
+
+fn text_of(value: &Value) -> Option<&str> {
+    value.as_str().or_else(|| json::digits_text(value))
 }

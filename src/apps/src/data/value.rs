@@ -169,6 +169,13 @@ pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
     }
 }
 
+/// The value of a cell, a header or a cookie. These have no types, so digits fit both a number and a string.
+pub fn untyped(text: String) -> Value {
+    let value = Value::from(text);
+    let digits = value.as_str().filter(|_| decimal(&value).is_some());
+    digits.map(json::digits).unwrap_or(value)
+}
+
 /// Whether `value` can be compared: NaN and the incomplete result of a filter do not even equal themselves.
 pub(crate) fn is_comparable(value: &Value) -> bool {
     json::number_text(value) != Some(json::NAN) && !json::has_missing(value)
@@ -198,6 +205,11 @@ fn is_number(value: &Value) -> bool {
 pub fn is_same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) if one == other => true,
+        (Value::String(text), digits) | (digits, Value::String(text))
+            if json::digits_text(digits).is_some() =>
+        {
+            json::digits_text(digits) == Some(text)
+        }
         _ if is_number(one) && is_number(other) => {
             number(one).is_some_and(|one| Some(one) == number(other))
         }

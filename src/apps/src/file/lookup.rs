@@ -23,6 +23,14 @@ pub fn read_beside(app: &AppFile, path: &str) -> Result<Vec<u8>, String> {
     read_body(&app.folder.join(path))
 }
 
+/// Refuses a file that [`read_beside`] would refuse.
+///
+/// # Errors
+/// A file that is missing or too large.
+pub fn check_beside(app: &AppFile, path: &str) -> Result<(), String> {
+    check_body(&app.folder.join(path))
+}
+
 /// The file that the entry `path` of `[files]` copies, if it is written with `from`. It is relative to the application file.
 pub fn copied_from(app: &AppFile, path: &str) -> Option<PathBuf> {
     let entry = app.written.fields.get("files")?.get(path)?;
@@ -30,6 +38,11 @@ pub fn copied_from(app: &AppFile, path: &str) -> Option<PathBuf> {
 }
 
 pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {
+    check_body(path)?;
+    fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+}
+
+fn check_body(path: &Path) -> Result<(), String> {
     const BYTES_MAX: u64 = 64 << 20;
     let failed = |error| format!("cannot read {}: {error}", path.display());
     let metadata = path.metadata().map_err(failed)?;
@@ -39,7 +52,7 @@ pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {
             path.display()
         ));
     }
-    fs::read(path).map_err(failed)
+    Ok(())
 }
 
 impl AppFile {

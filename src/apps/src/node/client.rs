@@ -137,7 +137,7 @@ impl NodeClient {
     }
 
     /// The form of `request` for the kind of its node.
-    fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
+    pub(super) fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
         let own = request.for_kind(self.node.kind.as_ref());
         own.map_err(|name| RequestError::OtherKind(name.to_owned()))
     }

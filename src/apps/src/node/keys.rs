@@ -7,7 +7,7 @@ mod console;
 pub(crate) mod doubts;
 mod lists;
 pub(crate) mod missing;
-mod operands;
+pub(crate) mod operands;
 pub(crate) mod padding;
 mod requests;
 

@@ -10,7 +10,8 @@ use serde_json::Value;
 
 use super::error_filter::is_set;
 use crate::data::{
-    json::{check_syntax, json_text, number_text, written_number},
+    self,
+    json::{self, json_text, number_text},
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
 };
 
@@ -128,6 +129,22 @@ pub fn existence_of(value: ValueRef) -> Condition {
     }
 }
 
+/// The condition in `text`, with the values for which its placeholders stand.
+///
+/// # Errors
+/// An invalid condition.
+pub fn condition_with_values(text: &str) -> Result<Condition, String> {
+    let mut condition: Condition = data::fill_condition(text).parse()?;
+    // No written literal is both a number and a string.
+    if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
+        &mut condition.test
+        && let Some(digits) = data::digits_as_operand(text)
+    {
+        *operand = json::digits(&digits);
+    }
+    Ok(condition)
+}
+
 /// Whether `condition` holds for all values but one.
 pub fn denies(condition: &Condition) -> bool {
     matches!(condition.test, Test::Differs(_))
@@ -145,21 +162,17 @@ pub fn advice_for(condition: &Condition, found: Option<&Value>) -> &'static str 
     }
 }
 
-/// The literal after `=` or `!=`.
+/// The literal after `=` or `!=`. A word such as `007` is no number in JSON, so it stands for that number and for that string.
 fn operand(text: &str) -> Result<Value, String> {
-    numeric_word(text).map_or_else(|| literal(text), Ok)
-}
-
-/// The value of a word such as `007`, which is no number in JSON. It stands for that number, and for that string.
-fn numeric_word(text: &str) -> Option<Value> {
-    written_number(text).filter(|_| check_syntax(text).is_err())
+    if json::decimal(text).is_some() && json::check_syntax(text).is_err() {
+        return Ok(json::digits(text));
+    }
+    literal(text)
 }
 
 fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
-    if let Some((found, word)) = found.as_str().zip(number_text(value))
-        && numeric_word(word).is_some()
-    {
-        return Ok(found == word);
+    if found.is_string() && json::digits_text(value).is_some() {
+        return Ok(is_same(found, value));
     }
     if found.is_null() || value.is_null() || kind(found) == kind(value) {
         return Ok(is_same(found, value));

@@ -1,16 +1,17 @@
 //! One use of a phrase: its arguments, and its steps with these in their places.
 
+use std::collections::HashSet;
+
 use cucumber::gherkin::Step;
-use serde_json::Value;
 
 use super::{
     OwnPhrase,
-    arguments::{Argument, Named, filled},
+    arguments::{Argument, Filling, Variables},
     columns::{self, Row},
 };
 use crate::{
-    phrase::{Effect, Recorded, StepArguments, arguments},
-    world::{Definition, Definitions, Found},
+    phrase::{Effect, Meaning, Recorded, StepArguments, arguments},
+    world::{Definitions, Found, arguments::Variable},
 };
 
 /// How many sets of arguments are tried as recorded values for one step. That is all sets of eight arguments.
@@ -28,13 +29,24 @@ pub(super) struct Call<'a> {
     arguments: Vec<Argument<'a>>,
     rows: Vec<Row<'a>>,
     remaining: &'a [Step],
+    depth: usize,
+    /// The variables of the phrases around it, to which its arguments may refer.
+    inherited: Vec<Variable>,
+}
+
+/// A step of a phrase with its arguments.
+pub(super) struct Filled {
+    pub(super) step: Step,
+    /// Each comes after those that it needs.
+    pub(super) variables: Vec<Variable>,
 }
 
 impl<'a> Call<'a> {
     /// A sample has no data table, so it gets a row of sample cells.
     pub(super) fn new(
         phrase: &'a OwnPhrase,
-        step: Step,
+        Filled { step, variables }: Filled,
+        outer: Option<&Self>,
         begin: usize,
         is_sample: bool,
     ) -> Result<Self, String> {
@@ -49,21 +61,37 @@ impl<'a> Call<'a> {
         } else {
             columns::rows(&phrase.columns, &step)?
         };
+        let argument = |(parameter, value): (&'a super::Parameter, String)| {
+            let is_made_up = is_sample && parameter.is_json();
+            let mut argument =
+                Argument::new(parameter, if is_made_up { "1".to_owned() } else { value })?;
+            // A cell that is passed on gets quotes, which the user has not written.
+            let mut passed = outer.iter().flat_map(|it| &it.arguments);
+            argument.is_untyped |= passed.any(|it| it.is_untyped && it.value == argument.value);
+            Ok(argument)
+        };
         let values = arguments(&phrase.regex, &step.value);
+        let arguments = phrase.parameters.iter().zip(values).map(argument);
         Ok(Self {
             phrase,
             step,
             begin,
             row: None,
-            arguments: phrase
-                .parameters
-                .iter()
-                .zip(values)
-                .map(Argument::from)
-                .collect(),
+            arguments: arguments.collect::<Result<_, String>>()?,
             rows,
             remaining: &phrase.steps,
+            depth: outer.map_or(0, |it| it.depth + 1),
+            inherited: variables,
         })
+    }
+
+    /// Its own step without variables, for a function in Rust.
+    pub(super) fn written_step(&self) -> Step {
+        let mut step = self.step.clone();
+        for variable in self.inherited.iter().rev() {
+            write_back(&mut step, variable);
+        }
+        step
     }
 
     /// Moves on to the next step, and returns it as the phrase has it.
@@ -79,37 +107,90 @@ impl<'a> Call<'a> {
         self.remaining.split_off_first()
     }
 
-    /// `template` with all arguments written into it.
-    pub(super) fn inline(&self, template: &Step) -> Step {
-        self.filled(template, 0).0
+    /// `template` with all arguments written into it, as far as their values are known before the run.
+    pub(super) fn inline(&self, template: &Step) -> Filled {
+        let (step, variables) = self.filled(template, 0);
+        self.with_inherited(step, variables)
     }
 
     /// `template` with as many arguments as possible as recorded values. One that cannot be, as in `NODE_{count}`, must not keep the others from it.
-    pub(super) fn with_most_named(
-        &self,
-        template: &Step,
-    ) -> Option<(&'static Definition, Step, Named)> {
+    pub(super) fn with_most_named(&self, template: &Step) -> Option<Filled> {
         let count = self.phrase.parameters.len() + self.phrase.columns.len();
         let nameable: u32 = (0..count)
             .map(|index| 1 << index)
-            .filter(|bit| !self.filled(template, *bit).1.is_empty())
+            .filter(|bit| !self.filled(template, *bit).1.named.is_empty())
             .sum();
         let mut subsets: Vec<u32> = (1..=nameable).filter(|it| it & !nameable == 0).collect();
         subsets.sort_by_key(|it| it.count_zeros());
         subsets.into_iter().take(SUBSETS_MAX).find_map(|subset| {
-            let (step, named) = self.filled(template, subset);
-            Some((recalling(&step, &named)?, step, named))
+            let (step, variables) = self.filled(template, subset);
+            let effects = meaning_of(&step)?.effects;
+            let recalls = |it: &Variable| {
+                effects.contains(&Effect::Recalls(Recorded::Value, it.name.clone()))
+            };
+            let is_data = variables.named.iter().all(recalls);
+            is_data.then(|| self.with_inherited(step, variables))
         })
     }
 
-    fn filled(&self, template: &Step, may_name: u32) -> (Step, Named) {
-        let repeated = if self.row.is_none() {
-            &self.rows[..]
-        } else {
-            &[]
+    fn filled(&self, template: &Step, may_name: u32) -> (Step, Variables) {
+        let filling = Filling {
+            depth: self.depth,
+            may_name,
+            arguments: &self.arguments,
+            rows: if self.row.is_none() { &self.rows } else { &[] },
         };
-        let (step, named) = filled(template, &self.arguments, repeated, may_name);
-        (with_data_of(&self.step, step), named)
+        let (step, variables) = filling.step(template);
+        (with_data_of(&self.step, step), variables)
+    }
+
+    fn with_inherited(&self, step: Step, Variables { late, named }: Variables) -> Filled {
+        let variables = [self.inherited.clone(), late, named].concat();
+        Filled { step, variables }
+    }
+}
+
+impl Filled {
+    /// The text of the step without its variables.
+    pub(super) fn shown(&self) -> String {
+        let restore = |text: String, it: &Variable| text.replace(&it.tag(), &it.written);
+        self.variables
+            .iter()
+            .rfold(self.step.value.clone(), restore)
+    }
+
+    /// Keeps the variables that the step inserts, and writes the others back. Such a step may read `env(NAME)` by itself.
+    pub(super) fn settled(mut self) -> Self {
+        if self.variables.is_empty() {
+            return self;
+        }
+        let meaning = meaning_of(&self.step).unwrap_or_default();
+        let mut needed: HashSet<String> = meaning.names.into_iter().map(|(name, _)| name).collect();
+        needed.extend(meaning.effects.into_iter().filter_map(|it| match it {
+            Effect::Recalls(Recorded::Value, name) => Some(name),
+            _ => None,
+        }));
+        let mut kept = Vec::new();
+        while let Some(variable) = self.variables.pop() {
+            if needed.contains(&variable.name) {
+                let templates = variable.source.templates();
+                let names = templates.iter().flat_map(|it| it.names(false)).flatten();
+                needed.extend(names.map(|(name, _)| name));
+                kept.push(variable);
+            } else {
+                write_back(&mut self.step, &variable);
+            }
+        }
+        kept.reverse();
+        self.variables = kept;
+        self
+    }
+}
+
+fn write_back(step: &mut Step, variable: &Variable) {
+    let cells = step.table.iter_mut().flat_map(|it| &mut it.rows).flatten();
+    for text in cells.chain(&mut step.docstring).chain([&mut step.value]) {
+        *text = text.replace(&variable.tag(), &variable.written);
     }
 }
 
@@ -132,20 +213,11 @@ fn with_data_of(outer: &Step, mut step: Step) -> Step {
     step
 }
 
-/// The definition of `step`, if that takes each of the `named` arguments as a recorded value, and so as data.
-fn recalling(step: &Step, named: &[(String, Value)]) -> Option<&'static Definition> {
-    named.first()?;
-    let Found::One(definition, values) = Definitions::get().find(&step.value) else {
+/// What `step` does, if it is a valid step with a function of its own.
+fn meaning_of(step: &Step) -> Option<Meaning> {
+    let Found::One(definition, values) = &Definitions::get().find(&step.value) else {
         return None;
     };
-    let effects = definition
-        .meaning(&StepArguments {
-            step,
-            values: &values,
-        })
-        .ok()?
-        .effects;
-    let recalls =
-        |(name, _): &(String, _)| effects.contains(&Effect::Recalls(Recorded::Value, name.clone()));
-    (definition.composite.is_none() && named.iter().all(recalls)).then_some(definition)
+    let meaning = definition.meaning(&StepArguments { step, values }).ok();
+    meaning.filter(|_| definition.composite.is_none())
 }

@@ -33,16 +33,18 @@ impl Column {
                 "has the column {heading:?}; use only letters, digits, spaces, `-` and `_`"
             ));
         }
-        let pattern = compile(&format!("{{{kind}}}")).ok_or_else(|| {
-            format!("has the column {written:?}, whose type is unknown; use a parameter of the step reference, such as int, word or node")
-        })?;
+        let parameter = Parameter::new(&name, kind);
+        let unknown = || {
+            format!(
+                "has the column {written:?}, whose type is unknown; use json, or a parameter of the step reference, such as int, word or node"
+            )
+        };
+        let is_any_text = kind == "string" || parameter.is_json();
+        let pattern = (!is_any_text).then(|| compile(&format!("{{{kind}}}")).ok_or_else(unknown));
         Ok(Self {
             heading: heading.to_owned(),
-            parameter: Parameter {
-                name,
-                kind: kind.to_owned(),
-            },
-            pattern: (kind != "string").then_some(pattern),
+            pattern: pattern.transpose()?,
+            parameter,
         })
     }
 
@@ -53,7 +55,10 @@ impl Column {
                 self.parameter.kind, self.heading
             ));
         }
-        Ok((&self.parameter, cell).into())
+        let mut argument =
+            Argument::new(&self.parameter, cell).map_err(|it| format!("{it} in row {row}"))?;
+        argument.is_untyped |= self.parameter.kind == "string";
+        Ok(argument)
     }
 
     fn sample(&self) -> Option<Argument<'_>> {
@@ -61,7 +66,7 @@ impl Column {
             Some(_) => sample_step(&format!("{{{}}}", self.parameter.kind))?,
             None => "1".to_owned(),
         };
-        Some((&self.parameter, cell).into())
+        Argument::new(&self.parameter, cell).ok()
     }
 }
 

@@ -48,8 +48,8 @@ impl Planner<'_> {
         let ((file, line), mut defined) = (&expansion.place, Vec::new());
         for inner in &expansion.steps {
             self.origin = (!inner.is_outer).then(|| format!("{} ({file}:{line})", inner.origin()));
-            for (name, value) in &inner.arguments {
-                self.record_argument(name, value, &inner.step);
+            for variable in &inner.arguments {
+                self.record_argument(variable, &inner.step);
             }
             let definition = self.step(&inner.step, lookup);
             defined.extend(definition.map(|it| (it, inner.step.clone())));

@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
-use serde_json::Value;
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
 use super::Planner;
 use crate::{
-    phrase::{Meaning, Recorded, Template, Unrecorded},
-    world::names::known_names,
+    phrase::{Meaning, Recorded, Unrecorded},
+    world::{arguments::Variable, names::known_names},
 };
 
 /// The names that the steps of a scenario have given so far.
@@ -65,15 +64,16 @@ impl Planner<'_> {
     }
 
     /// Records an argument of an own phrase.
-    pub(super) fn record_argument(&mut self, name: &str, value: &Value, step: &Step) {
-        let template = Template::plain(value.as_str().unwrap_or_default());
-        let mut names = template.names(false).unwrap_or_default();
+    pub(super) fn record_argument(&mut self, variable: &Variable, step: &Step) {
+        let templates = variable.source.templates();
+        let names = templates.iter().flat_map(|it| it.names(false));
+        let mut names: Vec<_> = names.flatten().collect();
         for (required, _) in names.extract_if(.., |(_, fate)| *fate == Unrecorded::Refused) {
             self.recall(Recorded::Value, &required, step);
         }
         let names = names.into_iter().map(|(name, _)| name).collect();
-        self.names.in_arguments.insert(name.to_owned(), names);
-        self.record(Recorded::Value, name.to_owned());
+        self.names.in_arguments.insert(variable.name.clone(), names);
+        self.record(Recorded::Value, variable.name.clone());
     }
 
     /// Checks the expressions with which a misspelt name would let the step pass.

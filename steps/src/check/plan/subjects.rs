@@ -1,7 +1,9 @@
 //! Subjects in a plan: refuses steps that the application of the scenario does not support, such as key-value steps on a chain.
 
+use std::path::Path;
+
 use cucumber::gherkin::Step;
-use trellis_apps::__private::{named_in_filter, recalled_by};
+use trellis_apps::__private::{check_beside, named_in_filter, recalled_by};
 use trellis_sessions::kv::KvFeature;
 
 use super::Planner;
@@ -44,12 +46,20 @@ impl Planner<'_> {
             reads.missing_in(&app.file())
         };
         self.check_app(lacking, step);
+        self.may_have_files |= named.is_some() || matches!(reads, Reads::Command(_));
         let Some(request) = named else { return };
         for name in recalled_by(&request) {
             self.recall(Recorded::Value, &name, step);
         }
         for name in named_in_filter(&request) {
             self.use_or_quote(name, step);
+        }
+    }
+
+    /// Refuses a file that is missing, unless an earlier step or a node may write it.
+    pub(super) fn check_upload(&mut self, path: &str, step: &Step) {
+        if !self.may_have_files && !self.uncertain && Path::new(path).is_relative() {
+            self.check_app(|app| check_beside(&app.file(), path).err(), step);
         }
     }
 

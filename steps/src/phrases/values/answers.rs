@@ -304,12 +304,9 @@ async fn compare_answer(
     difference: fn(&Value, &Value) -> Option<String>,
 ) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default();
-    let text = world
+    let expected = world
         .extension_mut::<ValueState>()
-        .fill_json(&text.into())?;
-    let expected = parse_json(&text).map_err(|problem| {
-        StepError::mistake(problem).within("the text below the step is not JSON")
-    })?;
+        .expected_json(&text.into())?;
     let whole = ValueRef::Watched {
         watch: None,
         pointer: String::new(),

@@ -153,7 +153,7 @@ async fn run_command(
     if is_expected {
         return Ok(());
     }
-    Err(super::requests::unexpected(&client, &shown))
+    Err(super::requests::unexpected(&response, &shown))
 }
 
 /// Repeats a command until it ends with exit code 0 on the given nodes.

@@ -10,12 +10,11 @@ use trellis_apps::{
     AppFile, Request, data,
 };
 use trellis_sessions::{StepError, StepResult};
-use trellis_settings::Cell;
 
 use super::{ValueState, effects::input};
 use crate::{
-    phrase::{RequestText, Template, media_type_of, rows_of},
-    world::TrellisWorld,
+    phrase::{RequestText, Template, Upload, media_type_of, rows_of},
+    world::{TrellisWorld, arguments::split_at_env},
 };
 
 /// The request that a phrase refers to, with the doc string or the table of the step `body`.
@@ -69,40 +68,56 @@ pub(super) fn request_of(
     Ok(request)
 }
 
-/// The templates of the body in the doc string, or of the form in the table.
-pub(super) fn body(step: &Step) -> Result<Vec<Template>, String> {
+/// The templates and uploads of the body in the doc string, or of the form in the table.
+pub(super) fn body(step: &Step) -> Result<(Vec<Template>, Vec<Upload>), String> {
     if step.table.is_none() {
-        return Ok(vec![input(step)?]);
+        return Ok((vec![input(step)?], Vec::new()));
     }
-    let values = form_rows(step)?.into_iter().map(|[_, value]| value);
-    Ok(values.map(Template::of_request).collect())
+    let values: Vec<String> = form_rows(step)?
+        .into_iter()
+        .map(|[_, value]| value)
+        .collect();
+    let paths = values.iter().filter_map(|it| uploaded_path(it));
+    let known = paths.filter(|path| !path.contains('{'));
+    let uploads = known.map(|path| Upload(path.to_owned())).collect();
+    Ok((
+        values.into_iter().map(Template::of_request).collect(),
+        uploads,
+    ))
 }
 
 /// The names and values of the form in the table.
 fn form_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
-    rows_of(step, ["field", "value"])
-        .map_err(|problem| format!("the step needs a doc string, or a form; for a form, {problem}"))
+    let rows = rows_of(step, ["field", "value"]).map_err(|problem| {
+        format!("the step needs a doc string, or a form; for a form, {problem}")
+    })?;
+    if rows.iter().any(|row| row.iter().all(String::is_empty)) {
+        return Err(
+            "the form has an empty row, which would be sent as a field; remove it".to_owned(),
+        );
+    }
+    Ok(rows)
+}
+
+/// The path in a cell `file(PATH)`.
+fn uploaded_path(cell: &str) -> Option<&str> {
+    cell.strip_prefix("file(")?.strip_suffix(')')
 }
 
 /// The template for a cell. A secret such as that of `Bearer env(TOKEN)` is read and concealed.
 pub(super) fn cell_template(world: &mut TrellisWorld, cell: &str) -> StepResult<String> {
-    // Within a tag, `env` is the function of templates.
-    let secret = cell.find("env(").filter(|at| !cell[*at..].contains("}}"));
-    let (before, rest) = cell.split_at(secret.unwrap_or_default());
-    let rest = world.suite.settings.cell(rest)?;
-    let state = world.extension_mut::<ValueState>();
-    if matches!(rest, Cell::Variable { .. }) {
-        readable::conceal(rest.text());
-        return Ok(state.template(&before.into())? + &data::placeholder(&rest.text().into()));
-    }
-    state.template(&format!("{before}{}", rest.text()).into())
+    let Some((before, variable)) = split_at_env(cell) else {
+        return world.extension_mut::<ValueState>().template(&cell.into());
+    };
+    let secret = data::placeholder(&world.secret_of(variable)?.into());
+    Ok(world
+        .extension_mut::<ValueState>()
+        .template(&before.into())?
+        + &secret)
 }
 
 fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> StepResult<Field> {
-    let Some(path) = cell
-        .strip_prefix("file(")
-        .and_then(|it| it.strip_suffix(')'))
-    else {
+    let Some(path) = uploaded_path(cell) else {
         let template = cell_template(world, cell)?;
         let text = data::fill_text(&template);
         // Reports show a field as `name=value`.

@@ -3,7 +3,7 @@
 use cucumber::when;
 use readable::__private::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::__private::Section;
+use trellis_apps::__private::{Section, untyped};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -73,7 +73,13 @@ async fn record(
     name: String,
     is_secret: bool,
 ) -> StepResult {
-    let found = required_value(world, value, is_secret).await?;
+    let mut found = required_value(world, value, is_secret).await?;
+    let section = Section::of(
+        &unread_answer(world)?.recorded_as(value.sample().map_err(StepError::mistake)?),
+    );
+    if let (Some(Section::Headers | Section::Cookies), Some(text)) = (section, found.as_str()) {
+        found = untyped(text.to_owned());
+    }
     world
         .extension_mut::<ValueState>()
         .recorded

@@ -4,7 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::{gherkin::Step, given, when};
-use trellis_apps::{__private::Response, NodeClient, Request, RequestError, Variables};
+use trellis_apps::{
+    __private::{Response, broken_statement},
+    NodeClient, Request, RequestError, Variables,
+};
 use trellis_clock::Instant;
 use trellis_sessions::{StepError, StepResult};
 
@@ -174,7 +177,7 @@ pub(super) async fn accept(
             _ => String::new(),
         };
         return Err(unexpected(
-            client,
+            &response,
             &format!("expected {expected}, but {seen}{advice}"),
         ));
     }
@@ -185,8 +188,11 @@ pub(super) async fn accept(
 }
 
 /// The failure for an answer that was not expected. A command may need the node, or only its files.
-pub(super) fn unexpected(client: &NodeClient, shown: &str) -> StepError {
-    match &client.node().state {
+pub(super) fn unexpected(response: &Response, shown: &str) -> StepError {
+    if let Some(doubt) = broken_statement(&response.client, &response.request) {
+        return StepError::inconclusive(format!("{shown}\n{doubt}"));
+    }
+    match &response.client.node().state {
         state if state.is_down() => {
             StepError::inconclusive(format!("{shown}; the node is {state}"))
         }

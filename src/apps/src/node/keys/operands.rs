@@ -106,6 +106,16 @@ impl NodeClient {
     }
 }
 
+/// Why a step's `request` may have failed although its node is right.
+pub fn broken_statement(client: &NodeClient, request: &Request) -> Option<String> {
+    let body = unescaped_body(client.own(request).ok()?)?;
+    // XML is escaped.
+    let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
+    Some(format!(
+        r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
+    ))
+}
+
 fn unescaped_body(request: &Request) -> Option<&String> {
     match &request.kind {
         RequestKind::Http { body, headers, .. } => body
