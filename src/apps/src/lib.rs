@@ -50,6 +50,7 @@ pub mod __private {
         json::written_number,
         recorded::{Form, Tag, Text, is_name},
         template::{SEQUENCE, check_functions},
+        text::fields_of,
         value::untyped,
     };
     pub use crate::file::chain::{has_mempool, mines_for_owner};

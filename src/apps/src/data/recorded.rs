@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{
     fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables},
-    text::as_text,
+    text::{as_text, fields_of},
     value::split_at_filter,
 };
 
@@ -266,7 +266,9 @@ fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
     Ok(paths)
 }
 
-/// The result of `expression`. Digits without a type are numbers if that makes a difference, as it does in `a + b`.
+/// The result of `expression`. A text is read as fields only if the expression needs them.
+///
+/// Digits without a type are numbers if that makes a difference, as it does in `a + b`.
 fn computed(
     expression: &str,
     names: &[String],
@@ -281,6 +283,11 @@ fn computed(
         json::parse_json(&text.map_err(|error| template::explain(&error))?)
     };
     let plain = compute(|it| json::digits_text(it).map_or_else(|| operand(it), Into::into));
+    if plain.is_err()
+        && let Ok(field) = compute(|it| operand(fields_of(it).as_ref().unwrap_or(it)))
+    {
+        return Ok(field);
+    }
     let has_digits = names
         .iter()
         .any(|it| json::digits_text(&recorded[it]).is_some());

@@ -16,7 +16,7 @@ pub(crate) const BYTES_MAX: usize = 16 << 20;
 pub(crate) enum TextForm {
     /// The text as it is.
     String,
-    /// A table if its lines are like `role:master`, else the trimmed text.
+    /// The trimmed text, or its lines such as `role:master` for a filter that needs fields.
     Table,
 }
 
@@ -28,13 +28,18 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// Parses a text as JSON, else as lines such as `role:master`, else as a string.
-pub(crate) fn parse_output(text: &str) -> Result<Value, String> {
-    match json::read(text) {
-        Ok(value) => Ok(value),
-        Err(JsonError::Unreadable(problem)) => Err(problem),
-        Err(JsonError::Syntax(_)) => parse_text(text),
-    }
+/// The table of a text whose lines are like `role:master`.
+pub fn fields_of(value: &Value) -> Option<Value> {
+    parse_text(value.as_str()?).ok().filter(Value::is_object)
+}
+
+/// Nodes may print the same fields in different orders, so such lines are compared as a table.
+pub(crate) fn unordered(value: Value) -> Value {
+    let has_lines = value.as_str().is_some_and(|text| text.contains('\n'));
+    has_lines
+        .then(|| fields_of(&value))
+        .flatten()
+        .unwrap_or(value)
 }
 
 pub(crate) fn parse_text(text: &str) -> Result<Value, String> {
@@ -115,11 +120,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn output_is_parsed_as_json_or_pairs_or_text() {
-        assert_eq!(parse_output("{\"a\": 1}\n"), Ok(json!({"a": 1})));
+    fn only_lines_of_pairs_are_fields() {
         let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\nos:A 'B'\r\nrev:12e4567\r\n";
         let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff", "os": "A 'B'", "rev": "12e4567"});
-        assert_eq!(parse_output(info), Ok(expected));
+        assert_eq!(parse_text(info), Ok(expected));
         for text in [
             "PONG",
             "a: 1\nand so on",
@@ -127,7 +131,7 @@ mod tests {
             "http://node/",
             "# TYPE job:rate gauge\njob:rate 5",
         ] {
-            assert_eq!(parse_output(&format!("{text}\n")), Ok(json!(text)));
+            assert_eq!(parse_text(&format!("{text}\n")), Ok(json!(text)));
         }
     }
 }

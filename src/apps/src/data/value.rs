@@ -10,6 +10,7 @@ use crate::data::{
     filter::Filter,
     json::{self, JsonError},
     metrics,
+    text::fields_of,
 };
 
 /// Characters that suggest quotes, a placeholder, a list or a pattern.
@@ -56,13 +57,15 @@ impl ValueRef {
         }
     }
 
-    /// Finds the value in an answer: JSON, or the text of metrics.
+    /// Finds the value in an answer: JSON, lines such as `role:master`, or the text of metrics.
     pub fn find(&self, answer: &Value) -> Option<Value> {
         match self {
             Self::Watched { .. } => {
                 let pointer = self.pointer()?;
                 let whole = (pointer == "/").then_some(answer);
-                let found = answer.pointer(pointer).or(whole)?;
+                let Some(found) = answer.pointer(pointer).or(whole) else {
+                    return fields_of(answer)?.pointer(pointer).cloned();
+                };
                 (!json::is_missing(found)).then(|| found.clone())
             }
             Self::Metric { name, labels } => metrics::sum(answer.as_str()?, name, labels),

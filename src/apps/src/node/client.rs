@@ -281,6 +281,7 @@ impl NodeClient {
         if let Some(spelling) = spelling {
             Box::pin(spelling.learn_from(request, own, &received, within)).await;
         }
+        received.keeps_text = matches!(purpose, Purpose::Watch | Purpose::Ready);
         let was_redirected = received.was_redirected;
         let headers = std::mem::take(&mut received.headers);
         Ok((received.read(own, within).await?, was_redirected, headers))

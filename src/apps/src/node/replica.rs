@@ -13,6 +13,7 @@ use trellis_domain::KindName;
 
 use self::implied::is_telling;
 use crate::{
+    data::text::unordered,
     data::{json, template::Variables, text::as_text, value::ValueRef},
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::{NodeClient, judge::is_unknown},
@@ -149,7 +150,7 @@ impl NodeClient {
         answer: &Answer,
     ) -> Result<Option<Value>, String> {
         let found = self.cluster.reader.read(&request.key(), value, answer);
-        found.map_err(|_| {
+        found.map(|it| it.map(unordered)).map_err(|_| {
             format!(
                 "{} returned {answer}",
                 self.rendered(request, &Variables::new())

@@ -15,7 +15,7 @@ use url::Url;
 use crate::{
     data::{
         json::{self, JsonError},
-        text::{TextForm, conceal_keys, parse_output, parse_text, shortened},
+        text::{TextForm, conceal_keys, parse_text, shortened},
     },
     request::{
         Request,
@@ -56,6 +56,8 @@ pub(crate) struct Received {
     /// Its value is not set yet.
     pub(crate) answer: Answer,
     text_form: TextForm,
+    /// Whether a text is its own value. For the public API, lines such as `role:master` are a table.
+    pub(crate) keeps_text: bool,
     pub(crate) was_redirected: bool,
     /// The target of a redirect with 307 or 308 that was not followed.
     pub(crate) location: Option<Url>,
@@ -88,6 +90,7 @@ impl Received {
             length: text.len(),
             answer: Answer::unread(status.as_u16().into(), status.is_success(), text),
             text_form: TextForm::String,
+            keeps_text: false,
             was_redirected,
             location: None,
             http_status: Some(status),
@@ -105,6 +108,7 @@ impl Received {
             length: output.len(),
             answer: Answer::unread(code, status.success(), output + &escaped_utf8(errors)),
             text_form: TextForm::Table,
+            keeps_text: false,
             was_redirected: false,
             location: None,
             http_status: None,
@@ -120,6 +124,7 @@ impl Received {
             length: text.len(),
             answer: Answer::unread((!is_success).into(), is_success, text),
             text_form: TextForm::String,
+            keeps_text: false,
             was_redirected: false,
             location: None,
             http_status: None,
@@ -190,7 +195,9 @@ impl Received {
             }),
             Err(error) if self.answer.is_success => Err(error),
             Err(_) => Ok(Answer {
-                value: parse_output(self.body()).unwrap_or_else(|_| self.body().into()),
+                value: json::parse_json(self.body())
+                    .or_else(|_| self.value_of_text())
+                    .unwrap_or_else(|_| self.body().into()),
                 ..self.answer
             }),
         }
@@ -227,8 +234,15 @@ impl Received {
                 Err(unreadable(format!("it is not valid JSON: {error}")))
             }
             Err(_) if request.is_for_metrics => Ok(text.into()),
-            Err(_) => parse_text(text).map_err(unreadable),
+            Err(_) => self.value_of_text().map_err(unreadable),
         }
+    }
+
+    fn value_of_text(&self) -> Result<Value, String> {
+        if self.keeps_text {
+            return Ok(self.body().trim().into());
+        }
+        parse_text(self.body())
     }
 }
 

@@ -12,6 +12,7 @@ use super::error_filter::is_set;
 use crate::data::{
     self,
     json::{self, json_text, number_text},
+    text::fields_of,
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
 };
 
@@ -173,6 +174,12 @@ fn operand(text: &str) -> Result<Value, String> {
 fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
     if found.is_string() && json::digits_text(value).is_some() {
         return Ok(is_same(found, value));
+    }
+    if let Some(fields) = (value.is_object() && number_text(value).is_none())
+        .then(|| fields_of(found))
+        .flatten()
+    {
+        return Ok(is_same(&fields, value));
     }
     if found.is_null() || value.is_null() || kind(found) == kind(value) {
         return Ok(is_same(found, value));

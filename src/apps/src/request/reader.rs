@@ -12,7 +12,7 @@ use super::{
     guess::signs::{Fields, Sign, is_outcome},
     spelling::Spelling,
 };
-use crate::data::{metrics, value::ValueRef};
+use crate::data::{metrics, text::fields_of, value::ValueRef};
 
 /// The node gave no successful and readable answer, so its value is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl ValueReader {
                 .map(Some)
                 .ok_or(NoAnswer);
         }
-        if cannot_have(answer, value) {
+        if (found.is_none() || value.pointer().is_none()) && cannot_have(answer, value) {
             return Err(NoAnswer);
         }
         let mut json = self.json.lock().unwrap_or_else(PoisonError::into_inner);
@@ -76,7 +76,7 @@ pub(crate) fn cannot_have(answer: &Answer, value: &ValueRef) -> bool {
         None => !metrics::has_any(&answer.text),
         Some(pointer) => {
             let has_fields = answer.value.is_object() || answer.value.is_array();
-            !has_fields && !matches!(pointer, "" | "/")
+            !has_fields && !matches!(pointer, "" | "/") && fields_of(&answer.value).is_none()
         }
     }
 }

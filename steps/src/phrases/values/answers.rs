@@ -4,7 +4,7 @@ use cucumber::{gherkin::Step, then};
 use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{OtherFields, advice_for, first_difference},
+    __private::{OtherFields, advice_for, fields_of, first_difference},
     ValueRef, is_same_in_any_order, parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
@@ -312,7 +312,10 @@ async fn compare_answer(
         pointer: String::new(),
     };
     let unmet = match value_in_answer(world, &whole).await? {
-        Some(found) => difference(&expected, &found),
+        Some(found) => {
+            let fields = expected.is_object().then(|| fields_of(&found)).flatten();
+            difference(&expected, &fields.unwrap_or(found))
+        }
         None => Some(format!("expected {}; it is missing", shown(&expected))),
     };
     let response = unread_answer(world)?;

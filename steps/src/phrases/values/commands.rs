@@ -41,7 +41,7 @@ fn check_of_output(condition: &ConditionText) -> Result<(), String> {
 }
 
 /// Runs a command on your machine against the node, and keeps its output for `the answer has`.
-/// The output is read as JSON, and lines such as `role:master` become the fields of a JSON object.
+/// The output is read as JSON, or else as text, in which `/role` reads a line such as `role:master`.
 /// The step fails if the exit code is not 0, or if the command takes more than 30 seconds.
 /// The command does not run in a shell, so write `sh -c '..'` if you need `|` or `&&`.
 ///

@@ -3,7 +3,10 @@
 use cucumber::when;
 use readable::__private::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::__private::{Section, untyped};
+use trellis_apps::{
+    __private::{Section, untyped, written_number},
+    parse_json,
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -73,13 +76,18 @@ async fn record(
     name: String,
     is_secret: bool,
 ) -> StepResult {
-    let mut found = required_value(world, value, is_secret).await?;
-    let section = Section::of(
-        &unread_answer(world)?.recorded_as(value.sample().map_err(StepError::mistake)?),
-    );
-    if let (Some(Section::Headers | Section::Cookies), Some(text)) = (section, found.as_str()) {
-        found = untyped(text.to_owned());
-    }
+    let found = required_value(world, value, is_secret).await?;
+    let response = unread_answer(world)?;
+    let place = response.recorded_as(value.sample().map_err(StepError::mistake)?);
+    let text = response.answer.text.trim();
+    let found = match (Section::of(&place), found) {
+        (Some(Section::Headers | Section::Cookies), Value::String(text)) => untyped(text),
+        // The plain response `1.10` keeps its digits.
+        (_, found) if found.is_f64() && parse_json(text).as_ref() == Ok(&found) => {
+            written_number(text).unwrap_or(found)
+        }
+        (_, found) => found,
+    };
     world
         .extension_mut::<ValueState>()
         .recorded

@@ -1,6 +1,9 @@
 //! Compiles and runs jq filters. Running one is safe only in a worker process.
 
-use std::collections::{HashMap, hash_map::Entry};
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    sync::LazyLock,
+};
 
 use jaq_core::{
     Compiler, Ctx, Vars,
@@ -8,11 +11,12 @@ use jaq_core::{
     load::{self, Arena, File, Loader},
 };
 use jaq_json::{Num, Val, read};
+use regex::Regex;
 use serde_json::Value;
 
 use crate::data::{
     json,
-    text::{BYTES_MAX, TextForm, parse_output, shortened},
+    text::{BYTES_MAX, TextForm, parse_text, shortened},
 };
 
 /// Replaces each `null` of an answer, to see where the filter puts it.
@@ -57,8 +61,16 @@ impl Interpreter {
         form: TextForm,
         is_plain_jq: bool,
     ) -> Result<String, String> {
-        let input = input(text, form)?;
-        if !is_plain_jq && self.measures_missing_key(code, &input)? {
+        let (input, other) = inputs(code, text, form)?;
+        let result = self.run_on(code, &input, is_plain_jq);
+        result.or_else(|error| {
+            let result = other.and_then(|it| self.run_on(code, &it, is_plain_jq).ok());
+            result.ok_or(error)
+        })
+    }
+
+    fn run_on(&mut self, code: &str, input: &Val, is_plain_jq: bool) -> Result<String, String> {
+        if !is_plain_jq && self.measures_missing_key(code, input)? {
             return Ok(json::missing().to_string());
         }
         let filter = self.compiled(code, "")?;
@@ -66,8 +78,8 @@ impl Interpreter {
             return Ok(json::missing().to_string());
         };
         // jq gives null for a key that does not exist. A second run shows which nulls come from the answer.
-        let traced = (has_null(&result) && has_null(&input))
-            .then(|| only_result(filter, with_traced_nulls(&input)).ok()?)
+        let traced = (has_null(&result) && has_null(input))
+            .then(|| only_result(filter, with_traced_nulls(input)).ok()?)
             .flatten();
         let result = to_value(&result, traced.as_ref(), 0)?.to_string();
         if result.len() > BYTES_MAX {
@@ -131,13 +143,30 @@ pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String
     })
 }
 
-fn input(text: &str, form: TextForm) -> Result<Val, String> {
+/// The input for the filter `code`, and another reading of `text` in case the filter cannot take the first.
+fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), String> {
+    static ASKS_FOR_FIELD: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"\.[A-Za-z_"\[]|\b(?:has|keys\w*|\w+_entries)\b"#)
+            .expect("the expression is valid")
+    });
     let parse = |json: &str| read::parse_single(json.as_bytes()).map_err(|error| error.to_string());
-    match form {
-        _ if json::check_syntax(text).is_ok() => parse(text),
-        TextForm::String => Ok(text.to_owned().into()),
-        TextForm::Table => parse(&json::json_text(&parse_output(text)?)),
+    if json::check_syntax(text).is_ok() {
+        return Ok((parse(text)?, None));
     }
+    if matches!(form, TextForm::String) {
+        return Ok((text.to_owned().into(), None));
+    }
+    let whole: Val = text.trim().to_owned().into();
+    let fields = parse_text(text)?;
+    if !fields.is_object() {
+        return Ok((whole, None));
+    }
+    let fields = parse(&json::json_text(&fields))?;
+    Ok(if ASKS_FOR_FIELD.is_match(code) {
+        (fields, Some(whole))
+    } else {
+        (whole, Some(fields))
+    })
 }
 
 fn only_result(filter: &Compiled, input: Val) -> Result<Option<Val>, String> {

@@ -13,7 +13,11 @@ use self::header_case::HeaderCase;
 use super::{NodeClient, Purpose, Resend, Route, misspelling};
 use crate::{
     data::{
-        filter::Filter, json, template::Variables, text::TextForm, value::ValueRef,
+        filter::Filter,
+        json,
+        template::Variables,
+        text::{TextForm, fields_of},
+        value::ValueRef,
         worker::DONE_WITHIN,
     },
     request::{
@@ -184,6 +188,7 @@ impl Response {
     ) -> Result<Self, RequestError> {
         let own = client.own(request)?;
         let mut judged = received.clone();
+        judged.keeps_text = true;
         client
             .judge(own, &mut judged, Purpose::Step, within)
             .await?;
@@ -274,6 +279,7 @@ impl Response {
     /// The names in a section, for a message that must show no value.
     pub fn names_in(&self, section: Section) -> String {
         let whole = self.whole(section);
+        let whole = fields_of(&whole).unwrap_or(whole);
         joined(whole.as_object().into_iter().flat_map(Map::keys), ", ")
     }
 
@@ -366,15 +372,8 @@ impl Response {
     }
 
     fn in_body(&self, value: &ValueRef) -> Part {
-        let found = match value {
-            // Metrics such as `job:rate 5` look like a table.
-            ValueRef::Metric { .. } if self.answer.value.is_object() => {
-                value.find(&self.answer.text.as_str().into())
-            }
-            _ => value.find(&self.answer.value),
-        };
         Part {
-            value: found,
+            value: value.find(&self.answer.value),
             doubt: misspelling(
                 &self.client,
                 &self.request,

@@ -8,6 +8,7 @@ use trellis_domain::NodeName;
 
 use super::{Claim, Comparison, Kind};
 use crate::{
+    data::text::unordered,
     data::value::{ValueRef, decimal, is_comparable, is_same, kind},
     file::kinds::leader_condition,
     request::condition::{Condition, Incomparable},
@@ -102,7 +103,7 @@ impl Claim {
                 Finding::of(expected.map_or(is_served, is_expected))
             }),
             Kind::Compares(_) => match self.reported.read(first, node) {
-                Ok(value) => self.compare(name, node.incarnation, value),
+                Ok(value) => self.compare(name, node.incarnation, value.map(unordered)),
                 Err(_) => Finding::Silent,
             },
         }
