@@ -27,6 +27,7 @@ pub use workflow::{is_github_actions, without_workflow_commands};
 pub mod __private {
     pub use crate::error::panic_text;
     pub use crate::lists::{abridged, counted, joined};
+    pub use crate::secrets::masked_own;
     pub use crate::secrets::received::{
         conceal_after, conceal_all_of, conceal_named, is_distinct, is_received, masked_source,
         without_values,

@@ -3,10 +3,12 @@
 //! Messages quote a secret in many ways, one inside another. Instead of predicting those, [`masked`] removes the escapes of a text layer by layer, and searches each layer.
 
 pub(crate) mod received;
+mod trie;
 mod unquote;
 
 use std::{
     borrow::Cow,
+    collections::BTreeMap,
     iter,
     ops::Range,
     sync::{
@@ -18,6 +20,7 @@ use std::{
 use serde_json::Value;
 
 use received::{ends_in_label, found_after_names, is_in_word};
+use trie::{State, Trie};
 use unquote::{Rewritten, unescaped, without_quotes};
 
 const STARS: &str = "***";
@@ -63,6 +66,16 @@ pub fn masked(text: &str) -> Cow<'_, str> {
     )
 }
 
+/// As [`masked`], for titles, paths, commands and the words of Trellis.
+///
+/// Those are older than any response, so the value of a cookie can be in them only by chance.
+pub fn masked_own(text: &str) -> Cow<'_, str> {
+    if !HAS_SECRETS.load(Ordering::Acquire) {
+        return text.into();
+    }
+    starred(text, found_by(&SECRETS, text))
+}
+
 /// The same as [`masked`], in place.
 pub fn mask(text: &mut String) {
     if let Cow::Owned(shown) = masked(text) {
@@ -80,23 +93,25 @@ pub fn mask_json(value: &mut Value) {
     }
 }
 
-/// The forms of secrets, by their first byte.
-struct Secrets([Vec<Form>; 256]);
-
-#[derive(PartialEq)]
-struct Form {
-    text: String,
-    /// If set, the text is secret only as a whole word after this label.
-    label: Option<String>,
+/// The forms of secrets.
+struct Secrets {
+    anywhere: Trie,
+    /// These are secret only as a whole word after one of their labels.
+    labelled: Trie,
+    labels: BTreeMap<State, Vec<String>>,
 }
 
 impl Secrets {
     const fn new() -> Self {
-        Self([const { Vec::new() }; 256])
+        Self {
+            anywhere: Trie::new(),
+            labelled: Trie::new(),
+            labels: BTreeMap::new(),
+        }
     }
 
     fn add(&mut self, secret: &str) {
-        self.insert(secret, None);
+        self.anywhere.insert(secret);
         // Messages indent the lines of a text, and show single lines of logs.
         let lines = secret.lines().map(str::trim);
         let lines = lines.filter(|line| line.len() >= LINE_BYTES_MIN);
@@ -107,22 +122,17 @@ impl Secrets {
                 let bare = without_quotes(&layer).map(|bare| bare.text);
                 for form in iter::once(layer).chain(bare) {
                     if form.len() >= PART_BYTES_MIN {
-                        self.insert(&form, None);
+                        self.anywhere.insert(&form);
                     }
                 }
             }
         }
     }
 
-    fn insert(&mut self, text: &str, label: Option<String>) {
-        let Some(first) = text.bytes().next() else {
-            return;
-        };
-        let forms = &mut self.0[usize::from(first)];
-        let text = text.to_owned();
-        let form = Form { text, label };
-        if !forms.contains(&form) {
-            forms.push(form);
+    fn add_after(&mut self, label: String, value: &str) {
+        let labels = self.labels.entry(self.labelled.insert(value)).or_default();
+        if !labels.contains(&label) {
+            labels.push(label);
         }
     }
 
@@ -146,35 +156,40 @@ impl Secrets {
     fn occurrences(&self, text: &str) -> Vec<Range<usize>> {
         let mut found: Vec<Range<usize>> = Vec::new();
         for (start, first) in text.bytes().enumerate() {
-            for form in &self.0[usize::from(first)] {
-                let Some(length) = form.length_at(text, start) else {
-                    continue;
-                };
-                match found.last_mut() {
-                    Some(last) if start < last.end => last.end = last.end.max(start + length),
-                    _ => found.push(start..start + length),
-                }
+            if !self.anywhere.begins_with(first) && !self.labelled.begins_with(first) {
+                continue;
+            }
+            let Some(length) = self.length_at(text, start) else {
+                continue;
+            };
+            match found.last_mut() {
+                Some(last) if start < last.end => last.end = last.end.max(start + length),
+                _ => found.push(start..start + length),
             }
         }
         found
     }
-}
 
-impl Form {
+    /// The length of the longest secret that begins at `start`, or of the part of one that a cut has left.
     fn length_at(&self, text: &str, start: usize) -> Option<usize> {
         let (before, rest) = text.split_at(start);
-        let Some(label) = &self.label else {
-            return matched(&self.text, rest);
-        };
-        let after = rest.strip_prefix(&self.text)?;
-        let is_secret = !after.starts_with(is_in_word) && ends_in_label(before, label);
-        is_secret.then_some(self.text.len())
+        let plain = self.anywhere.prefixes(rest.as_bytes()).filter_map(|it| {
+            let common = rest.floor_char_boundary(it.length);
+            (it.is_whole || it.diverges && is_cut_after(rest, common)).then_some(common)
+        });
+        let labelled = self.labelled.prefixes(rest.as_bytes()).filter(|it| {
+            let mut labels = self.labels.get(&it.state).into_iter().flatten();
+            it.is_whole
+                && !rest[it.length..].starts_with(is_in_word)
+                && labels.any(|label| ends_in_label(before, label))
+        });
+        plain.chain(labelled.map(|it| it.length)).max()
     }
 }
 
 fn found_by(secrets: &RwLock<Secrets>, text: &str) -> Vec<Range<usize>> {
     let secrets = secrets.read().unwrap_or_else(PoisonError::into_inner);
-    if secrets.0.iter().all(Vec::is_empty) {
+    if secrets.anywhere.is_empty() && secrets.labelled.is_empty() {
         return Vec::new();
     }
     secrets.find(text, LAYERS_MAX)
@@ -199,10 +214,8 @@ fn starred(text: &str, mut found: Vec<Range<usize>>) -> Cow<'_, str> {
     shown.into()
 }
 
-/// The length of `form` at the beginning of `text`, or of the part of it that a cut has left.
-fn matched(form: &str, text: &str) -> Option<usize> {
-    let pairs = iter::zip(form.bytes(), text.bytes());
-    let common = text.floor_char_boundary(pairs.take_while(|(a, b)| a == b).count());
+/// Whether the first `common` bytes of `text`, with which a secret begins, are what a cut has left of it.
+fn is_cut_after(text: &str, common: usize) -> bool {
     let rest = &text[common..];
     // An address that continues differently only shares its beginning with the secret.
     let ends_word = || {
@@ -210,10 +223,7 @@ fn matched(form: &str, text: &str) -> Option<usize> {
             .next()
             .is_none_or(|next| next.is_whitespace() || "\"'`)]".contains(next))
     };
-    let is_secret = common == form.len()
-        || common >= UNMARKED_CUT_BYTES_MIN && ends_word()
-        || common >= PART_BYTES_MIN && is_cut(rest);
-    is_secret.then_some(common)
+    common >= UNMARKED_CUT_BYTES_MIN && ends_word() || common >= PART_BYTES_MIN && is_cut(rest)
 }
 
 /// Whether `rest` is the mark of a shortened text, possibly after the beginning of an escape.

@@ -2,6 +2,8 @@
 
 use std::{fmt, fs, io, path::PathBuf};
 
+use readable::__private::masked_own;
+
 /// The maximum number of lines of an error; lines in the middle are left out.
 const ERROR_LINES_MAX: usize = 24;
 /// The maximum number of journal entries, the last ones.
@@ -60,7 +62,17 @@ impl FailureReport {
     /// # Errors
     /// A folder that cannot be written.
     pub fn write(&self) -> io::Result<()> {
-        ReportText::new(self, &[]).write()
+        let mut report = self.clone();
+        report.mask();
+        ReportText::new(&report, &[]).write()
+    }
+
+    /// Masks the parts that may quote a node, which are the only ones that can have its cookies.
+    #[doc(hidden)]
+    pub fn mask(&mut self) {
+        let lines = self.log_lines.iter_mut().map(|line| &mut line.text);
+        let texts = lines.chain(&mut self.journal).chain(&mut self.nodes);
+        texts.chain([&mut self.error]).for_each(readable::mask);
     }
 }
 
@@ -90,12 +102,12 @@ impl<'a> ReportText<'a> {
         }
     }
 
-    /// As [`FailureReport::write`].
+    /// As [`FailureReport::write`], for a report that is masked.
     pub fn write(&self) -> io::Result<()> {
         let folder = &self.report.bundle;
         fs::create_dir_all(folder)?;
         let text = format!("{self:#}\n");
-        fs::write(folder.join(FILE), readable::masked(&text).as_bytes())
+        fs::write(folder.join(FILE), masked_own(&text).as_bytes())
     }
 }
 

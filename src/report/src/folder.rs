@@ -10,6 +10,7 @@ use std::{
     time::SystemTime,
 };
 
+use readable::__private::masked_own;
 use thiserror::Error;
 
 /// The file that marks a run folder. A running run holds a lock on it.
@@ -108,7 +109,7 @@ impl RunFolder {
         // One write, so that concurrent scenarios do not mix their lines.
         let mut options = OpenOptions::new();
         let file = options.append(true).create(true).open(&path);
-        let written = file.and_then(|mut file| file.write_all(readable::masked(&lines).as_bytes()));
+        let written = file.and_then(|mut file| file.write_all(masked_own(&lines).as_bytes()));
         written.map_err(|source| RunFolderError {
             operation: "record missing nodes in",
             path,

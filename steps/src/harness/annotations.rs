@@ -3,6 +3,7 @@
 use std::{env, path::Path};
 
 use miette::Diagnostic as _;
+use readable::__private::masked_own;
 use trellis_report::FailureReport;
 
 use super::screen::Screen;
@@ -102,7 +103,7 @@ fn in_workspace(file: &str) -> String {
 
 /// Masks first, because a secret that is cut or escaped may not be found.
 fn shown(text: &str, chars_max: usize) -> String {
-    let text = readable::masked(text);
+    let text = masked_own(text);
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => escaped(&text[..end]) + "..",
         None => escaped(&text),

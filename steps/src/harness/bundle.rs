@@ -14,7 +14,7 @@ use std::{
     sync::LazyLock,
 };
 
-use readable::__private::joined;
+use readable::{__private::joined, __private::masked_own};
 use regex::Regex;
 use trellis_report::{Fact, FailureReport};
 use trellis_sessions::__private::{SHRINKING, TRIAL};
@@ -268,7 +268,7 @@ impl Bundle {
             Regex::new(r" \([^)]*\) ended by itself at \S+:").expect("the pattern is valid")
         });
         let Circumstances { anomaly, fault, .. } = &self.circumstances;
-        let headline = readable::masked(report.error.lines().next().unwrap_or_default());
+        let headline = masked_own(report.error.lines().next().unwrap_or_default());
         let headline = INSTANCE_AND_TIME.replace(&headline, " ended by itself:");
         let failure = anomaly.as_deref().unwrap_or(&headline);
         let Some(fault) = fault else {
@@ -321,14 +321,14 @@ fn fence(text: &str, least: usize) -> String {
 }
 
 fn code(text: &str) -> String {
-    let text = readable::line(&readable::masked(text));
+    let text = readable::line(&masked_own(text));
     let text = &text[..text.floor_char_boundary(200)];
     let blank = if text.contains('`') { " " } else { "" };
     format!("{0}{blank}{text}{blank}{0}", fence(text, 1))
 }
 
 fn block(language: &str, text: &str) -> String {
-    let text = readable::text(&readable::masked(text.trim_end())).into_owned();
+    let text = readable::text(&masked_own(text.trim_end())).into_owned();
     let (shown, rest) = text.split_at(text.floor_char_boundary(BLOCK_BYTES_MAX));
     let more = if rest.is_empty() {
         ""

@@ -122,10 +122,7 @@ impl Context {
         step: Option<FailedStep>,
         error: String,
     ) -> FailureReport {
-        let situation = evidence.situation.as_ref();
-        let mut error = situation.map(|it| it.inserted_in(&error)).unwrap_or(error);
-        error.extend(evidence.data.iter().map(|place| format!("\ndata: {place}")));
-        FailureReport {
+        let mut report = FailureReport {
             title,
             attempt: key.attempt,
             step,
@@ -135,7 +132,14 @@ impl Context {
             log_lines: evidence.log_lines.clone(),
             bundle: evidence.bundle.clone(),
             again: self.again(&key.scenario, evidence.seed),
+        };
+        report.mask();
+        if let Some(situation) = &evidence.situation {
+            report.error = situation.inserted_in(&report.error);
         }
+        let data = evidence.data.iter().map(|place| format!("\ndata: {place}"));
+        report.error.extend(data);
+        report
     }
 
     /// How long an attempt was paused after its failure, if it was.

@@ -7,6 +7,7 @@ use std::{
 };
 
 use console::{Term, truncate_str};
+use readable::__private::masked_own;
 use trellis_report::fit_tables;
 
 /// The rows and columns of the terminal, if the output is one.
@@ -146,7 +147,7 @@ fn masked(text: &str) -> String {
             .filter(|end| index > 0 && is_code(&part[..*end]));
         let (color, rest) = part.split_at(color.map_or(0, |end| end + 1));
         let introducer = if index > 0 { "\x1b[" } else { "" };
-        shown.extend([introducer, color, &readable::masked(rest)]);
+        shown.extend([introducer, color, &masked_own(rest)]);
     }
     readable::without_workflow_commands(&shown).into_owned()
 }

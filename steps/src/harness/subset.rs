@@ -6,6 +6,7 @@ use std::{
     str::FromStr,
 };
 
+use readable::__private::masked_own;
 use trellis_report::EarlierRuns;
 
 use super::{HarnessError, screen::Screen};
@@ -53,7 +54,7 @@ pub(super) struct LastFailed(EarlierRuns);
 impl LastFailed {
     /// Reads the runs in `out` that `command` started. A pass with another application or backend says nothing about a failure.
     pub(super) fn read(out: &Path, command: &str) -> Result<Self, HarnessError> {
-        let earlier = EarlierRuns::read(out, &readable::masked(command))?;
+        let earlier = EarlierRuns::read(out, &masked_own(command))?;
         if earlier.runs() == 0 {
             let text = format!("there is no run of `{command}` in {}", out.display());
             return Err(HarnessError::NoLastRun(text + &other_options(&earlier)));
@@ -90,7 +91,7 @@ impl LastFailed {
         let mut by_file: HashMap<String, HashMap<String, Vec<ScenarioKey>>> = HashMap::new();
         for target in checked.features.iter().flat_map(ScenarioRef::all) {
             // The events have the name without secrets.
-            let (key, name) = (target.key(), readable::masked(&target.scenario.name));
+            let (key, name) = (target.key(), masked_own(&target.scenario.name));
             let file = by_file
                 .entry(key.feature.display().to_string())
                 .or_default();

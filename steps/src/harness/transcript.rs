@@ -10,6 +10,7 @@ use std::{
 use console::{Style, measure_text_width, pad_str};
 use cucumber::{gherkin::Step, step};
 use futures::{FutureExt as _, future::LocalBoxFuture};
+use readable::{__private::masked_own, masked};
 use trellis_bootstrap::Progress;
 use trellis_report::{ClusterEvent, Fact};
 use trellis_sessions::StepResult;
@@ -135,6 +136,7 @@ impl Transcript {
             else {
                 continue;
             };
+            let evidence = masked(&evidence.to_string()).into_owned();
             let line = if is_step && assertion == step {
                 format!("evidence: {evidence}")
             } else {
@@ -148,13 +150,14 @@ impl Transcript {
 impl Progress for Transcript {
     fn waiting(&self, goal: &str, seen: &dyn fmt::Display, left: Duration) {
         // Nodes choose a part of the text.
-        let seen = seen.to_string();
-        let wait = (&*readable::line(goal), &*readable::text(&seen), left);
+        let seen = masked(&seen.to_string()).into_owned();
+        let goal = masked(goal);
+        let wait = (&*readable::line(&goal), &*readable::text(&seen), left);
         self.board.waiting(&self.key, wait, Instant::now());
     }
 
     fn note(&self, text: &str) {
-        self.indented(4, text);
+        self.indented(4, &masked(text));
     }
 }
 
@@ -228,7 +231,7 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
 
 /// The table of a step, with aligned columns if they fit into `room`.
 fn table_text(rows: &[Vec<String>], room: Option<usize>) -> String {
-    let shown = |cell: &String| readable::line(&readable::masked(cell));
+    let shown = |cell: &String| readable::line(&masked_own(cell));
     let rows = rows.iter().map(|row| row.iter().map(shown).collect());
     let rows: Vec<Vec<String>> = rows.collect();
     let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];

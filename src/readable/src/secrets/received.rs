@@ -26,7 +26,7 @@ pub fn conceal_after(before: &str, value: &str) {
     if is_distinct(value) {
         received.add(value);
     } else if !label.is_empty() {
-        received.insert(value, Some(label));
+        received.add_after(label, value);
     }
     HAS_SECRETS.store(true, Ordering::Release);
 }
@@ -68,11 +68,7 @@ pub(super) fn found_after_names(text: &str) -> Vec<Range<usize>> {
 /// Whether `value` is that of a known cookie or a recorded header.
 pub fn is_received(value: &str) -> bool {
     let received = RECEIVED.read().unwrap_or_else(PoisonError::into_inner);
-    let first = value.bytes().next();
-    first.is_some_and(|first| {
-        let mut forms = received.0[usize::from(first)].iter();
-        forms.any(|form| form.text == value)
-    })
+    received.anywhere.contains(value) || received.labelled.contains(value)
 }
 
 /// Whether `value` is long enough to be masked wherever it occurs.

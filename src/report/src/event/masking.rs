@@ -5,7 +5,10 @@
 
 use std::borrow::Cow;
 
-use readable::{mask, mask_json, masked};
+use readable::{
+    __private::{masked_own, masked_source},
+    mask, mask_json, masked,
+};
 use trellis_domain::Evidence;
 
 use super::{ClusterEvent, Event, Exchange, FinishedStep, Reason};
@@ -15,16 +18,16 @@ impl Event {
     pub(crate) fn mask(&mut self) {
         match self {
             Self::FeatureSelected(feature) => {
-                mask(&mut feature.name);
-                mask(&mut feature.description);
+                mask_own(&mut feature.name);
+                mask_own(&mut feature.description);
             }
             Self::ScenarioSelected(scenario) => {
-                mask(&mut scenario.name);
-                scenario.rule.iter_mut().for_each(mask);
+                mask_own(&mut scenario.name);
+                scenario.rule.iter_mut().for_each(mask_own);
             }
-            Self::StepDefined(definition) => mask(&mut definition.pattern),
-            Self::FeatureSource { file: _, text } => mask(text),
-            Self::Invoked { command } => mask(command),
+            Self::StepDefined(definition) => mask_own(&mut definition.pattern),
+            Self::FeatureSource { file: _, text } => *text = masked_source(text).into_owned(),
+            Self::Invoked { command } => mask_own(command),
             Self::StepFinished(step) => step.mask(),
             Self::HookFailed { hook: _, error } => mask(error),
             Self::Cluster(event) => event.mask(),
@@ -34,9 +37,10 @@ impl Event {
                 duration_us: _,
                 reason,
             } => {
+                // They come from a failure report, which has masked what it quotes.
                 if let Some(Reason { message, details }) = reason {
-                    mask(message);
-                    mask(details);
+                    mask_own(message);
+                    mask_own(details);
                 }
             }
             Self::RunStarted { .. }
@@ -85,9 +89,10 @@ impl FinishedStep {
             duration_us: _,
             error,
         } = self;
-        mask(text);
+        mask_own(text);
         let cells = table.iter_mut().flatten();
-        cells.chain(doc_string).chain(error).for_each(mask);
+        cells.chain(doc_string).for_each(mask_own);
+        error.iter_mut().for_each(mask);
     }
 }
 
@@ -161,6 +166,13 @@ impl ClusterEvent {
             }
             | Self::Unknown => {}
         }
+    }
+}
+
+/// For a text that is older than any response.
+fn mask_own(text: &mut String) {
+    if let Cow::Owned(shown) = masked_own(text) {
+        *text = shown;
     }
 }
 
