@@ -46,6 +46,6 @@ pub mod __private {
         play::play,
         transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
     };
-    pub use crate::phrase::{Composite, RandomFaults, StepRole};
+    pub use crate::phrase::{Composite, PlannedScenario, PlannedStep, RandomFaults, StepRole};
     pub use crate::phrases::faults::victims::{HELPED_BY_PEERS, VICTIMS};
 }

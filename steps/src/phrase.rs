@@ -14,6 +14,7 @@ mod meaning;
 mod media_type;
 mod own_effect;
 mod parameters;
+mod planned;
 mod reads;
 mod role;
 mod subject;
@@ -27,7 +28,6 @@ pub(crate) use arguments::{arguments, as_expression, groups};
 pub(crate) use catalogue::PhraseDoc;
 pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
-pub use declaration::StepRole;
 pub(crate) use declaration::{Companion, Declaration, Declared, Position, Reach};
 pub(crate) use effect::EffectsFn;
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
@@ -40,13 +40,13 @@ pub(crate) use meaning::{
     require,
 };
 pub(crate) use media_type::media_type_of;
-pub use own_effect::RandomFaults;
 pub(crate) use own_effect::{
     Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,
 };
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
 pub(crate) use phrase_macro::phrase;
+pub use planned::{PlannedScenario, PlannedStep, RandomFaults, StepRole};
 pub use reads::Reads;
 pub(crate) use role::{Article, RoleRef};
 pub use subject::Subject;

@@ -8,6 +8,7 @@ mod call;
 mod error;
 mod findings;
 mod outages;
+mod plan;
 mod points;
 mod scenario;
 mod search;
@@ -24,7 +25,7 @@ use std::{path::PathBuf, time::Instant};
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_sessions::__private::TRIAL;
+use trellis_sessions::__private::Trial;
 use trellis_settings::RunSettings;
 
 pub use self::{arguments::Arguments, error::SearchError};
@@ -81,7 +82,7 @@ pub async fn explore(
             if has_choices && !arguments.crash_points {
                 return Err(SearchError::new("--only and --skip need --crash-points"));
             }
-            let template = Template::load(selected)?;
+            let template = Template::load(selected, arguments, &surroundings).await?;
             let trials = Trials::new(template, folder, arguments, &surroundings).await?;
             return explore_scenario(&trials, arguments, &mut Totals::default()).await;
         }
@@ -112,6 +113,10 @@ async fn explore_scenario(
         .crash_points
         .then(|| Actions::of(&trials.template, arguments));
     let actions = actions.transpose()?;
+    let template = &trials.template;
+    if actions.is_some() && template.allows_restart() && template.repeated_claims().is_empty() {
+        trials.say("note: no claim about all data follows the random step, so a second start shows only that the node starts; add one such as `no acknowledged write is lost`");
+    }
     let mut table = open_table(trials, arguments)?;
     let seed = arguments.seed.unwrap_or(table.first_seed);
     loop {
@@ -207,7 +212,7 @@ fn end(
 
 /// Makes the process of a trial release its nodes and end if its search is killed.
 pub fn end_with_search() {
-    if std::env::var_os(TRIAL).is_some() {
+    if Trial::current().is_some() {
         trellis_os::own_process::end_with_parent();
     }
 }

@@ -19,7 +19,7 @@ pub(crate) const START_VICTIM_FIRST: &str =
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Outage {
     /// Whether the nodes lose power, and are not only killed.
-    cuts_power: bool,
+    pub(crate) cuts_power: bool,
     /// The node on whose disk the cluster depends afterwards, because the others lag or return late.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     victim: Option<String>,

@@ -11,22 +11,13 @@ use std::{
 use readable::__private::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
 use trellis_scenario::FaultKind;
-use trellis_steps::Within;
+use trellis_steps::__private::{PlannedStep, RandomFaults, StepRole};
 
-use crate::SearchError;
+use crate::{Arguments, SearchError, Surroundings, plan::Plans};
 
-const RANDOM: &str = "I inject random ";
-pub(crate) const RESTART: &str = "I restart ";
 /// Only an example can put a line break into the text of a step, so a scenario with one stays an outline.
 const LINE_BREAK: &str = "<line break>";
 const LINE_BREAK_EXAMPLE: &str = "Examples:\n  | line break |\n  | \\n         |";
-pub(crate) const NOTHING_LOST: &str = "no acknowledged write is lost";
-/// The beginnings of the claims that read all data, and can be repeated.
-const CLAIMS_OF_DATA: [&str; 3] = [
-    NOTHING_LOST,
-    "every node has every acknowledged write",
-    "a linearizable read of every acknowledged key",
-];
 
 /// What a trial has in place of the random steps.
 pub(crate) trait Faults: Clone + Eq + Hash {
@@ -68,6 +59,8 @@ struct Step {
     kind: StepType,
     /// Whether its keyword is `And` or `But`. Another `When` would move the window of a later claim.
     continues: bool,
+    /// The steps that it stands for.
+    planned: Vec<PlannedStep>,
 }
 
 impl RandomStep {
@@ -76,15 +69,12 @@ impl RandomStep {
         let [step] = template.random_steps().collect::<Vec<_>>()[..] else {
             return Err("needs a scenario with exactly one random step".to_owned());
         };
-        let (kinds, time) = step.rsplit_once(" for ").unwrap_or((step, ""));
-        if time.contains(" including ") || time.contains(" only on ") {
+        if step.has_scope {
             return Err("searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
         }
-        let kinds = kinds.split(',').flat_map(|it| it.split(" and "));
-        let kinds = kinds.map(str::trim).filter(|it| !it.is_empty());
         Ok(Self {
-            kinds: kinds.map(str::parse).collect::<Result<_, _>>()?,
-            duration: *time.parse::<Within>()?,
+            kinds: step.kinds.clone(),
+            duration: step.duration,
         })
     }
 
@@ -105,57 +95,71 @@ impl RandomStep {
 
 impl Template {
     /// Reads the scenario that `selected` names, as `FILE` or `FILE:LINE`.
-    pub(crate) fn load(selected: &str) -> Result<Self, SearchError> {
+    pub(crate) async fn load(
+        selected: &str,
+        arguments: &Arguments,
+        surroundings: &Surroundings,
+    ) -> Result<Self, SearchError> {
         let split = selected.rsplit_once(':');
         let split = split.and_then(|(path, line)| Some((path, line.parse().ok()?)));
         let (path, line) = split.map_or((selected, None), |(path, line)| (path, Some(line)));
         let text = fs::read_to_string(path);
         let text =
             text.map_err(|error| SearchError::new(format!("cannot read {path}: {error}")))?;
-        Self::parse(path.as_ref(), &text, line)
+        let plans = Plans::of(path.as_ref(), arguments, surroundings).await?;
+        Self::parse(path.as_ref(), &text, line, &plans)
             .map_err(|it| SearchError::new(format!("{path}: {it}")))
     }
 
     /// Reads all scenarios of the feature at `path`; at least one.
-    pub(crate) fn load_all(path: &Path) -> Result<Vec<Self>, SearchError> {
+    pub(crate) fn load_all(path: &Path, plans: &Plans) -> Result<Vec<Self>, SearchError> {
         let invalid = |problem: String| SearchError::new(format!("{}: {problem}", path.display()));
         let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
         let document = trellis_gherkin::parse(&text).map_err(|it| invalid(it.to_string()))?;
-        let all: Vec<Self> = document.pickles().map(|it| Self::of(path, &it)).collect();
+        let all: Vec<Self> = document
+            .pickles()
+            .map(|it| Self::of(path, &it, plans))
+            .collect();
         if all.is_empty() {
             return Err(invalid("it has no scenario".to_owned()));
         }
         Ok(all)
     }
 
-    fn parse(path: &Path, text: &str, line: Option<usize>) -> Result<Self, String> {
+    fn parse(path: &Path, text: &str, line: Option<usize>, plans: &Plans) -> Result<Self, String> {
         let document = trellis_gherkin::parse(text).map_err(|errors| errors.to_string())?;
-        let is_random = |it: &Pickle<'_>| it.steps().any(|step| step.text().starts_with(RANDOM));
-        let random: Vec<Pickle<'_>> = document.pickles().filter(is_random).collect();
-        let is_selected = |it: &&Pickle<'_>| line.is_none_or(|line| line == it.location().line);
-        let [pickle] = random.iter().filter(is_selected).collect::<Vec<_>>()[..] else {
-            let lines = random.iter().map(|it| it.location().line.to_string());
-            return Err(match lines.collect::<Vec<_>>().join(", ") {
-                lines if lines.is_empty() => {
-                    format!("no scenario has a step such as `{RANDOM}kills for 30 seconds`")
-                }
-                lines => format!(
-                    "select a scenario with random faults as FILE:LINE; their lines are: {lines}"
-                ),
-            });
-        };
-        Ok(Self::of(path, pickle))
+        let all = document.pickles().map(|it| Self::of(path, &it, plans));
+        let mut random: Vec<Self> = all.filter(|it| !it.is_directed()).collect();
+        let lines = joined(random.iter().map(|it| it.line), ", ");
+        random.retain(|it| line.is_none_or(|line| line == it.line));
+        match (random.len(), &plans.problems) {
+            (1, _) => Ok(random.remove(0)),
+            // The random step itself may be malformed.
+            (0, Some(problems)) => Err(format!(
+                "`trellis test` would not run the scenario:\n{}",
+                problems.trim_end()
+            )),
+            _ if lines.is_empty() => Err(
+                "no scenario has a step such as `I inject random kills for 30 seconds`".to_owned(),
+            ),
+            _ => Err(format!(
+                "select a scenario with random faults as FILE:LINE; their lines are: {lines}"
+            )),
+        }
     }
 
-    fn of(path: &Path, pickle: &Pickle<'_>) -> Self {
+    fn of(path: &Path, pickle: &Pickle<'_>, plans: &Plans) -> Self {
         let tags = pickle.tags().map(|tag| tag.name.clone());
+        let line = pickle.location().line;
+        let mut planned = plans.steps_at(line).iter().cloned();
+        let step = |it| Step::of(&it, planned.next().unwrap_or_default());
         Self {
             path: path.to_owned(),
-            line: pickle.location().line,
+            line,
             feature: pickle.feature.name.clone(),
             name: pickle.name().replace('\n', " "),
             tags: tags.filter(|tag| !is_retry(tag)).collect(),
-            steps: pickle.steps().map(|step| Step::of(&step)).collect(),
+            steps: pickle.steps().map(step).collect(),
         }
     }
 
@@ -171,24 +175,34 @@ impl Template {
 
     /// Whether a node can be restarted after its last step: no step after the random one changes the nodes.
     pub(crate) fn allows_restart(&self) -> bool {
-        let writes =
-            |step: &Step| step.text.starts_with("I write ") || step.text == "I stop writing";
+        let is_harmless =
+            |it: &PlannedStep| it.role.is_some_and(|role| role != StepRole::StartsClients);
         self.last_steps()
-            .all(|step| step.is_claim() || writes(step))
+            .all(|step| step.is_claim() || step.planned.iter().all(is_harmless))
+    }
+
+    /// The claims about data after its last random step, also those inside own phrases.
+    pub(crate) fn repeated_claims(&self) -> Vec<&PlannedStep> {
+        let steps = self.last_steps().flat_map(|it| &it.planned);
+        let is_of_data = |it: &&PlannedStep| {
+            matches!(
+                it.role,
+                Some(StepRole::ClaimsData | StepRole::ClaimsWorkOfClients)
+            )
+        };
+        steps.filter(is_of_data).collect()
     }
 
     /// Those after its last random step.
     fn last_steps(&self) -> impl Iterator<Item = &Step> {
-        let random = self
-            .steps
-            .iter()
-            .rposition(|it| it.text.starts_with(RANDOM));
+        let random = self.steps.iter().rposition(|it| it.faults().is_some());
         self.steps[random.map_or(0, |it| it + 1)..].iter()
     }
 
     /// Whether `text` is one of its own steps, and none that injects random faults or comes from their schedule.
     pub(crate) fn has_step(&self, text: &str) -> bool {
-        !text.starts_with(RANDOM) && self.steps.iter().any(|step| step.text == text)
+        let mut own = self.steps.iter().filter(|it| it.faults().is_none());
+        own.any(|it| it.text == text) || self.repeated_claims().iter().any(|it| it.text == text)
     }
 
     /// Whether `text` is one of its claims.
@@ -196,11 +210,8 @@ impl Template {
         self.steps.iter().any(|it| it.is_claim() && it.text == text)
     }
 
-    /// What follows `I inject random ` in each of its random steps.
-    fn random_steps(&self) -> impl Iterator<Item = &str> {
-        self.steps
-            .iter()
-            .filter_map(|it| it.text.strip_prefix(RANDOM))
+    fn random_steps(&self) -> impl Iterator<Item = &RandomFaults> {
+        self.steps.iter().filter_map(Step::faults)
     }
 
     /// `FILE:LINE`, by which `trellis test` selects it.
@@ -245,7 +256,7 @@ impl Template {
         add("  ", &format!("Scenario{outline}: {}", self.name));
         let mut previous = None;
         for step in &self.steps {
-            if !step.text.starts_with(RANDOM) {
+            if step.faults().is_none() {
                 add("    ", &step.after(previous.replace(step.kind)));
                 continue;
             }
@@ -271,18 +282,16 @@ impl Template {
 
     /// The steps that restart `node` in the end, and repeat the claims about data.
     fn second_start(&self, node: &str) -> String {
-        let is_of_data = |step: &&Step| CLAIMS_OF_DATA.iter().any(|it| step.text.starts_with(it));
-        let claims: Vec<&Step> = self.last_steps().filter(is_of_data).collect();
-        // That claim has stopped the clients, and asks for their work during each fault.
-        let needs_clients = claims.iter().any(|it| it.text == NOTHING_LOST);
-        let clients = self
-            .steps
+        let claims = self.repeated_claims();
+        let needs_clients = claims
             .iter()
-            .rfind(|it| it.text.contains(" clients keep "));
+            .any(|it| it.role == Some(StepRole::ClaimsWorkOfClients));
+        let mut planned = self.steps.iter().flat_map(|it| &it.planned);
+        let clients = planned.rfind(|it| it.role == Some(StepRole::StartsClients));
         let clients = clients.filter(|_| needs_clients);
-        let mut steps = Vec::from_iter(clients.map(|it| it.after(None)));
-        steps.push(format!("When {RESTART}{node}"));
-        steps.extend(claims.iter().map(|it| it.after(None)));
+        let mut steps = Vec::from_iter(clients.map(|it| format!("Given {}", it.text)));
+        steps.push(format!("When I restart {node}"));
+        steps.extend(claims.iter().map(|it| format!("Then {}", it.text)));
         steps.join("\n")
     }
 }
@@ -292,7 +301,7 @@ fn is_retry(tag: &str) -> bool {
 }
 
 impl Step {
-    fn of(step: &PickleStep<'_>) -> Self {
+    fn of(step: &PickleStep<'_>, planned: Vec<PlannedStep>) -> Self {
         let mut lines = vec![step.text().replace('\n', LINE_BREAK)];
         for row in step.table() {
             let cell = |it: &str| {
@@ -314,6 +323,15 @@ impl Step {
             written: lines.join("\n"),
             kind: step.step_type,
             continues: step.step.step_type.is_none(),
+            planned,
+        }
+    }
+
+    /// Its random faults, if it does nothing else. A trial replaces the whole step.
+    fn faults(&self) -> Option<&RandomFaults> {
+        match &self.planned[..] {
+            [only] => only.faults.as_ref(),
+            _ => None,
         }
     }
 
@@ -337,6 +355,7 @@ impl Step {
 #[cfg(test)]
 mod tests {
     use trellis_scenario::Schedule;
+    use trellis_steps::__private::PlannedScenario;
 
     use super::*;
 
@@ -359,6 +378,28 @@ Feature: F
       | 5    |
 "#;
 
+    /// With a plan in which each step about random kills has them.
+    fn parse(text: &str, line: Option<usize>) -> Result<Template, String> {
+        let faults = RandomFaults {
+            kinds: vec![FaultKind::Kills],
+            duration: Duration::from_secs(1),
+            has_scope: false,
+        };
+        let planned = |step: PickleStep<'_>| {
+            vec![PlannedStep {
+                faults: step.text().contains("random").then(|| faults.clone()),
+                text: step.text().into_owned(),
+                role: None,
+            }]
+        };
+        let document = trellis_gherkin::parse(text).unwrap();
+        let plans = document.pickles().map(|it| PlannedScenario {
+            line: it.location().line,
+            steps: it.steps().map(planned).collect(),
+        });
+        Template::parse("a".as_ref(), text, line, &plans.collect())
+    }
+
     fn steps(text: &str) -> Vec<String> {
         let document = trellis_gherkin::parse(text).unwrap();
         let pickle = document.pickles().last().unwrap();
@@ -373,7 +414,7 @@ Feature: F
 
     #[test]
     fn all_other_steps_are_written_as_they_were_read() {
-        let template = Template::parse("a".as_ref(), FEATURE, Some(17)).unwrap();
+        let template = parse(FEATURE, Some(17)).unwrap();
         let written = template.with(&Schedule::default(), "a\nb");
         let expected = FEATURE.replace("I inject random kills for 9", "the cluster runs for 3");
         assert_eq!(steps(&written), steps(&expected), "{written}");
@@ -384,7 +425,7 @@ Feature: F
         let feature = FEATURE.replace("| 5 ", r"| 5\n6 ");
         let feature = feature.replace("the end", "the end of <size>");
         let retried = feature.replace("@slow", "@retry(2) @slow @retry");
-        let template = Template::parse("a".as_ref(), &retried, Some(17)).unwrap();
+        let template = parse(&retried, Some(17)).unwrap();
         let written = template.with(&Schedule::default(), "");
         let expected = feature.replace("I inject random kills for 9", "the cluster runs for 3");
         assert_eq!(steps(&written), steps(&expected), "{written}");
@@ -402,7 +443,7 @@ Feature: F
                 "Feature: F\nScenario: S\n{}",
                 steps.replace("RANDOM", random)
             );
-            let template = Template::parse("a".as_ref(), &text, None).unwrap();
+            let template = parse(&text, None).unwrap();
             let written = template.with(&Schedule::default(), "");
             let steps = written.lines().filter(|it| it.starts_with("    "));
             let keywords = steps.filter_map(|it| it.split_whitespace().next());
@@ -417,7 +458,7 @@ Feature: F
             (FEATURE, Some(2), "their lines are: 16, 17"),
             ("Feature: F\nScenario: S\nGiven a", None, "no scenario has"),
         ] {
-            let error = Template::parse("a".as_ref(), text, line).err().unwrap();
+            let error = parse(text, line).err().unwrap();
             assert!(error.contains(expected), "{error}");
         }
     }

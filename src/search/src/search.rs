@@ -6,7 +6,7 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
-use trellis_sessions::__private::SEARCHING;
+use trellis_sessions::__private::Trial as Phase;
 
 use crate::{
     Arguments, SearchError,
@@ -255,7 +255,7 @@ async fn attempt(
         let mut ended = match &planned.feature {
             Some(feature) => {
                 trials
-                    .run_feature(feature, planned.seed, SEARCHING, stop)
+                    .run_feature(feature, planned.seed, Phase::Searching, stop)
                     .await?
             }
             None => trials.run_seed(planned.seed, stop).await?,

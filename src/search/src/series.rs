@@ -12,6 +12,7 @@ use crate::{
     Arguments, Ending, SearchError, Surroundings,
     error::cannot_write,
     explore_scenario, first_seed,
+    plan::Plans,
     points::Covered,
     scenario::Template,
     standard::{self, CRASH_POINTS, SPARE_MAJORITY},
@@ -55,7 +56,7 @@ pub(crate) async fn standard_feature(
     let path = scratch.path().join("promises.feature");
     let system_of = async |step: &str| {
         fs::write(&path, format!("Feature: F\nScenario: S\n{step}\n"))?;
-        let template = Template::load_all(&path)?.remove(0);
+        let template = Template::load_all(&path, &Plans::default())?.remove(0);
         let trials = Trials::new(template, scratch.path().to_owned(), arguments, surroundings);
         Ok::<System, SearchError>(trials.await?.system)
     };
@@ -68,7 +69,7 @@ pub(crate) async fn standard_feature(
     })?;
     let invalid = |problem: String| SearchError::new(format!("the application {name}: {problem}"));
     let system = system_of(&promises.cluster_step()).await;
-    let system = system.map_err(|error| invalid(format!("`promises.cluster`: {error}")))?;
+    let system = system.map_err(|error| invalid(promises.explain_cluster(&error)))?;
     standard::feature(&system, &promises).map_err(invalid)
 }
 
@@ -86,7 +87,8 @@ pub(crate) async fn explore_all(
     arguments: &Arguments,
     surroundings: &Surroundings,
 ) -> Result<Ending, SearchError> {
-    let templates = Template::load_all(feature)?;
+    let plans = Plans::of(feature, arguments, surroundings).await?;
+    let templates = Template::load_all(feature, &plans)?;
     let weight = |it: &Template| {
         if it.is_directed() {
             1

@@ -13,16 +13,16 @@ use std::{
 use futures::{StreamExt as _, stream};
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_sessions::__private::SHRINKING;
+use trellis_sessions::__private::Trial as Phase;
 
 use crate::{
-    Arguments,
+    Arguments, SearchError,
     call::Call,
+    error::cannot_write,
     scenario::Faults,
     trial::{Ended, Trials},
     verdict::Verdict,
 };
-use crate::{SearchError, error::cannot_write};
 
 /// Fewer faults are kept if one of so many runs fails. At a hit rate of 60 %, all of them pass in 3 % of the cases.
 pub(crate) const REMOVAL: Test = Test { runs: 4, hits: 1 };
@@ -192,13 +192,13 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                 Some((faults, _)) => {
                     let feature = trials.template.with(faults, "");
                     trials
-                        .run_feature(&feature, self.found.seed, SHRINKING, stop)
+                        .run_feature(&feature, self.found.seed, Phase::Shrinking, stop)
                         .await
                 }
                 None if self.is_confirmed.get() => {
-                    trials.run(&self.replay(), SHRINKING, stop).await
+                    trials.run(&self.replay(), Phase::Shrinking, stop).await
                 }
-                None => trials.run(&self.replay(), "", stop).await,
+                None => trials.run(&self.replay(), Phase::Patient, stop).await,
             }
         });
         let mut trials = trials.buffer_unordered(self.trials.jobs);

@@ -6,8 +6,9 @@ use serde::Deserialize;
 use trellis_scenario::{FaultKind, kv::Isolation};
 
 use crate::{
+    SearchError,
     outages::Outage,
-    scenario::{Faults as _, NOTHING_LOST, RandomStep},
+    scenario::{Faults as _, RandomStep},
     subject::System,
 };
 
@@ -16,6 +17,7 @@ pub(crate) const CRASH_POINTS: &str = "@crash-points";
 /// The tag of one to which a search adds no crash of most or all nodes.
 pub(crate) const SPARE_MAJORITY: &str = "@spare-majority";
 
+const NOTHING_LOST: &str = "no acknowledged write is lost";
 /// A recovery may do its harm only with the next writes.
 const WRITE_AGAIN: &str = "And I write 10 times, for at most 30 seconds";
 /// Enough for a snapshot in most systems that are set up for tests.
@@ -39,6 +41,13 @@ struct Workload {
     claims: Vec<String>,
 }
 
+/// The steps that bring the faults of one scenario.
+struct Faults {
+    steps: String,
+    /// Whether they can undo writes that were not synced.
+    loses_writes: bool,
+}
+
 struct Writer<'a> {
     system: &'a System,
     promises: &'a Promises,
@@ -51,6 +60,17 @@ impl Promises {
     /// The step that starts its cluster.
     pub(crate) fn cluster_step(&self) -> String {
         format!("Given a cluster of {}", readable::line(&self.cluster))
+    }
+
+    /// The message for the `error` of that step.
+    pub(crate) fn explain_cluster(&self, error: &SearchError) -> String {
+        let cluster = &self.cluster;
+        if cluster.ends_with(" node") || cluster.ends_with(" nodes") {
+            return format!("`promises.cluster`: {error}");
+        }
+        format!(
+            r#"`promises.cluster` is {cluster:?}; write it like "3 nodes" or "1 primary and 2 standby nodes""#
+        )
     }
 }
 
@@ -75,13 +95,22 @@ pub(crate) fn feature(system: &System, promises: &Promises) -> Result<String, St
     writer.deposed_leaders();
     writer.outages();
     writer.crash_points();
-    let faults = format!(
-        "When I inject random {} for 20 seconds",
-        listed(&writer.kinds)
-    );
+    let faults = Faults::random(&writer.kinds, 20);
     // Its crashes of all nodes have scenarios of their own.
     writer.scenario(SPARE_MAJORITY, "Random faults", &faults);
     Ok(writer.text)
+}
+
+impl Faults {
+    fn random(kinds: &[FaultKind], seconds: u32) -> Self {
+        Self {
+            steps: format!(
+                "When I inject random {} for {seconds} seconds",
+                listed(kinds)
+            ),
+            loses_writes: RandomStep::cuts_power(kinds) || RandomStep::fails_disks(kinds),
+        }
+    }
 }
 
 impl Workload {
@@ -172,7 +201,10 @@ impl Writer<'_> {
             ),
         ] {
             if self.kinds.contains(&kind) {
-                let faults = format!("When I {fault} the leader\n{FALL_BEHIND}\nAnd I {heal}");
+                let faults = Faults {
+                    steps: format!("When I {fault} the leader\n{FALL_BEHIND}\nAnd I {heal}"),
+                    loses_writes: false,
+                };
                 self.scenario(
                     "",
                     &format!("The leader is {name}, and falls far behind"),
@@ -188,7 +220,11 @@ impl Writer<'_> {
         }
         for outage in Outage::all(&self.kinds, self.system) {
             let name = outage.to_string().replacen('a', "A", 1);
-            self.scenario("", &name, &outage.steps(0));
+            let faults = Faults {
+                steps: outage.steps(0),
+                loses_writes: outage.cuts_power,
+            };
+            self.scenario("", &name, &faults);
         }
     }
 
@@ -204,7 +240,7 @@ impl Writer<'_> {
             needs_peers,
             ..
         } = self.promises;
-        let faults = format!("When I inject random {} for 5 seconds", listed(&kinds));
+        let faults = Faults::random(&kinds, 5);
         // A node of a certain kind may need the others.
         let has_kinds = cluster.split_whitespace().count() > 2;
         if self.system.nodes.len() > 1 && !(has_kinds || *needs_majority || *needs_peers) {
@@ -215,20 +251,20 @@ impl Writer<'_> {
         self.scenario(&format!("{CRASH_POINTS} {spare}"), "Crash points", &faults);
     }
 
-    fn scenario(&mut self, tags: &str, name: &str, faults: &str) {
+    fn scenario(&mut self, tags: &str, name: &str, faults: &Faults) {
         self.scenario_on(&self.promises.cluster_step(), tags, name, faults);
     }
 
-    fn scenario_on(&mut self, cluster: &str, tags: &str, name: &str, faults: &str) {
+    fn scenario_on(&mut self, cluster: &str, tags: &str, name: &str, faults: &Faults) {
         let mut steps = vec![cluster.to_owned()];
         // Few systems sync what their first start has written, and no promise is about that.
-        let loses_power =
-            faults.contains("power") || faults.contains("random") && self.disturbs_disks();
         steps.extend(
-            loses_power.then(|| "And all earlier writes have reached the disks".to_owned()),
+            faults
+                .loses_writes
+                .then(|| "And all earlier writes have reached the disks".to_owned()),
         );
         steps.extend(self.workload.steps.iter().map(|it| format!("And {it}")));
-        steps.extend(faults.lines().chain([WRITE_AGAIN]).map(str::to_owned));
+        steps.extend(faults.steps.lines().chain([WRITE_AGAIN]).map(str::to_owned));
         let keywords = std::iter::once("Then").chain(std::iter::repeat("And"));
         let claims = keywords.zip(&self.workload.claims);
         steps.extend(claims.map(|(keyword, claim)| format!("{keyword} {claim}")));
@@ -240,10 +276,6 @@ impl Writer<'_> {
             "\n{tags}  Scenario: {name}\n    {}",
             steps.join("\n    ")
         );
-    }
-
-    fn disturbs_disks(&self) -> bool {
-        RandomStep::cuts_power(&self.kinds) || RandomStep::fails_disks(&self.kinds)
     }
 }
 

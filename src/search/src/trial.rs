@@ -16,11 +16,12 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 use trellis_os::__private::{children, reap};
-use trellis_sessions::__private::{SEARCHING, TRIAL};
+use trellis_sessions::__private::Trial;
 
-use crate::{Arguments, SearchError, Surroundings, error::cannot_write};
 use crate::{
+    Arguments, SearchError, Surroundings,
     call::{Call, Options},
+    error::cannot_write,
     scenario::Template,
     subject::System,
     verdict::{Record, Verdict},
@@ -105,7 +106,7 @@ impl Trials {
     /// The output of a dry run of the scenario.
     async fn check(&self) -> Result<String, SearchError> {
         let selected = self.template.selected();
-        let mut command = self.command(&self.call(&selected, 0), SEARCHING)?;
+        let mut command = self.command(&self.call(&selected, 0), Trial::Searching)?;
         let output = command.arg("--dry-run").output().await?;
         Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
     }
@@ -117,7 +118,8 @@ impl Trials {
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
         let selected = self.template.selected();
-        self.run(&self.call(&selected, seed), SEARCHING, stop).await
+        self.run(&self.call(&selected, seed), Trial::Searching, stop)
+            .await
     }
 
     /// Runs a `feature` that [`Template::with`] has made of it.
@@ -125,7 +127,7 @@ impl Trials {
         &self,
         feature: &str,
         seed: u64,
-        phase: &str,
+        phase: Trial,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
         let file = self.write_feature(feature)?;
@@ -155,11 +157,10 @@ impl Trials {
         Ok(file)
     }
 
-    /// The `phase` is a value of [`TRIAL`].
     pub(crate) async fn run(
         &self,
         call: &Call<'_>,
-        phase: &str,
+        phase: Trial,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
         let path = self
@@ -171,7 +172,7 @@ impl Trials {
         let output = fs::create_dir(&path).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
         let began = Instant::now();
-        let may_hurry = !phase.is_empty() && !self.has_late_writes.get();
+        let may_hurry = phase != Trial::Patient && !self.has_late_writes.get();
         let mut child = self
             .command(call, phase)?
             .args(["--missing", "fail", "--out"])
@@ -217,25 +218,10 @@ impl Trials {
         })
     }
 
-    fn command(&self, call: &Call<'_>, phase: &str) -> Result<Command, SearchError> {
-        let mut command = Command::new(env::current_exe()?);
-        command
-            .args(call.arguments())
-            .envs(self.state.iter().map(|folder| ("TRELLIS_STATE", folder)))
-            .env(
-                TRIAL,
-                if self.has_late_writes.get() {
-                    ""
-                } else {
-                    phase
-                },
-            )
-            // The failure of a trial is no annotation.
-            .env_remove("GITHUB_ACTIONS")
-            .stdin(Stdio::null())
-            // Ctrl-C would reach it twice, and the second signal skips its cleanup.
-            .process_group(0);
-        Ok(command)
+    fn command(&self, call: &Call<'_>, phase: Trial) -> Result<Command, SearchError> {
+        let is_patient = self.has_late_writes.get();
+        let trial = if is_patient { Trial::Patient } else { phase };
+        command_for(call, self.state.as_deref(), trial)
     }
 
     /// As the first process of a container, the search inherits the helper processes that end with each trial.
@@ -250,6 +236,25 @@ impl Trials {
     fn next_number(&self) -> usize {
         self.count.replace(self.count.get() + 1)
     }
+}
+
+/// `state` is the folder with the run ledgers.
+pub(crate) fn command_for(
+    call: &Call<'_>,
+    state: Option<&Path>,
+    trial: Trial,
+) -> Result<Command, SearchError> {
+    let mut command = Command::new(env::current_exe()?);
+    command
+        .args(call.arguments())
+        .envs(state.map(|folder| ("TRELLIS_STATE", folder)))
+        .env(Trial::VARIABLE, trial.name())
+        // The failure of a trial is no annotation.
+        .env_remove("GITHUB_ACTIONS")
+        .stdin(Stdio::null())
+        // Ctrl-C would reach it twice, and the second signal skips its cleanup.
+        .process_group(0);
+    Ok(command)
 }
 
 fn cannot_run(error: io::Error) -> SearchError {

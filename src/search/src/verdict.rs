@@ -13,8 +13,7 @@ use trellis_steps::__private::{
     FAILED_INNER_STEP, FAILED_START, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };
 
-use crate::SearchError;
-use crate::scenario::{RESTART, Template};
+use crate::{SearchError, scenario::Template};
 
 const ENDS: &str = "a node ends by itself";
 /// The kind of the fact for each fault of a timeline.
@@ -58,7 +57,7 @@ pub(crate) struct Record {
     pub(crate) calls: Vec<(String, FileCalls)>,
     /// Whether one of the faults in place of the random ones could not be injected.
     pub(crate) has_failed_fault: bool,
-    /// Whether it has got to a step that restarts a node.
+    /// Whether it has got to the second start, if it has one.
     pub(crate) has_restart: bool,
     /// Whether writes have looked lost before the time of their claim was over.
     pub(crate) has_likely_loss: bool,
@@ -188,10 +187,11 @@ impl Record {
         let (mut incidents, mut unexpected) = (Vec::new(), Vec::new());
         let mut has_failed_start = false;
         let mut inner_step = None;
+        let mut skipped = 0;
         let mut record = Self::default();
         while let Some(recorded) = events.next_event()? {
             let at_us = recorded.at_us;
-            record.has_restart |= is_restart(&recorded.event);
+            skipped += usize::from(is_skipped(&recorded.event));
             match recorded.event {
                 Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
                     rounds.push((at_us, fact.value));
@@ -281,13 +281,15 @@ impl Record {
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
             has_failed_fault,
+            // Only the repeated claims follow it.
+            has_restart: skipped <= template.repeated_claims().len(),
             ..record
         }))
     }
 }
 
-fn is_restart(event: &Event) -> bool {
-    matches!(event, Event::StepFinished(step) if step.status != Status::Skipped && step.text.starts_with(RESTART))
+fn is_skipped(event: &Event) -> bool {
+    matches!(event, Event::StepFinished(step) if step.status == Status::Skipped)
 }
 
 /// The `rounds` of random faults, each with its time, that began by `until_us`.

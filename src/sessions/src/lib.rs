@@ -48,7 +48,7 @@ pub mod __private {
         findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
         progress::{is_unused, try_writes},
-        trial::{LASTING_ERROR, LIKELY_LOSS, SEARCHING, SHRINKING, TRIAL},
+        trial::{LASTING_ERROR, LIKELY_LOSS, Trial},
         writer::start_overwriting,
     };
     pub use crate::waiter::failed_wait;

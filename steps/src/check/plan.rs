@@ -39,7 +39,9 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, NodeRef, OwnEffect, SnapshotEffect, StepArguments},
+    phrase::{
+        Effect, Meaning, NodeRef, OwnEffect, PlannedStep, SnapshotEffect, StepArguments, StepRole,
+    },
     phrases::cluster::already_in_cluster,
     world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
@@ -133,6 +135,7 @@ pub(crate) fn plan(
     let mut defined = Vec::new();
     for (_, step) in target.steps() {
         planner.step_number += 1;
+        planner.plan.steps.push(Vec::new());
         planner.windows.begin_step(step);
         if let Some(inner) = planner.plan_own_phrase(step, lookup) {
             defined.extend(inner.into_iter().map(|(it, step)| (it, Cow::Owned(step))));
@@ -179,6 +182,7 @@ impl Planner<'_> {
         let arguments = StepArguments { step, values };
         let meaning = definition.meaning(&arguments);
         if let Ok(meaning) = &meaning {
+            self.plan_role(definition, meaning, step);
             self.follow_faults(&meaning.effects, meaning.own.as_ref(), step);
             self.plan_marks(definition, meaning, &arguments);
             if let Some(against) = &lookup.against
@@ -221,6 +225,20 @@ impl Planner<'_> {
         }
         self.focus = dependencies::Focus::default();
         Some(definition)
+    }
+
+    fn plan_role(&mut self, definition: &Definition, meaning: &Meaning, step: &Step) {
+        let declared = definition.declaration.and_then(|it| it.role);
+        let planned = PlannedStep {
+            text: step.value.clone(),
+            role: declared.or(definition.is_assertion.then_some(StepRole::Claims)),
+            faults: match &meaning.own {
+                Some(OwnEffect::InjectsRandom(faults)) => Some(faults.clone()),
+                _ => None,
+            },
+        };
+        let current = self.plan.steps.last_mut();
+        current.expect("each step has an entry").push(planned);
     }
 
     fn own_effect(&mut self, effect: OwnEffect, step: &Step) {

@@ -7,7 +7,6 @@ mod paths;
 mod versions;
 
 use std::{
-    env,
     fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
@@ -17,7 +16,7 @@ use std::{
 use readable::{__private::joined, __private::masked_own};
 use regex::Regex;
 use trellis_report::{Fact, FailureReport};
-use trellis_sessions::__private::{SHRINKING, TRIAL};
+use trellis_sessions::__private::Trial;
 use trellis_settings::Dialect;
 
 pub(super) use self::circumstances::Circumstances;
@@ -93,7 +92,7 @@ impl Bundler {
         if self.command.is_empty() {
             return None;
         }
-        if env::var_os(TRIAL).is_some_and(|it| it == SHRINKING) {
+        if Trial::current() == Some(Trial::Shrinking) {
             // The options of the search may keep its folder.
             let folder = world.attempt.folder.clone();
             let masked = tokio::task::spawn_blocking(move || logs::mask_below(&folder, &[]));

@@ -1,7 +1,7 @@
 //! The phases of a run after its options are known: check, run and exit code.
 
 use std::{
-    env, path,
+    path,
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
@@ -13,7 +13,7 @@ use trellis_apps::__private::{has_release, promises_of};
 use trellis_domain::AppName;
 use trellis_scenario::Publishing;
 use trellis_sessions::{
-    __private::{CLIENT_KINDS, TRIAL, words_of},
+    __private::{CLIENT_KINDS, Trial, words_of},
     StepError,
     kv::KvFeature,
 };
@@ -34,6 +34,7 @@ use super::{
 };
 use crate::{
     check::{Selection, SuiteCheck},
+    phrase::PlannedScenario,
     world::SuiteApp,
 };
 
@@ -98,10 +99,17 @@ impl Harness {
             let code = if is_complete { 0 } else { EXIT_REFUSED };
             return Ok(code.into());
         }
+        let is_planning = Trial::current() == Some(Trial::Planning);
+        if is_planning {
+            print_plans(&checked, screen);
+        }
         if !checked.problems.is_empty() {
             super::annotations::problems(&checked.problems, screen);
             summary::problems(&checked, options, screen);
             return Ok(EXIT_REFUSED.into());
+        }
+        if is_planning {
+            return Ok(ExitCode::SUCCESS);
         }
         if checked.scenarios() == 0 || options.only_ignored() {
             screen.totals("no scenario was selected\n0 passed, 0 failed, 0 skipped");
@@ -125,7 +133,7 @@ impl Harness {
                 begun.elapsed().as_millis()
             ));
             summary::missing(&checked.plans, screen);
-            if env::var_os(TRIAL).is_some() {
+            if Trial::current().is_some() {
                 self.name_applications(&checked, screen);
             }
             return Ok(ExitCode::SUCCESS);
@@ -322,5 +330,15 @@ fn exit_code(outcome: &Outcome, interrupted: bool, is_vacuous: bool) -> ExitCode
         ExitCode::SUCCESS
     } else {
         EXIT_RED.into()
+    }
+}
+
+/// Tells a search, in a line of JSON for each scenario, what its steps do.
+fn print_plans(checked: &SuiteCheck, screen: &Screen) {
+    for (key, plan) in &checked.plans {
+        screen.totals(json!(PlannedScenario {
+            line: key.line,
+            steps: plan.steps.clone(),
+        }));
     }
 }

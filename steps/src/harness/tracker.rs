@@ -17,7 +17,7 @@ use trellis_report::{
     __private::ReportText, Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status,
     Totals,
 };
-use trellis_sessions::__private::TRIAL;
+use trellis_sessions::__private::Trial;
 
 use super::{
     hooks::{AttemptKey, Context},
@@ -292,7 +292,7 @@ impl Tracker {
             message,
             details: format!("{text:#}"),
         };
-        if std::env::var_os(TRIAL).is_some() {
+        if Trial::current().is_some() {
             text.has_command = false;
             let fact = Fact::new(TRIAL_REPORT, None, format!("{text:#}"));
             self.recording.add(Some(key), Event::Observed(fact));

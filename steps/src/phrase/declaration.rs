@@ -17,10 +17,9 @@
 //! Checks and effects can use the parameters of the function, and `step` for its table or doc string.
 //! The type of each parameter adds its own effects, so a phrase declares only what its types cannot say.
 
-use serde::{Deserialize, Serialize};
 use trellis_sessions::{chain::ChainFeature, kv::KvFeature};
 
-use super::{Meaning, effect::StepArguments, topic::Topic};
+use super::{Meaning, StepRole, effect::StepArguments, topic::Topic};
 
 /// What `#[phrase]` registers.
 pub(crate) struct Declared {
@@ -49,21 +48,6 @@ pub(crate) struct Declaration {
     pub(crate) is_passive: bool,
     pub(crate) ends_windows: bool,
     pub(crate) role: Option<StepRole>,
-}
-
-/// What a step is to a search, which replaces random faults and repeats claims.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum StepRole {
-    /// It starts the clients of a history.
-    StartsClients,
-    /// It only writes, or ends the writing.
-    Writes,
-    /// It reads all data, and can be repeated.
-    ClaimsData,
-    /// The same, but it stops the clients, and asks for their work during each fault.
-    ClaimsWorkOfClients,
-    /// It is any other assertion.
-    Claims,
 }
 
 /// A group of phrases, one of which another phrase needs. It has their beginnings, for messages.

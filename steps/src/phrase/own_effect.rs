@@ -1,13 +1,9 @@
 //! The effects that only shipped phrases have. The public [`Effect`](crate::Effect) is exhaustive, so it cannot grow.
 
-use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 use trellis_domain::{EndpointName, KindName, NodeName, Operation};
-use trellis_scenario::FaultKind;
 use trellis_sessions::chain::ChainOptions;
 
-use super::{NodeRef, ValueText};
+use super::{NodeRef, RandomFaults, ValueText};
 
 /// An action of a shipped step that the check follows.
 pub(crate) enum OwnEffect {
@@ -42,17 +38,6 @@ pub(crate) enum OwnEffect {
     Kind(KindEffect),
     Snapshot(SnapshotEffect),
     Chain(ChainEffect),
-}
-
-/// The arguments of a step that injects random faults.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RandomFaults {
-    /// In the order of the step.
-    pub kinds: Vec<FaultKind>,
-    /// How long they go on.
-    pub duration: Duration,
-    /// Whether the step names the nodes that they may hit.
-    pub has_scope: bool,
 }
 
 /// A claim about an effect of earlier steps.

@@ -6,7 +6,7 @@ use trellis_bootstrap::FaultSupport;
 use trellis_domain::NodeName;
 use trellis_runtime::{__private::keep_crash_data, ClusterPlan};
 use trellis_scenario::Observable;
-use trellis_sessions::{__private::TRIAL, StepError, StepResult};
+use trellis_sessions::{__private::Trial, StepError, StepResult};
 
 use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
 
@@ -88,7 +88,7 @@ impl TrellisWorld {
         let boot = Arc::clone(&self.suite.run).boot(plan, self.attempt.journal.clone());
         let owned = tokio::spawn(boot).await??;
         // Most trials of a search pass, and the copies would slow them down.
-        if std::env::var_os(TRIAL).is_none_or(|it| it.is_empty()) {
+        if Trial::current().is_none_or(|it| it == Trial::Patient) {
             owned.all().for_each(keep_crash_data);
         }
         parts.wallets = std::mem::take(&mut self.draft.wallets);
@@ -121,7 +121,7 @@ impl TrellisWorld {
         faults.disk_bytes = std::mem::take(&mut self.draft.disk_bytes);
         faults.disks |= !faults.disk_bytes.is_empty();
         // Elsewhere, a step in Rust may cut the power without having declared it.
-        faults.keeps_power = std::env::var_os(TRIAL).is_some() && !self.attempt.plan.loses_writes;
+        faults.keeps_power = Trial::current().is_some() && !self.attempt.plan.loses_writes;
         let peers = &self.draft.chain.initial_peers;
         faults
             .set_outside_peers(peers)

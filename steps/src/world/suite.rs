@@ -20,7 +20,7 @@ use trellis_sessions::{Program, StepError};
 use trellis_settings::Settings;
 
 use super::{app::SuiteApp, apps::SuiteApps, scenario::ScenarioKey, serial::SerialLock};
-use crate::phrase::{Absence, Rise, ValueText};
+use crate::phrase::{Absence, PlannedStep, Rise, ValueText};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
@@ -49,6 +49,8 @@ pub(crate) struct ScenarioPlan {
     pub(crate) secrets: Vec<PlannedSecret>,
     /// The steps with a phrase of its application file, by their numbers from 1.
     pub(crate) expansions: BTreeMap<u64, Arc<super::Expansion>>,
+    /// For each of its steps, the steps that it stands for.
+    pub(crate) steps: Vec<Vec<PlannedStep>>,
     /// The steps with a fault that no later one heals.
     pub(crate) lasting_faults: BTreeMap<StepKey, Upcoming>,
     /// The steps with a fault that is open during a claim about missing keys.

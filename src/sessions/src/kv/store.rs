@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    env,
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -23,7 +22,7 @@ use trellis_runtime::{
 
 use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
-    recorder::Recorder, trial::TRIAL, unreadable::Attempts,
+    recorder::Recorder, trial::Trial, unreadable::Attempts,
 };
 use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
 
@@ -39,8 +38,8 @@ pub(super) struct Store {
     pub(super) recorder: Recorder,
     pub(super) replicas: Opaque<ObservationHandle<ReplicaObserver>>,
     pub(super) had_leader: Arc<AtomicBool>,
-    /// The value of [`TRIAL`], in a run of a search.
-    pub(super) trial: Option<String>,
+    /// Set in a run of a search.
+    pub(super) trial: Option<Trial>,
     /// The reads that have given a value on each node.
     pub(super) working_reads: Mutex<Vec<(NodeName, Read)>>,
     pub(super) attempts: Mutex<Attempts>,
@@ -60,7 +59,7 @@ impl Store {
             cluster,
             replicas: Opaque::new(replicas),
             had_leader,
-            trial: env::var(TRIAL).ok(),
+            trial: Trial::current(),
             working_reads: Mutex::default(),
             attempts: Mutex::default(),
             keys_used: AtomicU64::default(),

@@ -2,7 +2,7 @@
 //!
 //! Lists and logs need no such guess, since a later write takes the place of a lost one. A queue may deliver late by design.
 
-use std::{collections::BTreeMap, fmt::Display, time::Duration};
+use std::{collections::BTreeMap, env, fmt::Display, time::Duration};
 
 use trellis_clock::Instant;
 use trellis_consistency::Outcome;
@@ -10,12 +10,47 @@ use trellis_report::Fact;
 
 use super::store::Store;
 
-/// Is set for the runs of a search. If it is empty, their claims wait as usual.
-pub const TRIAL: &str = "__TRELLIS_TRIAL";
-/// Its value until a run has failed.
-pub const SEARCHING: &str = "searching";
-/// Its value from then on. The system is known to be wrong, so a likely loss is enough.
-pub const SHRINKING: &str = "shrinking";
+/// What a search wants from a run of the command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trial {
+    /// Only the plans of its scenarios.
+    Planning,
+    /// No run has failed yet.
+    Searching,
+    /// The system is known to be wrong, so a likely loss is enough.
+    Shrinking,
+    /// Writes have been late before, so claims wait as usual.
+    Patient,
+}
+
+impl Trial {
+    /// The variable by which a search tells the command.
+    pub const VARIABLE: &str = "__TRELLIS_TRIAL";
+
+    /// That of this process, if a search has started it.
+    pub fn current() -> Option<Self> {
+        let name = env::var(Self::VARIABLE).ok()?;
+        let mut all = [
+            Self::Planning,
+            Self::Searching,
+            Self::Shrinking,
+            Self::Patient,
+        ]
+        .into_iter();
+        all.find(|it| it.name() == name)
+    }
+
+    /// The value of that variable.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Planning => "planning",
+            Self::Searching => "searching",
+            Self::Shrinking => "shrinking",
+            Self::Patient => "patient",
+        }
+    }
+}
+
 /// The kind of the fact that a trial has seen a likely loss. If it passes all the same, the writes were only late.
 pub const LIKELY_LOSS: &str = "likely_loss";
 /// The kind of the fact with the error that a store kept giving. Different bugs fail the same step, and only this tells them apart.
@@ -40,7 +75,7 @@ impl Store {
 impl LikelyLoss {
     /// Whether the only node lacks some writes from before its last fault, and has all that it acknowledged since. No peer can bring them back.
     pub(super) fn is_final(&mut self, store: &Store) -> bool {
-        let Some(phase) = &store.trial else {
+        let Some(trial) = store.trial else {
             return false;
         };
         let view = store.cluster.timeline().view();
@@ -61,7 +96,7 @@ impl LikelyLoss {
         let same = self.0.filter(|(count, _)| *count == lost.len());
         let (_, since) = self.0.insert(same.unwrap_or((lost.len(), Instant::now())));
         // A node that lacks all of them may still be loading its files.
-        let has_loaded = lost.len() < earlier || phase != SEARCHING;
+        let has_loaded = lost.len() < earlier || trial != Trial::Searching;
         let is_likely = since.elapsed() >= UNCHANGED_FOR
             && has_loaded
             && earlier < written_us.len()
@@ -70,6 +105,6 @@ impl LikelyLoss {
             let fact = || vec![Fact::new(LIKELY_LOSS, None, true)];
             store.cluster.journal().observe(fact);
         }
-        is_likely && !phase.is_empty()
+        is_likely && trial != Trial::Patient
     }
 }

@@ -9,7 +9,7 @@ use test_support::{
     machine::{has, is_selected},
     trellis_command::{TrellisCommand, is_alive},
 };
-use trellis_sessions::__private::{SEARCHING, TRIAL};
+use trellis_sessions::__private::Trial;
 
 use super::{SLEEPER, assert_steps, eventually, number, trellis};
 
@@ -214,7 +214,10 @@ fn a_trial_waits_for_a_node_that_serves_before_it_has_loaded_its_keys() {
         Then no acknowledged write is lost",
     );
     let mut trial = trellis.command(&["test"]);
-    let output = trial.env(TRIAL, SEARCHING).output().unwrap();
+    let output = trial
+        .env(Trial::VARIABLE, Trial::Searching.name())
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
 }
 

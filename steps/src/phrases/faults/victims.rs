@@ -1,7 +1,7 @@
 //! Victims: When a node loses data in a crash, its healthy peers send that data again, which hides the bug.
 //! These steps [make the cluster depend on the disk of one node](../how-to/crash-points.md#clusters), the *victim*.
 
-use std::{collections::BTreeMap, env, pin::pin};
+use std::{collections::BTreeMap, pin::pin};
 
 use cucumber::when;
 use trellis_clock::timeout;
@@ -9,7 +9,7 @@ use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
 use trellis_report::Fact;
 use trellis_runtime::__private::Excuses;
 use trellis_sessions::{
-    __private::{TRIAL, try_writes},
+    __private::{Trial, try_writes},
     StepError, StepResult,
     kv::{KvFeature, KvSession},
 };
@@ -159,7 +159,7 @@ fn note_help(world: &TrellisWorld, reason: &str) {
 
 /// Tells a search how to name each node as a victim: by its role, or else by its name.
 pub(super) fn name_victims(world: &TrellisWorld) -> StepResult {
-    if env::var_os(TRIAL).is_none() {
+    if Trial::current().is_none() {
         return Ok(());
     }
     let cluster = world.cluster()?;

@@ -1,0 +1,52 @@
+//! What the check tells a search about the steps of a scenario, so that the search need not read their words.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use trellis_scenario::FaultKind;
+
+/// One line of JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PlannedScenario {
+    /// That of its `Scenario:`, or of its row in `Examples:`.
+    pub line: usize,
+    /// For each of its steps, including the backgrounds, the steps that it stands for.
+    pub steps: Vec<Vec<PlannedStep>>,
+}
+
+/// A step that has a function.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedStep {
+    /// With its arguments.
+    pub text: String,
+    /// `None` for any other action.
+    pub role: Option<StepRole>,
+    /// Set if it injects random faults.
+    pub faults: Option<RandomFaults>,
+}
+
+/// What a step is to a search, which repeats claims after a further restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StepRole {
+    /// It starts the clients of a history.
+    StartsClients,
+    /// It only writes, or ends the writing.
+    Writes,
+    /// It reads all data, and can be repeated.
+    ClaimsData,
+    /// The same, but it stops the clients, and asks for their work during each fault.
+    ClaimsWorkOfClients,
+    /// It is any other assertion.
+    Claims,
+}
+
+/// The arguments of a step that injects random faults.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RandomFaults {
+    /// In the order of the step.
+    pub kinds: Vec<FaultKind>,
+    /// How long they go on.
+    pub duration: Duration,
+    /// Whether the step names the nodes that they may hit.
+    pub has_scope: bool,
+}
