@@ -73,6 +73,10 @@ pub async fn explore(
     arguments: &Arguments,
     surroundings: Surroundings,
 ) -> Result<Ending, SearchError> {
+    arguments
+        .resume
+        .iter()
+        .try_for_each(|it| table::require_folder(it))?;
     let fresh = || surroundings.out.join(format!("explore-{}", unique_name()));
     let folder = arguments.resume.first().cloned().unwrap_or_else(fresh);
     let feature = match &arguments.feature {

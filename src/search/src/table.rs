@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use trellis_bootstrap::CallCount;
 
 use crate::{
@@ -258,6 +258,9 @@ impl Table {
                 first_seed: self.first_seed,
                 subject: subject.clone(),
             })?;
+        } else if !whole.ends_with(b"\n") {
+            let ended = self.file.write_all(b"\n");
+            ended.map_err(cannot_write(&self.path))?;
         }
         Ok(())
     }
@@ -330,10 +333,12 @@ pub(crate) fn first_seed_in(folder: &Path) -> Option<u64> {
     Some(header.first_seed)
 }
 
-/// Leaves out a last line that a kill or a full disk has cut short.
+/// Leaves out a last line that a kill or a full disk has cut short. An editor may have left a whole one without its end.
 fn whole_lines(text: &[u8]) -> &[u8] {
     let last_break = text.iter().rposition(|byte| *byte == b'\n');
-    &text[..last_break.map_or(0, |at| at + 1)]
+    let (ended, last) = text.split_at(last_break.map_or(0, |at| at + 1));
+    let is_whole = serde_json::from_slice::<IgnoredAny>(last).is_ok();
+    if is_whole { text } else { ended }
 }
 
 /// The first seed and the entries of a table about `subject`.
@@ -361,10 +366,24 @@ fn parse(path: &Path, text: &[u8], subject: &Subject) -> Result<(u64, Entries), 
         )));
     }
     let mut entries = Entries::default();
-    for (number, line) in (2..).zip(lines) {
+    for (number, line) in (2..)
+        .zip(lines)
+        .filter(|(_, line)| !line.trim_ascii().is_empty())
+    {
         entries.add(serde_json::from_slice(line).map_err(|error| damaged(number, error))?);
     }
     Ok((header.first_seed, entries))
+}
+
+/// Refuses the path of a table in place of that of its folder.
+pub(crate) fn require_folder(path: &Path) -> Result<(), SearchError> {
+    if path.is_file() {
+        return Err(SearchError::new(format!(
+            "{} is a file; give --resume the folder of the search",
+            path.display()
+        )));
+    }
+    Ok(())
 }
 
 fn cannot_read(path: &Path, error: &std::io::Error) -> SearchError {

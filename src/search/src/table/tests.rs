@@ -55,10 +55,26 @@ fn a_table_that_is_cut_at_any_byte_keeps_its_whole_lines() {
 
         open(folder.path(), &[]).add(trial(3, None)).unwrap();
 
-        let kept = text[..length].matches('\n').count().saturating_sub(1);
+        // A line is whole without its end, too.
+        let ends = text[..text.len().min(length + 1)].matches('\n');
+        let kept = ends.count().saturating_sub(1);
         let expected = [&[1, 2][..kept], &[3]].concat();
         assert_eq!(seeds(&open(folder.path(), &[])), expected, "{length}");
     }
+}
+
+#[test]
+fn empty_lines_of_an_edited_table_are_skipped() {
+    let folder = tempfile::tempdir().unwrap();
+    open(folder.path(), &[]).add(trial(1, None)).unwrap();
+    let path = folder.path().join(FILE);
+    fs::write(
+        &path,
+        fs::read_to_string(&path).unwrap().replace('\n', "\n\n"),
+    )
+    .unwrap();
+
+    assert_eq!(seeds(&open(folder.path(), &[])), [1]);
 }
 
 #[test]
