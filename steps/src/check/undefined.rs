@@ -16,6 +16,7 @@ use super::{
 use crate::{
     phrase::{CHAIN, Index},
     world::Definitions,
+    world::Found,
 };
 
 /// With more phrases, a summary replaces the excerpts.
@@ -138,8 +139,23 @@ impl Phrase {
         let placeholder = placeholder(&self.step.value);
         let placeholder = placeholder
             .map(|name| format!("<{name}> is replaced only if the examples have a column {name}"));
-        quoted.into_iter().chain(placeholder).collect()
+        let encoded = with_encoded_blanks(&self.step.value);
+        let encoded = encoded.map(|text| format!("write a blank in a request as %20: {text}"));
+        quoted
+            .into_iter()
+            .chain(placeholder)
+            .chain(encoded)
+            .collect()
     }
+}
+
+/// `text` with `%20` for some blanks after a query, if it is a step then.
+fn with_encoded_blanks(text: &str) -> Option<String> {
+    const BLANKS_MAX: usize = 8;
+    let (before, query) = text.split_once('?')?;
+    let mut encoded =
+        (1..=BLANKS_MAX).map(|count| format!("{before}?{}", query.replacen(' ', "%20", count)));
+    encoded.find(|it| matches!(Definitions::get().find(it), Found::One(..)))
 }
 
 /// The name in `<name>`, if the text has one.

@@ -271,6 +271,8 @@ impl<'a> Checker<'a> {
     }
 
     fn ports(&self, raw: &RawFile) -> Checked<Vec<PortSpec>> {
+        let strings = self.source.strings();
+        let is_written = |part: &str| strings.iter().any(|it| it.contains(part));
         let mut ports = Vec::new();
         for (name, port) in &raw.ports {
             let invalid = |message: String| self.at(port.span(), message);
@@ -302,7 +304,7 @@ impl<'a> Checker<'a> {
                     format!("\"{name}\""),
                     format!("'{name}'"),
                 ];
-                usages.iter().any(|usage| self.text.contains(usage))
+                strings.contains(name) || usages.iter().any(|usage| is_written(usage))
             });
             if raw.program.is_some() && !is_used {
                 let message = format!("no template uses the port {name}");
@@ -310,8 +312,8 @@ impl<'a> Checker<'a> {
                 return Err(invalid(message).with_help(help));
             }
             let is_http = name == "http"
-                || self.text.contains(&format!(" {name}:/"))
-                || self.text.contains(&format!(".{name}.url"));
+                || is_written(&format!(" {name}:/"))
+                || is_written(&format!(".{name}.url"));
             let (scheme, transport) = match protocol {
                 "udp" => ("udp", Transport::Udp),
                 "https" => ("https", Transport::Tcp),

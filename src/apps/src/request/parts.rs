@@ -5,12 +5,13 @@ use std::{
     sync::Arc,
 };
 
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::{
     Request, RequestKind,
     cookies::CookieJar,
-    payload::{Field, Payload},
+    payload::{Field, JSON, Payload},
 };
 use crate::data::{
     self,
@@ -124,7 +125,7 @@ impl Request {
     }
 
     /// The same request with the content of a file as its body or input, unchanged.
-    pub(crate) fn with_file(mut self, content: Vec<u8>) -> Result<Self, String> {
+    pub(crate) fn with_file(mut self, name: &str, content: Vec<u8>) -> Result<Self, String> {
         if self.rpc.is_some() {
             return Err(
                 "the parameters of `rpc` cannot come from a file; send the whole call with POST"
@@ -136,7 +137,9 @@ impl Request {
                 String::from_utf8(content).map_err(|_| "the input of a command must be UTF-8")?;
             return Ok(self.with_body(data::placeholder(&text.into())));
         }
-        self.payload = Some(Arc::new(Payload::File(content)));
+        let is_json = serde_json::from_slice::<IgnoredAny>(&content).is_ok();
+        let by_name = mime_guess::from_path(name).first_raw().filter(|_| !is_json);
+        self.payload = Some(Arc::new(Payload::File(by_name.unwrap_or(JSON), content)));
         Ok(self)
     }
 

@@ -10,7 +10,8 @@ pub(crate) const JSON: &str = "application/json";
 
 #[derive(Debug)]
 pub(crate) enum Payload {
-    File(Vec<u8>),
+    /// Its media type and its content.
+    File(&'static str, Vec<u8>),
     Form(Vec<(String, Field)>),
 }
 
@@ -26,7 +27,7 @@ pub enum Field {
 impl Payload {
     pub(super) fn templates(&self) -> impl Iterator<Item = &String> {
         let fields = match self {
-            Self::File(_) => &[][..],
+            Self::File(..) => &[][..],
             Self::Form(fields) => fields,
         };
         fields.iter().filter_map(|(_, field)| match field {
@@ -41,7 +42,7 @@ impl Payload {
         render: impl Fn(&str) -> Result<String, E>,
     ) -> Result<(String, Vec<u8>), E> {
         match self {
-            Self::File(content) => Ok((JSON.to_owned(), content.clone())),
+            Self::File(media_type, content) => Ok(((*media_type).to_owned(), content.clone())),
             Self::Form(fields) if self.templates().count() < fields.len() => {
                 multipart(fields, render)
             }
@@ -62,7 +63,7 @@ impl Payload {
             Field::Upload(file, _) => format!("{name}=file({file})"),
         };
         match self {
-            Self::File(content) => format!("a file of {} bytes", content.len()),
+            Self::File(_, content) => format!("a file of {} bytes", content.len()),
             Self::Form(fields) => fields.iter().map(line).collect::<Vec<_>>().join("\n"),
         }
     }

@@ -164,7 +164,7 @@ impl Checker<'_> {
                     None => request,
                     Some(RawBody::Template(text)) => request.with_body(text),
                     Some(RawBody::From { from }) => read_body(&self.folder().join(from))
-                        .and_then(|content| request.with_file(content))
+                        .and_then(|content| request.with_file(from, content))
                         .map_err(|error| self.at(self.span_of(&raw.span(), from), error))?,
                 }
             }

@@ -115,10 +115,10 @@ impl ChainProgram {
         };
         let shown = |text: &str| shortened(text, SHOWN_CHARS_MAX);
         match reply.map_err(|error| Broken(error.to_string()))? {
-            Reply::Ok(result) => serde_json::from_str(result.get()).map_err(|_| {
+            Reply::Ok(result) => serde_json::from_str(result.get()).map_err(|error| {
                 let result = shown(result.get());
                 Broken(format!(
-                    "{launch} answered the operation {name} with {result}; expected {expected}"
+                    "{launch} answered the operation {name} with {result}; expected {expected} ({error})"
                 ))
             }),
             Reply::Failed(why) => Err(Broken(format!(

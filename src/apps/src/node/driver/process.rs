@@ -2,7 +2,7 @@
 
 use std::{fmt, io, mem, process::Stdio, time::Duration};
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -66,11 +66,43 @@ pub(crate) struct Printed {
 
 /// A line from a driver.
 #[derive(Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(try_from = "ReplyFields")]
 pub(crate) enum Reply {
     Ok(Box<RawValue>),
     Failed(String),
     Unknown(String),
+}
+
+/// A plain struct of Go or Rust writes all three fields.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ReplyFields {
+    #[serde(default, deserialize_with = "even_if_null")]
+    ok: Option<Box<RawValue>>,
+    failed: Option<String>,
+    unknown: Option<String>,
+}
+
+fn even_if_null<'a, D: Deserializer<'a>>(input: D) -> Result<Option<Box<RawValue>>, D::Error> {
+    Box::deserialize(input).map(Some)
+}
+
+impl TryFrom<ReplyFields> for Reply {
+    type Error = &'static str;
+
+    fn try_from(fields: ReplyFields) -> Result<Self, Self::Error> {
+        let has_result = fields.ok.as_ref().is_some_and(|it| it.get() != "null");
+        let is_given = |reason: &String| !reason.is_empty() || fields.ok.is_none();
+        match (
+            fields.failed.filter(is_given),
+            fields.unknown.filter(is_given),
+        ) {
+            (None, None) => fields.ok.map(Self::Ok).ok_or("no outcome"),
+            (Some(reason), None) if !has_result => Ok(Self::Failed(reason)),
+            (None, Some(reason)) if !has_result => Ok(Self::Unknown(reason)),
+            _ => Err("several outcomes"),
+        }
+    }
 }
 
 impl fmt::Display for Launch<'_> {
@@ -159,7 +191,11 @@ impl Driver {
 
     pub(super) async fn ask(&mut self, operation: &Value) -> Result<Reply, KeyError> {
         self.unsent = format!("{operation}\n").into();
-        let exchanged = self.exchange().await;
+        let mut exchanged = self.exchange().await;
+        // An empty line may have followed the last answer.
+        while matches!(exchanged, Ok(1..)) && self.line.trim_ascii().is_empty() {
+            exchanged = self.exchange().await;
+        }
         self.reply(operation, exchanged).await
     }
 
@@ -243,4 +279,32 @@ fn spawn(launch: &Launch<'_>) -> io::Result<(Child, Tether)> {
         None => launch.file.process(program, arguments),
     };
     Tether::spawn(command.stdin(Stdio::piped()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_has_one_outcome_beside_empty_fields() {
+        for (line, expected) in [
+            (r#"{"ok": null}"#, Some("ok null")),
+            (r#"{"ok": 1, "failed": null, "unknown": ""}"#, Some("ok 1")),
+            (r#"{"ok": null, "failed": "full"}"#, Some("failed full")),
+            (
+                r#"{"failed": null, "unknown": "slow"}"#,
+                Some("unknown slow"),
+            ),
+            (r#"{"ok": 1, "failed": "full"}"#, None),
+            (r#"{"failed": null}"#, None),
+            (r#"{"okay": 1}"#, None),
+        ] {
+            let outcome = serde_json::from_str(line).ok().map(|reply| match reply {
+                Reply::Ok(result) => format!("ok {result}"),
+                Reply::Failed(reason) => format!("failed {reason}"),
+                Reply::Unknown(reason) => format!("unknown {reason}"),
+            });
+            assert_eq!(outcome.as_deref(), expected, "{line}");
+        }
+    }
 }

@@ -19,7 +19,7 @@ async fn a_request_is_sent_when_its_last_byte_is_written() {
         let (client, listener) = listening(is_by_client).await;
         // More than the buffers of a socket hold.
         let request = Request::parse("POST /").unwrap();
-        let request = request.with_file(vec![b'x'; 48 << 20]).unwrap();
+        let request = request.with_file("large", vec![b'x'; 48 << 20]).unwrap();
         let mut begun = tokio::spawn(Response::begin(client, request));
         let (mut stream, _) = listener.accept().await.unwrap();
         assert!(timeout(HELD_FOR, &mut begun).await.is_err());
