@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hooks_are_told_the_same_as_in_earlier_releases() {
+    fn newer_operations_are_announced_as_released_ones() {
         let operations = [
             Op::CutPower,
             Op::InjectDeclared,

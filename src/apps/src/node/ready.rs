@@ -56,7 +56,8 @@ impl Ready {
                     }
                     answer => answer,
                 };
-                // The relay only reports a reset.
+                // With network faults, a relay accepts every connection, so a closed port looks like a reset.
+                // A direct connection tells them apart.
                 if answer.is_err()
                     && let Some(port) = request.port()
                     && let Some(Err(_)) = past_relay(endpoint(port)?).await

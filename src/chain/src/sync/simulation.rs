@@ -421,6 +421,7 @@ async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too()
         let verdict = check.run(|_| {}).await.progress.verdict;
 
         assert_eq!(verdict.verdict == Verdict::Forked, is_forked, "{verdict}");
+        assert_ne!(verdict.verdict, Verdict::Synced, "{verdict}");
     }
 }
 

@@ -86,16 +86,19 @@ impl KvSession {
         let acknowledged = async move {
             // The write that is under way may have been performed before the last step. It does not count, so another begins beside it.
             let mut beside = session.write_beside();
-            let mut first = None;
-            let mut extra = 0;
-            while extra + first.map_or(0, |first| counts.borrow().acknowledged - first) < count {
+            let mut own_writes = 0;
+            // The count of the writer once the write that was under way has ended.
+            let mut baseline = None;
+            let mut by_writer = 0;
+            while own_writes + by_writer < count {
                 tokio::select! {
                     biased;
-                    Some(()) = beside.recv() => extra = 1,
+                    Some(()) = beside.recv() => own_writes = 1,
                     changed = counts.changed() => changed.ok()?,
                 }
                 let now = *counts.borrow();
-                first = first.or((now != before).then_some(now.acknowledged));
+                baseline = baseline.or((now != before).then_some(now.acknowledged));
+                by_writer = baseline.map_or(0, |start| now.acknowledged - start);
             }
             Some(())
         };

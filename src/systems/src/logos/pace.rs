@@ -21,33 +21,31 @@ pub(super) fn of(app: &AppFile, deployment: &str) -> StepResult<(Duration, u32)>
         .map_err(|reason| format!("it is not valid YAML: {reason}"));
     let time = file.clone().and_then(|file| longest(file, block_time));
     let depth = file.and_then(|file| longest(file, final_depth));
-    // A value that a template uses is in the deployment file, where an override may have changed it.
-    let is_stated =
-        |name, is_read: bool| app.value(name).is_some() && !(is_read && app.uses_value(name));
     let unreadable = |why: String, example: &str| {
         StepError::mistake(format!(
             "cannot read the pace of the chain from {DEPLOYMENT}: {why}; waits for blocks depend on it, so set values.{example} in the application file"
         ))
     };
-    let block_time = if is_stated(BLOCK_TIME, time.is_ok()) {
-        stated_block_time(app)?
-    } else {
-        time.map_err(|why| {
+    let block_time = match (app.value(BLOCK_TIME), time) {
+        // An override may have changed the value after a template wrote it.
+        (Some(_), Ok(read)) if app.uses_value(BLOCK_TIME) => read,
+        (Some(_), _) => stated_block_time(app)?,
+        (None, read) => read.map_err(|why| {
             unreadable(
                 why,
                 "block_time to the mean time between blocks, such as \"20s\",",
             )
-        })?
+        })?,
     };
-    let depth = if is_stated(FINAL_DEPTH, depth.is_ok()) {
-        setting(app, FINAL_DEPTH)?
-    } else {
-        depth.map_err(|why| {
+    let depth = match (app.value(FINAL_DEPTH), depth) {
+        (Some(_), Ok(read)) if app.uses_value(FINAL_DEPTH) => read,
+        (Some(_), _) => setting(app, FINAL_DEPTH)?,
+        (None, read) => read.map_err(|why| {
             unreadable(
                 why,
                 "final_depth to the number of blocks on top of a final one",
             )
-        })?
+        })?,
     };
     Ok((block_time, depth))
 }

@@ -264,6 +264,10 @@ fn the_target_of_a_recorded_link_and_the_cookies_of_load_are_masked() {
         trellis.write("seen", "/reset?sig=s1gned");
         let shown = "When I run \"cat seen\" on WEB\nThen the answer is \"none\"";
         assert_steps(&trellis, &format!("{web}\n{steps}\n{shown}"), 1, &["***\""]);
+        let events =
+            std::fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson")).unwrap();
+        // The feature itself has the header.
+        assert!(!events.replace(headers, "").contains("s1gned"), "{events}");
     }
 }
 

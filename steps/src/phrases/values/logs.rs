@@ -187,10 +187,8 @@ async fn logs_within(
         && count < logging().len()
     {
         // The number can only grow, so it is final only when the time is over.
-        search.nodes = Quantifier::AtMost(count);
-        let held = search.holds_for(*within, logging);
-        world.interruptible(held).await?;
-        search.nodes = Quantifier::Exactly(count);
+        let watched = search.until_exceeded(count, *within, logging);
+        world.interruptible(watched).await?;
         if holds(world, &mut search, &logging()).await? {
             return passed(world, &search);
         }
