@@ -343,6 +343,20 @@ fn a_rise_during_random_faults_does_not_count_after_them() {
     assert_run(V0_1_3, "rises", &edits, 1, &["kind: violation"]);
 }
 
+#[test]
+fn plain_responses_and_arguments_mean_what_they_did() {
+    assert_run(V0_1_3, "texts", &[], 0, &["4 passed, 0 failed"]);
+}
+
+#[test]
+fn a_recorded_token_is_its_text_and_a_cell_reads_its_variable() {
+    let edits = [
+        ("apps/tokens.toml", "b3RoZXI=", "dG9rZW4="),
+        ("apps/tokens.toml", ":other", ""),
+    ];
+    assert_run(V0_1_3, "texts", &edits, 1, &["2 passed, 2 failed"]);
+}
+
 #[track_caller]
 fn assert_run(release: &str, feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
     let trellis = trellis_of(release, "suites");

@@ -97,7 +97,7 @@ pub mod __private {
         expectation::Expectation,
         guard::look_before_action,
         logs::count::{MatchingLines, matching_lines},
-        logs::merged_marks,
+        logs::{merged_marks, watch_count},
         marks::Mark,
     };
 }

@@ -63,17 +63,16 @@ impl FailureReport {
     /// A folder that cannot be written.
     pub fn write(&self) -> io::Result<()> {
         let mut report = self.clone();
-        report.mask();
+        mask_quoted(&mut report);
         ReportText::new(&report, &[]).write()
     }
+}
 
-    /// Masks the parts that may quote a node, which are the only ones that can have its cookies.
-    #[doc(hidden)]
-    pub fn mask(&mut self) {
-        let lines = self.log_lines.iter_mut().map(|line| &mut line.text);
-        let texts = lines.chain(&mut self.journal).chain(&mut self.nodes);
-        texts.chain([&mut self.error]).for_each(readable::mask);
-    }
+/// Masks the parts of `report` that may quote a node, which are the only ones that can have its cookies.
+pub fn mask_quoted(report: &mut FailureReport) {
+    let lines = report.log_lines.iter_mut().map(|line| &mut line.text);
+    let texts = lines.chain(&mut report.journal).chain(&mut report.nodes);
+    texts.chain([&mut report.error]).for_each(readable::mask);
 }
 
 /// Fits one screen. The alternate form (`{:#}`) has the complete error.

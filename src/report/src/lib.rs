@@ -42,5 +42,5 @@ pub use table::{fit_tables, inventory_table, nodes_table};
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::failure::ReportText;
+    pub use crate::failure::{ReportText, mask_quoted};
 }

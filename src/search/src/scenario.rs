@@ -452,6 +452,27 @@ Feature: F
     }
 
     #[test]
+    fn a_second_start_repeats_the_claims_inside_a_phrase() {
+        let text = "Feature: F\nScenario: S\nGiven work\nWhen random\nThen all is well";
+        let mut template = parse(text, None).unwrap();
+        let step = |text: &str, role| PlannedStep {
+            text: text.to_owned(),
+            role: Some(role),
+            faults: None,
+        };
+        template.steps[0].planned = vec![step("clients", StepRole::StartsClients)];
+        template.steps[2].planned = vec![
+            step("other", StepRole::Claims),
+            step("no loss", StepRole::ClaimsWorkOfClients),
+        ];
+
+        let steps = template.second_start("A");
+
+        assert_eq!(steps, "Given clients\nWhen I restart A\nThen no loss");
+        assert!(template.has_step("no loss"));
+    }
+
+    #[test]
     fn exactly_one_scenario_with_random_faults_must_be_selected() {
         for (text, line, expected) in [
             (FEATURE, None, "their lines are: 16, 17"),

@@ -17,6 +17,7 @@ mod selection;
 mod snapshots;
 mod unconsumed;
 mod undefined;
+mod wrapped;
 
 /// A folder of features.
 pub(super) struct Features(TempDir);

@@ -11,7 +11,7 @@ use std::{
 };
 
 use trellis_domain::VerdictKind;
-use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
+use trellis_report::{__private::mask_quoted, Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
 
 use super::{
@@ -133,7 +133,7 @@ impl Context {
             bundle: evidence.bundle.clone(),
             again: self.again(&key.scenario, evidence.seed),
         };
-        report.mask();
+        mask_quoted(&mut report);
         if let Some(situation) = &evidence.situation {
             report.error = situation.inserted_in(&report.error);
         }

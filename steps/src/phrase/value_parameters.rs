@@ -2,7 +2,7 @@
 //!
 //! Variables in double braces are filled in when the step runs. The check reads a sample in their place.
 
-use std::{convert::Infallible, fmt, ops::Deref, str::FromStr};
+use std::{convert::Infallible, fmt, ops::Deref, str::FromStr, sync::OnceLock};
 
 use cucumber::Parameter;
 use trellis_apps::{
@@ -38,12 +38,12 @@ pub(crate) struct NodesRef(String);
 /// | `metric name{label="x"}` | the sum of the matching series of `GET /metrics`, from the port `metrics` or else `http` |
 ///
 /// You can write a [jq filter in backticks](requests.md#values-of-a-response) in place of the pointer.
-#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
+#[derive(Debug, Clone, Parameter)]
 #[param(
     name = "value",
     regex = "(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
 )]
-pub(crate) struct ValueText(Text);
+pub(crate) struct ValueText(Text, Sample<ValueRef>);
 
 /// A test of a value, such as `status/term >= 2` or `/name containing tea`.
 /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` and `matching`.
@@ -57,12 +57,12 @@ pub(crate) struct ValueText(Text);
 /// It is also unknown for a watched value that no node has ever reported, because its path may be misspelt.
 /// An unknown result proves no claim.
 /// To assert that a value is absent, write `no node has status/error`, or use [a filter with `has`](requests.md#values-of-a-response) on a response.
-#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
+#[derive(Debug, Clone, Parameter)]
 #[param(
     name = "condition",
     regex = "(?:(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*)(?: (?:!?=|<=?|>=?|containing|matching) (?:\"(?:[^\"\\\\]|\\\\.)*\"|\\[[^\\]]*\\]|(?:\\{\\{[^{}]*\\}\\}|[^\\s\"\\[])(?:\\{\\{[^{}]*\\}\\}|\\S)*))?"
 )]
-pub(crate) struct ConditionText(Text);
+pub(crate) struct ConditionText(Text, Sample<Condition>);
 
 /// A request to a node, such as `GET /health`.
 ///
@@ -81,6 +81,9 @@ pub(crate) struct ConditionText(Text);
 )]
 pub(crate) struct RequestText(Text);
 
+/// A text with samples for its tags, parsed when the check first needs it.
+type Sample<T> = OnceLock<Result<T, String>>;
+
 /// A `{string}` with a command.
 pub(crate) struct CommandText(Text);
 
@@ -89,13 +92,13 @@ pub(crate) struct SearchedText(Text);
 
 /// Gives each type its parser, which first passes the argument through a function.
 macro_rules! text {
-    ($($parameter:ty: $read:expr),+) => {
+    ($($parameter:ty: $read:expr $(=> $more:expr)?),+) => {
         $(
             impl FromStr for $parameter {
                 type Err = Infallible;
 
                 fn from_str(text: &str) -> Result<Self, Infallible> {
-                    Ok(Self($read(text).into()))
+                    Ok(Self($read(text).into() $(, $more)?))
                 }
             }
 
@@ -116,8 +119,8 @@ macro_rules! text {
     };
 }
 
-text!(ValueText: str::trim, ConditionText: str::trim, RequestText: str::trim);
-text!(CommandText: str::to_owned, SearchedText: unescape);
+text!(ValueText: str::trim => Sample::new(), ConditionText: str::trim => Sample::new());
+text!(RequestText: str::trim, CommandText: str::to_owned, SearchedText: unescape);
 
 impl Argument for NodesRef {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
@@ -130,7 +133,7 @@ impl Argument for NodesRef {
 impl Argument for ValueText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
         meaning.read(Template::of_condition(self.0.clone(), false));
-        self.watched().map(drop)
+        self.sample().map(drop)
     }
 }
 
@@ -171,7 +174,7 @@ impl ValueText {
     }
 
     pub(crate) fn sample(&self) -> Result<ValueRef, String> {
-        self.sampled().parse()
+        self.1.get_or_init(|| self.sampled().parse()).clone()
     }
 }
 
@@ -187,7 +190,7 @@ impl ConditionText {
     }
 
     pub(crate) fn sample(&self) -> Result<Condition, String> {
-        self.sampled().parse()
+        self.1.get_or_init(|| self.sampled().parse()).clone()
     }
 }
 

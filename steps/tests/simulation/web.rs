@@ -1,5 +1,7 @@
 //! The steps for a web service: values of a response, and waits for them.
 
+mod arguments;
+mod cells;
 mod recorded;
 mod sending;
 

@@ -145,24 +145,6 @@ impl LogSearch {
         }
     }
 
-    /// Reads the logs for `duration`, or until more than `count` nodes have logged the text.
-    #[doc(hidden)]
-    pub async fn until_exceeded(
-        &mut self,
-        count: usize,
-        duration: Duration,
-        nodes: impl Fn() -> Vec<NodeName>,
-    ) {
-        let begun = Instant::now();
-        while begun.elapsed() < duration {
-            self.evaluate(&nodes()).await;
-            if self.lines().count() > count {
-                return;
-            }
-            sleep(READ_EVERY).await;
-        }
-    }
-
     /// The logs that were read, each read as one sample. Nodes with an unknown result are left out.
     ///
     /// # Errors
@@ -214,6 +196,23 @@ impl LogSearch {
         self.scans
             .iter()
             .filter_map(|(node, scan)| Some((node, scan.line()?)))
+    }
+}
+
+/// Reads the logs for `duration`, or until more than `count` nodes have logged the text.
+pub async fn watch_count(
+    search: &mut LogSearch,
+    count: usize,
+    duration: Duration,
+    nodes: impl Fn() -> Vec<NodeName>,
+) {
+    let begun = Instant::now();
+    while begun.elapsed() < duration {
+        search.evaluate(&nodes()).await;
+        if search.lines().count() > count {
+            return;
+        }
+        sleep(READ_EVERY).await;
     }
 }
 

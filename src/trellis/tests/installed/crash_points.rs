@@ -180,6 +180,18 @@ fn a_search_without_any_point_or_crash_is_refused() {
 }
 
 #[test]
+fn a_search_sees_the_steps_inside_own_phrases() {
+    let trellis = with_kills(&format!(
+        "{SLEEPER}phrases.'it freezes' = ['I inject random pauses for 1 second']"
+    ));
+    trellis
+        .call(&SEARCH)
+        .assert(2, &["no claim about all data"]);
+    trellis.write_scenario("Given a cluster of 1 node\nWhen it freezes");
+    trellis.call(&SEARCH).assert(2, &["needs `kills`"]);
+}
+
+#[test]
 fn an_interrupted_search_keeps_its_coverage() {
     let trellis = with_kills(REPLACER);
     let mut search = trellis.start(&SEARCH);

@@ -4,6 +4,9 @@ use std::fs;
 
 use test_support::{machine::has_namespaces, trellis_command::TrellisCommand};
 
+#[path = "../../../../steps/tests/simulation/web/cells.rs"]
+mod cells;
+
 use super::{SLEEPER, assert_steps, trellis, with_file};
 
 const PHRASES: &str = r#"
@@ -442,5 +445,47 @@ fn phrases_can_be_nested_to_any_depth_but_not_in_a_loop() {
             phrases.concat()
         ));
         assert_steps(&trellis, "Given job 99", code, &[expected]);
+    }
+}
+
+#[test]
+fn any_text_of_a_cell_reaches_a_command_unchanged() {
+    let trellis = with_phrases(
+        r#"[phrases."I print:"]
+        columns = ["text", "file:word"]
+        each_row = ["""I run "sh -c 'printf %s \\"$0\\" >$1' {text} {file}" on NODE_1"""]"#,
+    );
+    let texts: Vec<_> = (0..20).map(cells::awkward_cell).collect();
+    let rows = texts.iter().enumerate();
+    let rows: Vec<_> = rows
+        .map(|(index, (_, cell))| format!("| {cell} | out{index} |"))
+        .collect();
+    let steps = format!(
+        "Given a cluster of 1 node\nWhen I print:\n| text | file |\n{}",
+        rows.join("\n")
+    );
+
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+
+    for (index, (text, _)) in texts.iter().enumerate() {
+        assert_eq!(
+            &fs::read_to_string(trellis.path(&format!("out{index}"))).unwrap(),
+            text
+        );
+    }
+}
+
+#[test]
+fn a_statement_that_an_argument_may_have_broken_blames_nobody() {
+    let trellis = with_phrases(
+        r#"[phrases]
+        "I say {string}" = ["I run \"sh\" on NODE_1:\n```\ntest '{string}' = Brien\n```"]"#,
+    );
+    for (name, kind) in [
+        ("O'Brien", "kind: inconclusive"),
+        ("Smith", "kind: violation"),
+    ] {
+        let steps = format!("Given a cluster of 1 node\nWhen I say \"{name}\"");
+        assert_steps(&trellis, &steps, 1, &[kind]);
     }
 }

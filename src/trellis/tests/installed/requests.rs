@@ -266,9 +266,23 @@ fn the_target_of_a_recorded_link_and_the_cookies_of_load_are_masked() {
         assert_steps(&trellis, &format!("{web}\n{steps}\n{shown}"), 1, &["***\""]);
         let events =
             std::fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson")).unwrap();
-        // The feature itself has the header.
-        assert!(!events.replace(headers, "").contains("s1gned"), "{events}");
+        assert!(!events.contains("s1gned"), "{events}");
     }
+}
+
+#[test]
+fn a_cookie_hides_no_title_path_or_word_of_trellis() {
+    let headers = "Set-Cookie: a=feature\r\nSet-Cookie: b=system\r\nSet-Cookie: c=s3ssion";
+    let web = serving(headers.to_owned(), "s3ssion".to_owned());
+    let trellis = with_file(WEB);
+    let steps = format!("{web}\nWhen I send GET / to WEB\nThen the answer is \"none\"");
+    let parts = [
+        "FAILED  my.feature:2",
+        "was \"***\"",
+        "the system broke a claim",
+        " my.feature:2\n",
+    ];
+    assert_steps(&trellis, &steps, 1, &parts);
 }
 
 #[test]

@@ -6,7 +6,10 @@ use std::{fmt::Write as _, future::pending, io, path::Path};
 use cucumber::then;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
-use trellis_apps::{__private::matching_lines, LogMarks, LogSearch, Quantifier};
+use trellis_apps::{
+    __private::{matching_lines, watch_count},
+    LogMarks, LogSearch, Quantifier,
+};
 use trellis_bootstrap::{
     __private::{named_logs, naming_advice, unnamed_logs, unread_reason},
     log_file,
@@ -187,7 +190,7 @@ async fn logs_within(
         && count < logging().len()
     {
         // The number can only grow, so it is final only when the time is over.
-        let watched = search.until_exceeded(count, *within, logging);
+        let watched = watch_count(&mut search, count, *within, logging);
         world.interruptible(watched).await?;
         if holds(world, &mut search, &logging()).await? {
             return passed(world, &search);
