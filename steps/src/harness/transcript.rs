@@ -199,10 +199,6 @@ pub(super) fn run_and_show(
 /// Runs a step of a feature, or the steps that it stands for.
 async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let ran = run_expanded(world, step).await;
-    if ran.is_err() && only_starts(step) {
-        let fact = Fact::new(FAILED_START, None, true);
-        world.attempt.journal.observe(|| vec![fact]);
-    }
     ran.inspect_err(|error| world.attempt.failed_as = error.kind())
 }
 
@@ -211,13 +207,13 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let attempt = &world.attempt;
     let Some(expansion) = attempt.plan.expansions.get(&attempt.steps.begun).cloned() else {
         log_lines::mark(world);
-        return world.run_defined(step).await;
+        return run_plain(world, step).await;
     };
     for inner in &expansion.steps {
         log_lines::mark(world);
         let mut arguments = inner.arguments.iter();
         let ran = match arguments.try_for_each(|it| world.record_argument(it)) {
-            Ok(()) => world.run_defined(&inner.step).await,
+            Ok(()) => run_plain(world, &inner.step).await,
             failed => failed,
         };
         if let Err(error) = ran {
@@ -227,6 +223,16 @@ async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
         }
     }
     Ok(())
+}
+
+/// Runs a step that has a function, and tells a search if it fails to start nodes.
+async fn run_plain(world: &mut TrellisWorld, step: &Step) -> StepResult {
+    let ran = world.run_defined(step).await;
+    if ran.is_err() && only_starts(step) {
+        let fact = Fact::new(FAILED_START, None, true);
+        world.attempt.journal.observe(|| vec![fact]);
+    }
+    ran
 }
 
 /// The table of a step, with aligned columns if they fit into `room`.

@@ -55,7 +55,8 @@ fn respond(request: &Request, polls: usize) -> Response {
             .with_header("Location", "https://shop.invalid/jobs/7")
             .with_header("Vary", "Accept")
             .with_header("Vary", "Origin")
-            .with_header("X-Total", 3),
+            .with_header("X-Total", 3)
+            .with_header("Remaining", 41),
         "/jobs/7" if polls < 3 => Response::new(404, "not yet"),
         "/jobs/7" if polls > 5 => Response::ok(r#"{"state": "done", "result": 4}"#),
         "/jobs/7" | "/stuck" => Response::ok(r#"{"state": "queued"}"#),

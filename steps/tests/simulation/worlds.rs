@@ -30,6 +30,7 @@ use std::{
 };
 
 use fastrand::Rng;
+use sha2::{Digest as _, Sha256};
 
 use crate::play::{Outcome, Scenario, Verdict};
 
@@ -221,6 +222,7 @@ fn each_world_gets_its_verdict() {
 
 #[test]
 fn rare_worlds_get_their_verdicts() {
+    let mut scenarios = String::new();
     for (seed, case) in [
         (1859, "a store fails some operations of the preflight"),
         (1913, "a refused connection follows unknown responses"),
@@ -230,7 +232,13 @@ fn rare_worlds_get_their_verdicts() {
         let played = Played::of(seed);
         let is_right = played.accepted.contains(&played.outcome.verdict);
         assert!(is_right, "{case}: {played}");
+        scenarios += &played.scenario.to_string();
     }
+    assert_eq!(
+        format!("{:.16x}", Sha256::digest(&scenarios)),
+        "0000000000000000",
+        "the generator has replaced these worlds; find seeds that have their cases:\n{scenarios}"
+    );
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod world;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use sha2::{Digest as _, Sha256};
 use tokio::{sync::Notify, time::sleep};
 
 use self::{
@@ -140,6 +141,12 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
 
 #[tokio::test(start_paused = true)]
 async fn rare_worlds_get_their_verdicts() {
+    let worlds = format!("{:?}", RARE_WORLDS.map(World::tidy));
+    assert_eq!(
+        format!("{:.16x}", Sha256::digest(&worlds)),
+        "0000000000000000",
+        "the generator has replaced these worlds; keep them, unless only their description has changed:\n{worlds}"
+    );
     for seed in RARE_WORLDS {
         if let Err(failure) = simulate(&World::tidy(seed)).await {
             panic!("seed {seed}: {failure}");

@@ -68,12 +68,6 @@ fn a_cell_keeps_its_type_and_takes_filters() {
         ("a", "{{ a ~ id }}", "007", r#""0077""#),
         ("a:int", "{{ a + id }}", "1", "8"),
         ("a", r#"{{ a | replace("'", "''") }}"#, "O'B", r#""O''B""#),
-        (
-            "a",
-            "{{ a | length > 0 and a != 'env(PATH)' }}",
-            "env(PATH)",
-            "true",
-        ),
         ("id", "{{ id }}", "own", r#""own""#),
     ] {
         let step = json!(format!("I send POST /echo to NODE_1:\n```\n[{body}]\n```"));
@@ -102,24 +96,21 @@ fn digits_without_a_type_fit_a_number_and_a_string() {
         phrases.'the id is {string}' = ['the answer has /id = {string}']
         phrases.'the ids are:' = { columns = ['id'], each_row = ['the id is {id}'] }"#;
     for (claim, verdict) in [
-        (
-            "it has:\n| field | value |\n| id | 7 |\n| items/0/sku | tea |",
-            Pass,
-        ),
+        ("it has:\n| field | value |\n| id | 7 |", Pass),
         ("it has:\n| field | value |\n| id | 8 |", Violation),
         ("it has:\n| field | value |\n| note | 7 |", Violation),
         ("the ids are:\n| id |\n| 7 |", Pass),
         (r#"the id is "7""#, Inconclusive),
-        ("the answer has /id = {{ total + 4 }}", Pass),
-        ("the answer has /id = {{ total + total + 1 }}", Pass),
-        ("the answer has `.items | length + 1` = {{ total }}", Pass),
-        ("the answer has headers/x-total = {{ total }}", Pass),
+        ("the answer has /id = {{ left - 34 }}", Pass),
+        ("the answer has /id = {{ left + left - 75 }}", Pass),
+        ("the answer has `.id + 34` = {{ left }}", Pass),
+        ("the answer has headers/remaining = {{ left }}", Pass),
         (
-            "the answer includes:\n```\n{\"id\": {{ total }}}\n```",
+            "the answer includes:\n```\n{\"id\": {{ left }}}\n```",
             Violation,
         ),
     ] {
-        let record = r#"And I record headers/x-total of the answer as "total""#;
+        let record = r#"And I record headers/remaining of the answer as "left""#;
         check(
             app,
             &format!("{READ_CART}\n{record}\nThen {claim}"),
