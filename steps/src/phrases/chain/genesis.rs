@@ -29,6 +29,10 @@ fn sets(change: impl FnOnce(&mut ChainOptions) + 'static) -> ChainEffect {
     ChainEffect::Sets(Box::new(change))
 }
 
+fn begins_in(delay: Duration) -> ChainEffect {
+    sets(move |it| it.begins_in = Some(delay.min(Duration::from_hours(24))))
+}
+
 fn resources(step: &Step) -> Result<Vec<WalletResource>, String> {
     let resource = |[account, count, amount]: &[String; 3]| {
         Ok(WalletResource {
@@ -169,7 +173,7 @@ fn declare_blend(world: &mut TrellisWorld, providers: usize) -> StepResult {
 /// Given the chain starts 20 seconds from now
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(move |it| it.begins_in = Some(Duration::from_secs(seconds).min(Duration::from_hours(24)))))]
+#[phrase(effect = begins_in(Duration::from_secs(seconds)))]
 #[when(expr = "the chain starts {int} seconds from now")]
 fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.begins_in = Some(Duration::from_secs(seconds));
