@@ -10,7 +10,7 @@ pub(crate) mod escape;
 pub(crate) mod filter;
 pub(crate) mod json;
 pub(crate) mod metrics;
-mod placeholders;
+pub(crate) mod placeholders;
 pub(crate) mod recorded;
 pub(crate) mod template;
 pub(crate) mod text;
@@ -18,8 +18,8 @@ pub(crate) mod value;
 pub(crate) mod worker;
 
 pub(crate) use placeholders::{
-    begins_with_value, decode_reference, digits_as_operand, ends_in_json_string, fill_body,
-    fill_expected_json, fill_path, inside_json_string, percent_encoded, split_reference,
-    unescaped_value,
+    begins_with_value, decode_reference, ends_in_json_string, fill_body, fill_expected_json,
+    fill_path, inside_json_string, percent_encoded, split_reference, unescaped_value,
+    untyped_operand,
 };
 pub use placeholders::{fill_condition, fill_json, fill_text, placeholder, without_comments};

@@ -48,6 +48,7 @@ pub mod __private {
     pub use crate::data::{
         difference::{OtherFields, first_difference, json_with_values},
         json::written_number,
+        placeholders::digits::{has_untyped_in_filter, with_fitting_digits},
         recorded::{Form, Tag, Text, is_name},
         template::{SEQUENCE, check_functions},
         text::fields_of,

@@ -341,7 +341,15 @@ impl OwnPhrase {
                 "has no parameter {{{name}}}; if you mean that text, write {{ {name} }}"
             ));
         }
-        match self.parameters.iter().find(|it| !it.is_used_in(texts)) {
+        // A cell has the `|` of a filter only once its escape is removed.
+        let tables = self
+            .steps
+            .iter()
+            .chain(&self.each_row)
+            .flat_map(|it| &it.table);
+        let cells = tables.flat_map(|it| it.rows.iter().flatten());
+        let parts: Vec<String> = texts.iter().chain(cells).cloned().collect();
+        match self.parameters.iter().find(|it| !it.is_used_in(&parts)) {
             Some(unused) if self.function.is_none() => Err(format!(
                 "does not use {{{}}} in any of its steps",
                 unused.name
@@ -395,8 +403,15 @@ fn parsed(texts: &[String]) -> Result<Vec<Step>, String> {
     let steps = texts.iter().map(|text| {
         let steps = parsed_steps(&format!("Given {}", text.trim())).ok();
         let step = steps.and_then(|steps| <[Step; 1]>::try_from(steps).ok());
-        step.map(|[step]| step)
-            .ok_or_else(|| format!("has an entry that is not one step: {text:?}"))
+        step.map(|[step]| step).ok_or_else(|| {
+            let has_table = text.lines().any(|it| it.trim_start().starts_with('|'));
+            let advice = if has_table {
+                r"; in a cell, write | as \|"
+            } else {
+                ""
+            };
+            format!("has an entry that is not one step: {text:?}{advice}")
+        })
     });
     steps.collect()
 }

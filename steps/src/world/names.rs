@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use readable::__private::joined;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{CookieJar, Form, SEQUENCE, Text, condition_with_values, json_with_values},
+    __private::{
+        CookieJar, Form, SEQUENCE, Text, condition_with_values, has_untyped_in_filter,
+        json_with_values, with_fitting_digits,
+    },
     Condition, ValueRef, data,
 };
 use trellis_sessions::{StepError, StepResult};
@@ -54,6 +57,23 @@ pub(crate) fn note_unrecorded(world: &TrellisWorld, names: &[(String, Unrecorded
     }
 }
 
+/// The condition of a step, with its recorded values.
+pub(crate) fn condition_of(
+    world: &mut TrellisWorld,
+    written: &ConditionText,
+) -> StepResult<Condition> {
+    let text = world
+        .extension_mut::<ValueState>()
+        .with_placeholders(written, false)?;
+    let condition = condition_with_values(&text).map_err(StepError::mistake)?;
+    if has_untyped_in_filter(&text) {
+        world.report(&format!(
+            "note: the digits of a cell, a header or a cookie are a string in the filter of {condition}, except beside `==` or `<`; for a number, add `| int` inside its double braces, or give the column the type int"
+        ));
+    }
+    Ok(condition)
+}
+
 impl ValueState {
     /// Fills recorded values into a plain text.
     ///
@@ -63,15 +83,12 @@ impl ValueState {
         Ok(data::fill_text(&self.with_placeholders(text, false)?))
     }
 
-    /// The same for a condition. A value that is its whole literal keeps its type.
-    pub(crate) fn condition(&self, written: &ConditionText) -> StepResult<Condition> {
-        condition_with_values(&self.with_placeholders(written, false)?).map_err(StepError::mistake)
-    }
-
     /// The same for a reference to a value.
     pub(crate) fn value(&self, written: &ValueText) -> StepResult<ValueRef> {
-        let text = data::fill_condition(&self.with_placeholders(written, false)?);
-        text.parse().map_err(StepError::mistake)
+        let text = with_fitting_digits(&self.with_placeholders(written, false)?);
+        data::fill_condition(&text)
+            .parse()
+            .map_err(StepError::mistake)
     }
 
     /// The same for a regular expression, in which a value matches only itself.
@@ -158,7 +175,8 @@ mod tests {
             ("/{{ id }}/b = 1", "/3/b = 1"),
             ("/a = \"{{ node.name }}\"", "/a = \"{{ node.name }}\""),
         ] {
-            let condition = state.condition(&text.parse().unwrap()).unwrap();
+            let filled = state.with_placeholders(&text.into(), false).unwrap();
+            let condition = condition_with_values(&filled).unwrap();
             assert_eq!(condition.to_string(), expected);
         }
         let error = state.fill(&"{{ ip }}".into()).unwrap_err().to_string();

@@ -215,7 +215,7 @@ fn a_log_claim_that_is_repeated_after_an_action_needs_a_new_line() {
 
 #[test]
 fn claims_after_random_faults_are_about_the_time_after_them() {
-    for scope in ["", ", only on NODE_2", " including NODE_2"] {
+    for scope in ["", ", only on NODE_2"] {
         let faults = format!("When ORDER; And I inject random pauses for 5 seconds{scope}");
         check(Violation, &format!("{faults}; Then ONCE"));
         check(

@@ -236,7 +236,7 @@ fn rare_worlds_get_their_verdicts() {
     }
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&scenarios)),
-        "0000000000000000",
+        "356b7b2d1cfc4619",
         "the generator has replaced these worlds; find seeds that have their cases:\n{scenarios}"
     );
 }

@@ -1,5 +1,7 @@
 //! Placeholders, which take the place of values while a text is parsed and rendered.
 
+pub(crate) mod digits;
+
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -132,10 +134,17 @@ pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
     condition.split_at(end.map_or(condition.len(), |end| begin + end))
 }
 
-/// The digits without a type that are the whole literal of `condition`.
-pub(crate) fn digits_as_operand(condition: &str) -> Option<String> {
+/// The literal of `condition` as JSON, if it is digits without a type, or a list or a table that has some.
+pub(crate) fn untyped_operand(condition: &str) -> Option<String> {
     let (_, test) = split_reference(condition.trim());
-    whole_digits(test.trim().split_once(' ')?.1.trim())
+    let literal = test.trim().split_once(' ')?.1.trim();
+    let is_compound = literal.starts_with(['[', '{']) && has_untyped(literal);
+    (is_compound || whole_digits(literal).is_some()).then(|| fill_expected_json(literal))
+}
+
+/// Whether `json` has such digits outside its strings.
+fn has_untyped(json: &str) -> bool {
+    fill_expected_json(json) != fill_json(json)
 }
 
 fn whole_digits(literal: &str) -> Option<String> {

@@ -13,8 +13,8 @@ use serde_json::Value;
 use super::{
     fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables},
-    text::{as_text, fields_of},
-    value::split_at_filter,
+    text::fields_of,
+    value::{decimal, split_at_filter},
 };
 
 /// A raw block, whose content is the group `raw`, or an expression in double braces, which is the group `name`.
@@ -268,7 +268,7 @@ fn paths_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
 
 /// The result of `expression`. A text is read as fields only if the expression needs them.
 ///
-/// Digits without a type are numbers if that makes a difference, as it does in `a + b`.
+/// Digits without a type are numbers only in arithmetic, where `a + b` would join them.
 fn computed(
     expression: &str,
     names: &[String],
@@ -292,8 +292,17 @@ fn computed(
         .iter()
         .any(|it| json::digits_text(&recorded[it]).is_some());
     let numeric = has_digits.then(|| compute(operand).ok()).flatten();
-    let differs = |it: &Value| plain.clone().map(as_text) != Ok(as_text(it.clone()));
-    numeric.filter(differs).map_or(plain, Ok)
+    match (plain, numeric) {
+        (Err(_), Some(numeric)) => Ok(numeric),
+        (Ok(text @ Value::String(_)), Some(numeric))
+            if !numeric.is_string()
+                && decimal(&numeric).is_some()
+                && decimal(&text) != decimal(&numeric) =>
+        {
+            Ok(numeric)
+        }
+        (plain, _) => plain,
+    }
 }
 
 fn operand(value: &Value) -> minijinja::Value {
@@ -302,12 +311,9 @@ fn operand(value: &Value) -> minijinja::Value {
     };
     let number = match text.parse::<i128>() {
         Ok(integer) => Some(minijinja::Value::from(integer)),
-        Err(_) => json::number(text).as_f64().map(minijinja::Value::from),
+        Err(_) => text.parse::<f64>().ok().map(minijinja::Value::from),
     };
-    // Digits such as `007` or `1.10` would lose their form as a number.
-    let keeps_form =
-        |it: &minijinja::Value| json::digits_text(value).is_none() || it.to_string() == text;
-    number.filter(keeps_form).unwrap_or_else(|| text.into())
+    number.unwrap_or_else(|| text.into())
 }
 
 fn text_of(value: &Value) -> Option<&str> {

@@ -144,7 +144,7 @@ async fn rare_worlds_get_their_verdicts() {
     let worlds = format!("{:?}", RARE_WORLDS.map(World::tidy));
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&worlds)),
-        "0000000000000000",
+        "0e6e65735beaa9ee",
         "the generator has replaced these worlds; keep them, unless only their description has changed:\n{worlds}"
     );
     for seed in RARE_WORLDS {

@@ -174,7 +174,7 @@ fn the_check_refuses_faults_that_cannot_work() {
             "more than the delay",
         ),
         (
-            "the links of NODE_1 lose 101 % of packets",
+            "the links of NODE_1 lose 0.00001 % of packets",
             "0.0001 to 100 %",
         ),
         ("the links of NODE_1 carry at most 10 Mbps", "the units are"),

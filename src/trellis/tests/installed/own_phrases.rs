@@ -476,6 +476,21 @@ fn any_text_of_a_cell_reaches_a_command_unchanged() {
 }
 
 #[test]
+fn a_command_and_a_filter_read_plain_output() {
+    let steps = r#"Given a cluster of 1 node
+        When I run "echo 2027-01-03T02:32:11Z" on NODE_1
+        Then the answer has `length` = 20
+        And the answer has `split("T") | .[1]` = "02:32:11Z"
+        When I run "printf 'role:master\npeers:2\n'" on NODE_1
+        Then the answer has `contains({role: "master"})`
+        And the answer has `.` containing "role:master"
+        When I record / of the answer as "info"
+        And I run "echo {{ info.role }}" on NODE_1
+        Then the answer is "master""#;
+    assert_steps(&with_file(SLEEPER), steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn a_statement_that_an_argument_may_have_broken_blames_nobody() {
     let trellis = with_phrases(
         r#"[phrases]

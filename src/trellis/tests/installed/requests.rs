@@ -277,10 +277,10 @@ fn a_cookie_hides_no_title_path_or_word_of_trellis() {
     let trellis = with_file(WEB);
     let steps = format!("{web}\nWhen I send GET / to WEB\nThen the answer is \"none\"");
     let parts = [
-        "FAILED  my.feature:2",
+        "FAILED my.feature:2",
         "was \"***\"",
         "the system broke a claim",
-        " my.feature:2\n",
+        "run again: trellis test --seed 1 my.feature:2",
     ];
     assert_steps(&trellis, &steps, 1, &parts);
 }

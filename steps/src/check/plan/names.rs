@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
+use trellis_apps::__private::Text;
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
 
@@ -107,6 +108,16 @@ impl Planner<'_> {
         } else if !self.uncertain {
             self.names.unfilled.insert(name);
         }
+    }
+
+    /// `command` with a sample for each tag of recorded values. The `order.id` of such a tag is no variable of the file.
+    pub(super) fn with_samples(&self, command: &str) -> String {
+        let known = self.names.recorded.get(&Recorded::Value);
+        let is_known = |name: &String| known.is_some_and(|it| it.contains(name));
+        Text::from(command).replaced(|tag, written| {
+            let is_recorded = tag.is_closed && tag.names.iter().all(is_known);
+            if is_recorded { "0" } else { written }.to_owned()
+        })
     }
 
     /// Refuses a value that is recorded only after a step has used it.

@@ -40,6 +40,11 @@ impl Planner<'_> {
 
     /// Refuses a value or a request that the application does not have.
     pub(super) fn check_reads(&mut self, reads: &Reads, step: &Step) {
+        let sampled = match reads {
+            Reads::Command(command) => Some(Reads::Command(self.with_samples(command))),
+            _ => None,
+        };
+        let reads = sampled.as_ref().unwrap_or(reads);
         let mut named = None;
         let lacking = |app: &SuiteApp| {
             named = reads.named_request(&app.file());

@@ -1,4 +1,4 @@
-//! A step means the same inside an own phrase.
+//! The plan of a step depends neither on its words nor on an own phrase around it.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -61,4 +61,15 @@ fn each_shipped_step_gets_the_same_plan_inside_an_own_phrase() {
         assert_eq!(&wrapped_plans[line], plan);
     }
     assert_eq!(wrapped_problems, problems);
+}
+
+#[test]
+fn each_random_phrase_ends_the_window_of_a_rise() {
+    for scope in ["", ", only on NODE_1", " including DB"] {
+        let feature = format!(
+            "Feature: F\nScenario: S\nGiven a cluster of 3 nodes\nWhen I inject random kills for 5 seconds{scope}\nThen a rises by 1 on NODE_1 within 1 second"
+        );
+        let (plans, _) = planned(&feature, &facts());
+        assert!(plans[&2].contains("rising: {}"), "{}", plans[&2]);
+    }
 }

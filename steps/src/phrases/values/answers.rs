@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     phrase::{ConditionText, Declaration, Denies, SearchedText, Template, Topic, phrase, require},
-    world::{TrellisWorld, Verdict},
+    world::{TrellisWorld, Verdict, names::condition_of},
 };
 
 /// The number of characters of a condition in a message.
@@ -219,7 +219,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
     let mut is_refuted = false;
     let mut unmet = Vec::new();
     for text in conditions {
-        let condition = world.extension_mut::<ValueState>().condition(text)?;
+        let condition = condition_of(world, text)?;
         let response = unread_answer(world)?;
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;

@@ -10,7 +10,7 @@ use trellis_apps::{
 use trellis_clock::Instant;
 
 use super::{
-    ValueState, await_claim,
+    await_claim,
     effects::check_of_answer,
     exchanges::keep_exchange,
     last_answer::{
@@ -22,7 +22,7 @@ use crate::{
     phrase::{
         ConditionText, Declaration, Effect, NodesRef, OwnEffect, RequestText, Topic, Within, phrase,
     },
-    world::{TrellisWorld, Verdict},
+    world::{TrellisWorld, Verdict, names::condition_of},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();
@@ -147,7 +147,7 @@ pub(super) async fn await_response(
     let quantifier = nodes.resolve(world).await?;
     let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
-    let condition = world.extension_mut::<ValueState>().condition(condition)?;
+    let condition = condition_of(world, condition)?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) = claim_of_responses(
         quantifier,

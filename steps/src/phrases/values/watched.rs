@@ -14,7 +14,7 @@ use crate::{
         ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
         phrase,
     },
-    world::{LEADER, TrellisWorld, Verdict},
+    world::{LEADER, TrellisWorld, Verdict, names::condition_of},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();
@@ -46,8 +46,7 @@ pub(super) async fn claim_with_role(
 ) -> StepResult<(NodeValues, Claim)> {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
-    let state = world.extension_mut::<ValueState>();
-    let parsed = conditions.iter().map(|it| state.condition(it));
+    let parsed = conditions.iter().map(|it| condition_of(world, it));
     let mut parsed = parsed.collect::<StepResult<Vec<_>>>()?;
     if let (Some(role), Quantifier::Node(node)) = (role, &nodes) {
         parsed.extend(values.file().role_condition(role, node));

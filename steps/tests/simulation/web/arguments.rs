@@ -65,6 +65,14 @@ fn a_cell_keeps_its_type_and_takes_filters() {
         ("a:word", "{a}", "false", r#""false""#),
         ("a", "{a}", "12", r#""12""#),
         ("a", "{{ a * 2 }}", "12", "24"),
+        ("a", "{{ a * 3 }}", "1.50", "4.5"),
+        (
+            "a",
+            "{{ 'gold' if a == '1' else 'basic' }}",
+            "1",
+            r#""gold""#,
+        ),
+        ("a", "{{ a | default('none', true) }}", "0", r#""0""#),
         ("a", "{{ a ~ id }}", "007", r#""0077""#),
         ("a:int", "{{ a + id }}", "1", "8"),
         ("a", r#"{{ a | replace("'", "''") }}"#, "O'B", r#""O''B""#),
@@ -104,6 +112,20 @@ fn digits_without_a_type_fit_a_number_and_a_string() {
         ("the answer has /id = {{ left - 34 }}", Pass),
         ("the answer has /id = {{ left + left - 75 }}", Pass),
         ("the answer has `.id + 34` = {{ left }}", Pass),
+        ("the answer has `[.id + 34]` != [{{ left }}]", Violation),
+        ("the answer has `.id + 34 == {{ left | int }}`", Pass),
+        (
+            "the answer has `any(.items[]; .count + 39 == {{ left }}) and {{ left }} > .id` = true",
+            Pass,
+        ),
+        (
+            "the answer has `(.id | . + 34 | tostring) == {{ left }} and .note != \"< {{ left }}\"`",
+            Pass,
+        ),
+        (
+            "the answer has `if .id * 10 <= {{ left }} then 1 else 0 end` = 1",
+            Violation,
+        ),
         ("the answer has headers/remaining = {{ left }}", Pass),
         (
             "the answer includes:\n```\n{\"id\": {{ left }}}\n```",
@@ -118,6 +140,14 @@ fn digits_without_a_type_fit_a_number_and_a_string() {
             "",
         );
     }
+}
+
+#[test]
+fn a_filter_in_a_cell_uses_its_parameter() {
+    let app = r#"phrases.'I am {user:string}' = ["requests carry these headers:\n| header | value |\n| Cookie | {{ user \\| upper }} |"]"#;
+    let steps =
+        "When I am \"ann\"\nAnd I send GET /echo to NODE_1\nThen the answer has /cookie = ANN";
+    check(app, steps, Pass, "");
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn a_body_is_a_text_a_form_or_a_file() {
             "boundary=",
             "name=\"f\"; filename=\"stock.csv\"\r\nContent-Type: text/csv\r\n\r\n{{ tea\r\n--",
         ),
-        ("I send import to NODE_1", "application/json", "{{ tea"),
+        ("I send import to NODE_1", "text/csv", "{{ tea"),
     ] {
         let steps = format!(
             "{READ_CART}\nAnd {step}\nThen the answer has /type containing {media_type}\nAnd the answer has /body containing {body:?}"

@@ -64,6 +64,8 @@ impl Interpreter {
         let (input, other) = inputs(code, text, form)?;
         let result = self.run_on(code, &input, is_plain_jq);
         result.or_else(|error| {
+            // A probe for a key reports its result as an error.
+            let other = other.filter(|_| !error.contains(super::keys::MET));
             let result = other.and_then(|it| self.run_on(code, &it, is_plain_jq).ok());
             result.ok_or(error)
         })
@@ -162,7 +164,9 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
         return Ok((whole, None));
     }
     let fields = parse(&json::json_text(&fields))?;
-    Ok(if ASKS_FOR_FIELD.is_match(code) {
+    // One such line is often a time or a token. For several, a filter such as `length` means their fields.
+    let has_lines = text.trim().contains('\n') && code.trim() != ".";
+    Ok(if has_lines || ASKS_FOR_FIELD.is_match(code) {
         (fields, Some(whole))
     } else {
         (whole, Some(fields))
