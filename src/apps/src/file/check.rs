@@ -271,8 +271,6 @@ impl<'a> Checker<'a> {
     }
 
     fn ports(&self, raw: &RawFile) -> Checked<Vec<PortSpec>> {
-        let strings = self.source.strings();
-        let is_written = |part: &str| strings.iter().any(|it| it.contains(part));
         let mut ports = Vec::new();
         for (name, port) in &raw.ports {
             let invalid = |message: String| self.at(port.span(), message);
@@ -298,13 +296,14 @@ impl<'a> Checker<'a> {
             // A TCP and a UDP port with one number stay one, so a template may use either.
             let twins = raw.ports.iter().filter(|(_, it)| is_twin(it.get_ref()));
             let mut names = twins.map(|(name, _)| name).chain([name]);
+            // The whole text is searched, because released files name a port only as a quoted key.
             let is_used = names.any(|name| {
                 let usages = [
                     format!(".{name}."),
                     format!("\"{name}\""),
                     format!("'{name}'"),
                 ];
-                strings.contains(name) || usages.iter().any(|usage| is_written(usage))
+                usages.iter().any(|usage| self.text.contains(usage))
             });
             if raw.program.is_some() && !is_used {
                 let message = format!("no template uses the port {name}");
@@ -312,8 +311,8 @@ impl<'a> Checker<'a> {
                 return Err(invalid(message).with_help(help));
             }
             let is_http = name == "http"
-                || is_written(&format!(" {name}:/"))
-                || is_written(&format!(".{name}.url"));
+                || self.text.contains(&format!(" {name}:/"))
+                || self.text.contains(&format!(".{name}.url"));
             let (scheme, transport) = match protocol {
                 "udp" => ("udp", Transport::Udp),
                 "https" => ("https", Transport::Tcp),

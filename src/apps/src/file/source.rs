@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use toml::{Table, Value};
+use toml::Table;
 use trellis_settings::{TomlError, parse_versioned_toml, read_text};
 
 use super::{
@@ -58,28 +58,6 @@ impl Source {
 
     pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
         self.parts.iter().map(|(file, _)| file.clone())
-    }
-
-    /// The strings and the keys with templates in all its files, also in fields that are overridden.
-    pub(super) fn strings(&self) -> Vec<String> {
-        let tables = self
-            .parts
-            .iter()
-            .flat_map(|(_, part)| self.text[part.clone()].parse());
-        let mut open: Vec<Value> = tables.map(Value::Table).collect();
-        let mut strings = Vec::new();
-        while let Some(value) = open.pop() {
-            match value {
-                Value::String(text) => strings.push(text),
-                Value::Array(items) => open.extend(items),
-                Value::Table(table) => {
-                    strings.extend(table.keys().filter(|it| it.contains('{')).cloned());
-                    open.extend(table.into_iter().map(|(_, value)| value));
-                }
-                _ => {}
-            }
-        }
-        strings
     }
 
     /// The file that has `span`, its text, and the span within that.

@@ -12,7 +12,7 @@ use super::error_filter::is_set;
 use crate::data::{
     self,
     json::{self, json_text, number_text},
-    placeholders::digits::with_fitting_digits,
+    placeholders::digits::{with_fitting_digits, without_quotes_for_digits},
     text::fields_of,
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
 };
@@ -137,7 +137,7 @@ pub fn existence_of(value: ValueRef) -> Condition {
 /// An invalid condition.
 pub fn condition_with_values(text: &str) -> Result<Condition, String> {
     let mut condition: Condition = data::fill_condition(&with_fitting_digits(text)).parse()?;
-    condition.text = data::fill_condition(text);
+    condition.text = data::fill_condition(&without_quotes_for_digits(text));
     // No written literal is both a number and a string.
     if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
         &mut condition.test

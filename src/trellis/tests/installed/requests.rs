@@ -280,7 +280,7 @@ fn a_cookie_hides_no_title_path_or_word_of_trellis() {
         "FAILED my.feature:2",
         "was \"***\"",
         "the system broke a claim",
-        "run again: trellis test --seed 1 my.feature:2",
+        "run again: trellis test my.feature:2",
     ];
     assert_steps(&trellis, &steps, 1, &parts);
 }

@@ -60,6 +60,14 @@ pub fn has_untyped_in_filter(condition: &str) -> bool {
     split_at_filter(reference).is_some() && has_untyped(reference)
 }
 
+/// `condition` for a message, where quotes would make such digits look like a string.
+pub(crate) fn without_quotes_for_digits(condition: &str) -> String {
+    static DIGITS: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\x00d((?:3[0-9]|2[de])+)\x00").expect("the expression is valid")
+    });
+    DIGITS.replace_all(condition, "\0j${1}\0").into_owned()
+}
+
 /// `code` with `_` for each byte of its strings.
 fn without_strings(code: &str) -> String {
     static STRING: LazyLock<Regex> =
