@@ -26,8 +26,14 @@ pub fn read_beside(app: &AppFile, path: &str) -> Result<Vec<u8>, String> {
 /// Refuses a file that [`read_beside`] would refuse.
 ///
 /// # Errors
-/// A file that is missing or too large.
+/// A file that is missing or too large, unless `init`, `setup` or a node may still write it.
 pub fn check_beside(app: &AppFile, path: &str) -> Result<(), String> {
+    let may_write = |(_, file): (_, &AppFile)| {
+        !file.init.is_empty() || !file.setup.is_empty() || file.written.hands_over(path)
+    };
+    if app.with_kinds().any(may_write) {
+        return Ok(());
+    }
     check_body(&app.folder.join(path))
 }
 
@@ -166,6 +172,30 @@ impl AppFile {
                 Err(format!("{}; {}", unknown.message, unknown.help))
             }
             _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_upload_is_refused_unless_the_application_may_write_it() {
+        for (fields, may_write) in [
+            ("", false),
+            ("args = ['{{ app.dir }}/server.py']", false),
+            ("args = ['{{ app.dir }}/out/report.csv']", true),
+            ("args = ['--export={{ app.dir }}/out']", true),
+            ("env.HOME = '{{ app.dir }}'", true),
+            ("kinds.exporter.args = ['{{ app.dir }}/out']", true),
+            ("init = ['run make']", true),
+            ("setup = ['run make']", true),
+        ] {
+            let text = format!("image = 'none'\n{fields}");
+            let app = AppFile::parse(Path::new("shop.toml"), &text).unwrap();
+            let checked = check_beside(&app, "out/report.csv");
+            assert_eq!(checked.is_ok(), may_write, "{fields}: {checked:?}");
         }
     }
 }

@@ -60,6 +60,18 @@ impl Written {
         has_template(&self.fields, &|text| text.contains(word))
     }
 
+    /// Whether a template names `path` in the folder of the file, or a folder that contains it.
+    pub(super) fn hands_over(&self, path: &str) -> bool {
+        static USE: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r#"\bapp\.dir(?:\s*\}\}/([^\s"'{]*))?"#).expect("the expression is valid")
+        });
+        let path = path.trim_start_matches("./");
+        has_template(&self.fields, &|text| {
+            let mut named = USE.captures_iter(text).map(|found| found.get(1));
+            named.any(|start| start.is_none_or(|start| path.starts_with(start.as_str())))
+        })
+    }
+
     /// Whether a template names `values.NAME`, or uses the table as a whole.
     pub(super) fn may_read_value(&self, name: &str) -> bool {
         static USE: LazyLock<Regex> = LazyLock::new(|| {
