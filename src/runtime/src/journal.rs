@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
-use trellis_domain::{Evidence, NodeName};
+use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact, Finding};
 
 use self::incidents::Incident;
@@ -54,6 +54,8 @@ struct State {
     /// The step that runs, or ran last.
     step: String,
     entries: VecDeque<JournalEntry>,
+    /// When each operation last ended on each node, in that order. A long attempt drops them from `entries`.
+    operations: BTreeMap<NodeName, Vec<(Operation, Duration)>>,
     incidents: Vec<Incident>,
     /// The reported exits by node, instance and incarnation. A container keeps its name when it restarts.
     exits: BTreeSet<(NodeName, Option<String>, u32)>,
@@ -70,6 +72,14 @@ struct State {
     logs: BTreeMap<NodeName, LogDigest>,
     /// What has refuted the claim of the step.
     finding: Option<Finding>,
+}
+
+/// The operations on `node`, each with the time of its last end. The latest comes last.
+pub fn operations_on(journal: &Journal, node: &str) -> Vec<(Operation, Duration)> {
+    let state = journal.0.state.borrow();
+    let mut all = state.operations.iter();
+    let found = all.find(|(name, _)| name.as_str() == node);
+    found.map(|(_, done)| done.clone()).unwrap_or_default()
 }
 
 impl Default for Journal {
@@ -118,6 +128,28 @@ impl Journal {
                 state.entries.pop_front();
             }
             state.entries.push_back(JournalEntry { at, event });
+        });
+    }
+
+    /// Records a completed operation.
+    pub(crate) fn record_operation(
+        &self,
+        operation: Operation,
+        node: &NodeName,
+        took: Duration,
+        result: &str,
+    ) {
+        let at = self.0.began.elapsed();
+        self.0.state.send_modify(|state| {
+            let done = state.operations.entry(node.clone()).or_default();
+            done.retain(|(earlier, _)| *earlier != operation);
+            done.push((operation, at));
+        });
+        self.record(ClusterEvent::Operation {
+            operation: operation.to_string(),
+            node: node.clone(),
+            duration_us: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
+            result: result.to_owned(),
         });
     }
 
@@ -226,6 +258,20 @@ mod tests {
         let entries = journal.entries();
         assert_eq!(entries.len(), ENTRIES_MAX);
         assert_eq!(entries[0].event, ClusterEvent::Note { text: "5".into() });
+    }
+
+    #[test]
+    fn operations_outlast_the_entries() {
+        use Operation::{DamageData, Start, Stop};
+        let journal = Journal::default();
+        let node = "A".parse().unwrap();
+        let restarts = [Start, Stop].repeat(ENTRIES_MAX);
+        for operation in [Stop, DamageData].into_iter().chain(restarts) {
+            journal.record_operation(operation, &node, Duration::ZERO, "done");
+        }
+        let (done, _): (Vec<_>, Vec<_>) = operations_on(&journal, "A").into_iter().unzip();
+        assert_eq!(done, [DamageData, Start, Stop]);
+        assert_eq!(operations_on(&journal, "B"), []);
     }
 
     #[test]

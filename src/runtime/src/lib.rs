@@ -49,6 +49,7 @@ pub mod __private {
         crash_data::{CrashRecord, crash_records, keep_crash_data},
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},
+        journal::operations_on,
         operations::require_all,
         run::dependency_as,
     };

@@ -293,12 +293,8 @@ impl Cluster {
 
     /// Records a completed operation.
     pub(crate) fn record_operation(&self, permit: &Permit, took: Duration, result: &str) {
-        self.inner.journal.record(ClusterEvent::Operation {
-            operation: permit.operation().to_string(),
-            node: permit.name().clone(),
-            duration_us: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
-            result: result.to_owned(),
-        });
+        let journal = &self.inner.journal;
+        journal.record_operation(permit.operation(), permit.name(), took, result);
     }
 }
 

@@ -9,8 +9,10 @@ use std::{
 use quick_async_trait::async_trait;
 use trellis_chain::ChainView;
 use trellis_domain::{__private::Impact, NodeHandle, NodeName, Operation, VerdictKind};
-use trellis_report::ClusterEvent;
-use trellis_runtime::{__private::Excuses, Journal, OperationHook};
+use trellis_runtime::{
+    __private::{Excuses, operations_on},
+    Journal, OperationHook,
+};
 
 use super::{ChainSession, ledger::LedgerGuard};
 use crate::{
@@ -193,10 +195,6 @@ fn unchecked_note(node: &str, when: &str) -> String {
 
 /// When the data of `node` were last restored from a snapshot.
 pub(super) fn last_restore(journal: &Journal, node: &str) -> Option<Duration> {
-    let restore = Operation::RestoreData.to_string();
-    let last = journal.entries().into_iter().rfind(|entry| {
-        matches!(&entry.event, ClusterEvent::Operation { operation, node: name, .. }
-            if *operation == restore && name.as_str() == node)
-    });
-    last.map(|entry| entry.at)
+    let mut done = operations_on(journal, node).into_iter();
+    done.find_map(|(operation, at)| (operation == Operation::RestoreData).then_some(at))
 }

@@ -8,8 +8,7 @@ use std::{
 
 use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView};
 use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
-use trellis_report::ClusterEvent;
-use trellis_runtime::{FaultKind, FaultPeriod, Journal};
+use trellis_runtime::{__private::operations_on, FaultKind, FaultPeriod, Journal};
 
 use super::{ChainSession, Witnesses, driver::Absent};
 use crate::{Needs, StepError, StepResult, error::fail_in_background};
@@ -215,18 +214,12 @@ impl ChainSession {
     fn intact_nodes(&self) -> BTreeSet<String> {
         let running = self.cluster().running().into_iter();
         let managed = running.filter(NodeHandle::is_managed);
-        let mut nodes: BTreeSet<String> = managed.map(|it| it.name().to_string()).collect();
-        let changes = [Operation::RestoreData, Operation::DamageData].map(|it| it.to_string());
-        for entry in self.cluster().journal().entries() {
-            if let ClusterEvent::Operation {
-                operation, node, ..
-            } = entry.event
-                && changes.contains(&operation)
-            {
-                nodes.remove(node.as_str());
-            }
-        }
-        nodes
+        let is_intact = |node: &String| {
+            let mut done = operations_on(self.cluster().journal(), node).into_iter();
+            !done.any(|(it, _)| matches!(it, Operation::RestoreData | Operation::DamageData))
+        };
+        let names = managed.map(|it| it.name().to_string());
+        names.filter(is_intact).collect()
     }
 
     /// The running nodes that have a peer; none while links are disturbed, or nodes refuse each other.

@@ -6,8 +6,7 @@ use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use trellis_chain::Head;
 use trellis_domain::{NodeName, Operation};
-use trellis_report::ClusterEvent;
-use trellis_runtime::Cluster;
+use trellis_runtime::{__private::operations_on, Cluster};
 use trellis_sessions::{StepError, StepResult, chain::ChainSession};
 
 use super::{
@@ -132,15 +131,12 @@ impl TrellisWorld {
 
 /// The last observed head of a node that was stopped. A node that was killed may not have written it.
 fn head_before_stop(chain: &ChainSession, name: &NodeName) -> Option<Head> {
-    let (stop, save) = (Operation::Stop.to_string(), Operation::SaveData.to_string());
-    let entries = chain.cluster().journal().entries();
-    let last = entries.iter().rev().find_map(|entry| match &entry.event {
-        ClusterEvent::Operation {
-            operation, node, ..
-        } if node == name && *operation != save => Some(operation),
-        _ => None,
-    });
-    let seen = chain.chain().latest().filter(|_| last == Some(&stop))?;
+    let done = operations_on(chain.cluster().journal(), name.as_str());
+    let (last, _) = done.iter().rfind(|(it, _)| *it != Operation::SaveData)?;
+    let seen = chain
+        .chain()
+        .latest()
+        .filter(|_| *last == Operation::Stop)?;
     seen.snapshot.node(name.as_str())?.reported.clone()
 }
 
