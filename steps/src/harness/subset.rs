@@ -91,7 +91,8 @@ impl LastFailed {
         let mut by_file: HashMap<String, HashMap<String, Vec<ScenarioKey>>> = HashMap::new();
         for target in checked.features.iter().flat_map(ScenarioRef::all) {
             // The events have the name without secrets.
-            let (key, name) = (target.key(), masked_own(&target.scenario.name));
+            let name = masked_own(&target.scenario.name);
+            let key = target.key();
             let file = by_file
                 .entry(key.feature.display().to_string())
                 .or_default();
