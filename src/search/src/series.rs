@@ -67,7 +67,7 @@ pub(crate) async fn standard_feature(
             "the application {name} has no table [promises]; name a feature, or add one to its file:\n\n[promises]\ncluster = \"3 nodes\"\nsurvives = [\"kills\", \"power losses\"]"
         ))
     })?;
-    let invalid = |problem: String| SearchError::new(format!("the application {name}: {problem}"));
+    let invalid = |problem: String| SearchError::new(format!("{}: {problem}", promises.place));
     let system = system_of(&promises.cluster_step()).await;
     let system = system.map_err(|error| invalid(promises.explain_cluster(&error)))?;
     standard::feature(&system, &promises).map_err(invalid)

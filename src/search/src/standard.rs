@@ -33,6 +33,8 @@ pub(crate) struct Promises {
     write_once: bool,
     needs_majority: bool,
     needs_peers: bool,
+    /// Its file and line.
+    pub(crate) place: String,
 }
 
 /// What all scenarios do before their faults, and claim after them.

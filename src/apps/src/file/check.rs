@@ -32,6 +32,7 @@ use trellis_settings::TomlError;
 
 use super::{
     AppFile, Argument, BindingKey, Content, SECRET_OUTPUT_REFUSED, program_path,
+    promises::Promises,
     raw::{RawArgument, RawContent, RawFile, RawInit, RawPort, Spanned, Text},
     sample::{self, Neighbours, Outline},
     source::Source,
@@ -179,7 +180,7 @@ impl<'a> Checker<'a> {
                 .as_ref()
                 .map(|it| later.request(it, within))
                 .transpose()?,
-            promises: raw.promises.as_ref().map(|it| it.get_ref().clone()),
+            promises: Promises::of(self.source),
             setup_origin: raw.setup.first().map(|first| first.span().start),
             shutdown: self.shutdown(raw)?,
             ready: self.ready(raw)?,

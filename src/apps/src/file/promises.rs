@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::AppFile;
+use super::{AppFile, source::Source};
 
 /// What a system promises.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -26,6 +26,22 @@ pub struct Promises {
     /// Whether the file cannot start a cluster of one node.
     #[serde(default)]
     pub needs_peers: bool,
+    /// The file and the line of the table, for the messages of the search.
+    #[serde(skip_deserializing)]
+    #[schemars(skip)]
+    pub(super) place: String,
+}
+
+impl Promises {
+    pub(super) fn of(source: &Source) -> Option<Self> {
+        let table = source.raw.promises.as_ref()?;
+        let (file, text, span) = source.locate(table.span());
+        let line = text[..span.start].matches('\n').count() + 1;
+        Some(Self {
+            place: format!("{}:{line}", file.display()),
+            ..table.get_ref().clone()
+        })
+    }
 }
 
 /// The table of `file`.

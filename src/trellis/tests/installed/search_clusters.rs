@@ -184,6 +184,7 @@ fn promises_that_cannot_be_searched_are_refused() {
             "`promises.cluster`",
         ),
         ("cluster = '1 node', survives = []", "is empty"),
+        ("cluster = '3', survives = []", "apps/mine.toml:"),
         ("cluster = '1 node', survives = ['floods']", "unknown fault"),
         (
             "cluster = '1 node', survives = ['kills'], consistency = 'good'",
