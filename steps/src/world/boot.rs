@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::FaultSupport;
+use trellis_bootstrap::{BootstrapError, FaultSupport};
 use trellis_domain::NodeName;
 use trellis_runtime::{__private::keep_crash_data, ClusterPlan};
 use trellis_scenario::Observable;
@@ -86,7 +86,7 @@ impl TrellisWorld {
             plan.reaches.push(public.cluster()?.id().to_owned());
         }
         let boot = Arc::clone(&self.suite.run).boot(plan, self.attempt.journal.clone());
-        let owned = tokio::spawn(boot).await??;
+        let owned = tokio::spawn(boot).await?.map_err(with_advice)?;
         // Most trials of a search pass, and the copies would slow them down.
         if Trial::current().is_none_or(|it| it == Trial::Patient) {
             owned.all().for_each(keep_crash_data);
@@ -174,4 +174,15 @@ impl TrellisWorld {
         self.attempt.budget = Some(self.interruptible(permits).await??);
         Ok(())
     }
+}
+
+fn with_advice(error: BootstrapError) -> StepError {
+    let is_late = matches!(error, BootstrapError::NotReady { .. });
+    let error = StepError::from(error);
+    if !is_late {
+        return error;
+    }
+    error.with_text(format!(
+        "{error}\nif the nodes only need more time, write `nodes must be ready within 2 minutes` before this step"
+    ))
 }
