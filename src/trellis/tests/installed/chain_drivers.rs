@@ -377,6 +377,31 @@ fn in_python_a_forgery_tests_a_node_only_if_its_driver_can_sign() {
 }
 
 #[test]
+fn in_python_the_payment_that_tests_a_driver_is_mined() {
+    if !has_python() {
+        return;
+    }
+    let trellis = tiny(&[
+        ("400, \"bad signature\"", "200, digest(body)"),
+        (
+            "[chain]",
+            "[chain]\nmine = { request = 'POST /mine', body = '{}' }",
+        ),
+        ("shed: set", "held: list[Json] = []\nshed: set"),
+        ("        blocks.append(", "        held.append("),
+        (
+            "        if self.path != ",
+            "        if self.path == '/mine':\n            blocks.extend(held)\n            return self.respond(200, True)\n        if self.path != ",
+        ),
+    ]);
+    let absent = FORGES.replace(
+        "is rejected during preverification",
+        "is not included in 1 second",
+    );
+    assert_steps(&trellis, &format!("{WALLETS}\n{absent}"), 0, &["1 passed"]);
+}
+
+#[test]
 fn a_forgery_of_the_built_in_driver_tests_only_a_node_with_its_format() {
     let newer = forked("");
     let file = fs::read_to_string(newer.path("apps/mine.toml")).unwrap();

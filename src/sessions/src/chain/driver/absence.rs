@@ -80,6 +80,8 @@ pub(in crate::chain) async fn confirm_signing(
         if reception != Reception::Accepted {
             return Ok(());
         }
+        // The chain may also make blocks by itself, so only the wait decides.
+        drop(mine_last_payment(chain).await);
         let mut checked = Ok(());
         let is_over = |view: &ChainView| {
             checked = audit.check_blocks(view);
@@ -98,6 +100,20 @@ pub(in crate::chain) async fn confirm_signing(
             _ => error,
         }
     })
+}
+
+/// Mines a block on the node that took the last payment, if that node can, and is not borrowed.
+async fn mine_last_payment(chain: &ChainSession) -> StepResult {
+    let deployment = chain.deployment();
+    let Some(last) = chain.sent().pop().filter(|_| deployment.mines_on_request()) else {
+        return Ok(());
+    };
+    let node = chain.gateway(&chain.wallet(&last.wallet).await?)?;
+    if node.is_managed() {
+        let owner = chain.miner(node.name()).await?;
+        deployment.mine(&node, 1, &owner).await?;
+    }
+    Ok(())
 }
 
 /// Submits a payment in which the first wallet with coins pays only the fee.
