@@ -30,6 +30,8 @@ const TURN: Duration = Duration::from_secs(5);
 const OUTPUTS: u64 = 10;
 /// How long a payment waits for pending coins among conflicts, where faults often hold up one wallet.
 const CONTESTED_WITHIN: Duration = Duration::from_secs(1);
+/// The number of failed payments whose reasons are recorded. More would displace the other events of a failure.
+const REASONS_MAX: u64 = 20;
 
 /// Payments between random wallets.
 ///
@@ -216,7 +218,14 @@ impl Transfers {
             last_error,
         } = paid?;
         let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
-        context.cluster.journal().note(format!("{self}: {counts}"));
+        let reason = last_error
+            .as_ref()
+            .map(|it| format!("; the last error: {it}"));
+        let reason = reason.unwrap_or_default();
+        context
+            .cluster
+            .journal()
+            .note(format!("{self}: {counts}{reason}"));
         let problem = match accepted {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
@@ -288,6 +297,12 @@ impl Transfers {
                     }
                     Err(error) => {
                         payments.failed += 1;
+                        if payments.failed <= REASONS_MAX {
+                            context
+                                .cluster
+                                .journal()
+                                .note(format!("a transfer failed: {error}"));
+                        }
                         payments.last_error = Some(error);
                         delivery.fail(None, 1, due);
                     }
