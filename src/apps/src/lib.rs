@@ -59,6 +59,7 @@ pub mod __private {
     pub use crate::file::kinds::runs_alike;
     pub use crate::file::lookup::{check_beside, copied_from, read_beside};
     pub use crate::file::needed_kind;
+    pub use crate::file::phrases::{as_shipped, with_phrases_of};
     pub use crate::file::promises::{Promises, promises_of};
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},

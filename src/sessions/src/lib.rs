@@ -51,5 +51,6 @@ pub mod __private {
         trial::{LASTING_ERROR, LIKELY_LOSS, Trial},
         writer::start_overwriting,
     };
+    pub use crate::registry::let_rehearse;
     pub use crate::waiter::failed_wait;
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use thiserror::Error;
-use trellis_apps::FileApp;
+use trellis_apps::{__private::with_phrases_of, FileApp};
 use trellis_settings::{TomlError, suggest};
 
 use crate::{ScenarioApp, StepResult};
@@ -63,6 +63,15 @@ struct Entry {
     source: AppSource,
     name: String,
     load: Load,
+    /// The application for which it stands in.
+    rehearses: Option<&'static str>,
+}
+
+/// Gives the application `rehearsal` the phrases of whichever application is called `original`.
+pub fn let_rehearse(apps: &mut AppRegistry, rehearsal: &str, original: &'static str) {
+    for entry in apps.entries.iter_mut().filter(|it| it.name == rehearsal) {
+        entry.rehearses = Some(original);
+    }
 }
 
 impl AppRegistry {
@@ -82,6 +91,7 @@ impl AppRegistry {
             source,
             name: name.to_owned(),
             load: Arc::new(load),
+            rehearses: None,
         });
     }
 
@@ -118,7 +128,7 @@ impl AppRegistry {
     /// The application with this name, or of this file if it ends in `.toml`.
     pub fn find(&self, name: &str) -> Result<ScenarioApp, FindError> {
         match self.entries.iter().find(|entry| entry.name == name) {
-            Some(entry) => Ok(self.resolve((entry.load)()?)?),
+            Some(entry) => Ok(self.open(entry)?),
             None if is_toml(name.as_ref()) => Ok(self.load(name.as_ref())?),
             None => Err(FindError::Unknown {
                 name: name.to_owned(),
@@ -154,7 +164,7 @@ impl AppRegistry {
 
     /// All applications, in the order of precedence.
     pub fn all(&self) -> Result<Vec<(AppSource, ScenarioApp)>, TomlError> {
-        let load = |entry: &Entry| Ok((entry.source, self.resolve((entry.load)()?)?));
+        let load = |entry: &Entry| Ok((entry.source, self.open(entry)?));
         self.entries.iter().map(load).collect()
     }
 
@@ -176,6 +186,17 @@ impl AppRegistry {
         let needed = needs.map(|(name, path)| Ok((name.clone(), self.dependency(path)?)));
         app.needed = Some(needed.collect::<Result<_, _>>()?);
         Ok(app)
+    }
+
+    fn open(&self, entry: &Entry) -> Result<ScenarioApp, TomlError> {
+        let mut app = (entry.load)()?;
+        let mut entries = self.entries.iter();
+        if let Some(original) = entries.find(|it| entry.rehearses == Some(&it.name))
+            && let Some((own, other)) = app.file.as_ref().zip((original.load)()?.file)
+        {
+            app = FileApp::new(with_phrases_of(own.file(), other.file())).into();
+        }
+        self.resolve(app)
     }
 
     /// The application of a file in `needs`, or the one in Rust that replaces it.

@@ -83,6 +83,7 @@ impl OwnPhrases {
         let mut known = Tried::new();
         let tried = phrases
             .all()
+            .filter(|it| !it.written.is_shipped)
             .filter_map(|it| Some((&it.written, phrases.try_example(it, &mut known).err()?)));
         let problems = unread
             .into_iter()
@@ -120,6 +121,10 @@ impl OwnPhrases {
             _ => matching.next().map(|it| &it.written.expression),
         };
         other.map_or(Ok(Some(found)), |other| {
+            // A phrase that a release adds to a shipped application must not break a program either.
+            if found.written.is_shipped {
+                return Ok(None);
+            }
             let own = &found.written.expression;
             Err(format!(
                 "{text:?} matches both {own:?} and {other:?}; change the words of your phrase"

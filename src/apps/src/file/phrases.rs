@@ -5,7 +5,7 @@ use std::{collections::HashMap, path::PathBuf, sync::Arc};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::source::Source;
+use super::{AppFile, source::Source};
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
@@ -45,6 +45,27 @@ pub struct WrittenPhrase {
     pub text: Arc<str>,
     /// Its line there, from 1.
     pub line: usize,
+    /// Whether its file is a part of Trellis, and not of the project.
+    pub is_shipped: bool,
+}
+
+/// `file` as a part of Trellis.
+pub fn as_shipped(mut file: AppFile) -> AppFile {
+    for phrase in &mut file.phrases {
+        phrase.is_shipped = true;
+    }
+    file
+}
+
+/// `file` with the phrases of `other`, and with the named requests and watches that those may use.
+pub fn with_phrases_of(file: &AppFile, other: &AppFile) -> AppFile {
+    let mut file = file.clone();
+    file.phrases.clone_from(&other.phrases);
+    file.requests.extend(other.requests.clone());
+    file.watch
+        .retain(|(name, _)| other.watch.iter().all(|(own, _)| own != name));
+    file.watch.splice(..0, other.watch.clone());
+    file
 }
 
 impl WrittenPhrase {
@@ -76,6 +97,7 @@ impl WrittenPhrase {
                 each_row,
                 file: file.to_owned(),
                 text: Arc::clone(text),
+                is_shipped: false,
                 line: line_ends.partition_point(|end| *end < span.start) + 1,
             }
         });

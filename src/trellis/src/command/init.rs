@@ -61,6 +61,14 @@ pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure
             "{error}; choose a name with --name"
         )));
     }
+    let is_shipped = trellis_systems::applications()
+        .names()
+        .any(|it| it == program);
+    if is_shipped && known.is_none() && name == *program {
+        return Err(Failure::usage(format!(
+            "{program} is a part of Trellis and needs no file; use it with `trellis test --app {program}`, or choose another name with --name"
+        )));
+    }
     let Project {
         mut files,
         run_settings,

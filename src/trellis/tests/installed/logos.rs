@@ -449,3 +449,21 @@ fn no_wallet_is_read_at_a_genesis_block_that_lacks_its_funds() {
         &["inconclusive", "share only the genesis block"],
     );
 }
+
+#[test]
+fn a_rehearsal_has_the_phrases_of_the_project() {
+    let trellis = trellis();
+    trellis.fails(&["init", "logos-rehearsal"], 2, &["needs no file"]);
+    trellis.ok(&["init", "logos"]);
+    let file = fs::read_to_string(trellis.path("apps/logos.toml")).unwrap();
+    let phrases = r#"
+        [requests]
+        info = "GET /cryptarchia/info"
+        [phrases]
+        "{node} has grown" = ["{node} is at height 2 in 60 seconds", "I send info to {node}"]"#;
+    trellis.write("apps/logos.toml", &(file + phrases));
+    trellis.write_scenario("Given a cluster of 1 node\nThen NODE_1 has grown");
+    fs::remove_file(trellis.path("features/logos.feature")).unwrap();
+    let printed = trellis.call(&["test", "--app", "logos-rehearsal"]);
+    printed.assert(0, &["1 passed"]);
+}
