@@ -64,6 +64,8 @@ pub mod __private {
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
+            block as chain_block,
+            bodies::{block_response, transaction_ids},
             driver::{ChainDriverError, ChainProgram},
             mempool, mine_for, mining_calls, submit,
             transfers::{ChainOutput, ChainTransfer},

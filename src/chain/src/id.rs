@@ -1,15 +1,27 @@
 //! Ids of blocks, transactions, outputs and owners, the same for all kinds of nodes.
 
+mod texts;
+
 use std::{fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 use thiserror::Error;
 
-/// A text that is not an id of 32 bytes.
+pub use self::texts::text_of;
+
+/// A text that is not an id.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("{text:?} is not an id of 64 hexadecimal digits")]
+#[error("{text:?} is not {expected}")]
 pub struct IdError {
     text: String,
+    expected: &'static str,
+}
+
+impl IdError {
+    fn new(text: &str, expected: &'static str) -> Self {
+        let text = text.chars().take(80).collect();
+        Self { text, expected }
+    }
 }
 
 /// A map by id whose clones share their structure. The default hash function would take a third of the time of a change.
@@ -22,7 +34,7 @@ fn from_hex(text: &str) -> Option<[u8; 32]> {
     Some(bytes)
 }
 
-/// The id of a block: 32 bytes in the order in which nodes show them.
+/// The id of a block: 32 bytes in the order in which nodes show them, or [a text in another notation](BlockId::from_text).
 ///
 /// ```
 /// use trellis_chain::BlockId;
@@ -35,7 +47,7 @@ fn from_hex(text: &str) -> Option<[u8; 32]> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlockId([u8; 32]);
 
-/// The id of a transaction: 32 bytes in the order in which nodes show them.
+/// The id of a transaction: 32 bytes in the order in which nodes show them, or [a text in another notation](TxId::from_text).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TxId([u8; 32]);
 
@@ -47,13 +59,28 @@ macro_rules! id_of_32_bytes {
                 Self(bytes)
             }
 
-            /// The bytes of the id.
+            /// The id that a node writes as `text`, in any notation.
+            ///
+            /// 64 hexadecimal digits are read in either case, and with or without `0x`. Any other id is displayed exactly as it was given.
+            ///
+            /// # Errors
+            /// A text that is empty, has more than 256 bytes, or has white space.
+            pub fn from_text(text: &str) -> Result<Self, IdError> {
+                from_hex(text)
+                    .map_or_else(|| texts::keep(text), Ok)
+                    .map(Self)
+            }
+
+            /// The bytes of the id, or the hash of one in another notation.
             pub const fn as_bytes(&self) -> &[u8; 32] {
                 &self.0
             }
 
-            /// The first eight digits after the zeros that proof of work puts in front.
+            /// The first eight digits after the zeros that proof of work puts in front, or the beginning of an id in another notation.
             pub fn short(&self) -> String {
+                if let Some(text) = text_of(&self.0) {
+                    return texts::shortened(&text);
+                }
                 let zeros = self.0.iter().take_while(|byte| **byte == 0).count();
                 let from = 2 * zeros.min(28);
                 self.to_string()[from..from + 8].to_owned()
@@ -64,16 +91,17 @@ macro_rules! id_of_32_bytes {
             type Err = IdError;
 
             fn from_str(text: &str) -> Result<Self, IdError> {
-                let invalid = || IdError {
-                    text: text.chars().take(80).collect(),
-                };
+                let invalid = || IdError::new(text, "an id of 64 hexadecimal digits");
                 from_hex(text).map(Self).ok_or_else(invalid)
             }
         }
 
         impl fmt::Display for $id {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+                match text_of(&self.0) {
+                    Some(text) => f.write_str(&text),
+                    None => self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
+                }
             }
         }
 
@@ -94,6 +122,13 @@ macro_rules! id_of_32_bytes {
 
 id_of_32_bytes!(BlockId);
 id_of_32_bytes!(TxId);
+
+/// As [`TxId::from_text`], for the lists of blocks and mempools. Their ids are only compared, so their texts take no memory.
+pub fn listed_transaction(text: &str) -> Result<TxId, IdError> {
+    from_hex(text)
+        .map_or_else(|| texts::hash(text), Ok)
+        .map(TxId)
+}
 
 /// The id of one output of a transaction: a note id in hexadecimal digits, or `txid:index`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
@@ -148,6 +183,22 @@ mod tests {
         for invalid in ["ab".to_owned(), "zz".repeat(32), "é".repeat(32)] {
             let error = invalid.parse::<TxId>().unwrap_err().to_string();
             assert!(error.ends_with("is not an id of 64 hexadecimal digits"));
+        }
+    }
+
+    #[test]
+    fn an_id_in_another_notation_keeps_its_text() {
+        let base58 = "4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi";
+        for (text, short) in [(base58, "4vJ9JU1b"), ("0xAB", "0xAB"), ("a/b+c=", "a/b+c=")] {
+            let id = TxId::from_text(text).unwrap();
+            assert_eq!((&*id.to_string(), &*id.short()), (text, short));
+            assert_eq!(listed_transaction(text), Ok(id));
+        }
+        assert_ne!(TxId::from_text("Ab"), TxId::from_text("ab"));
+        let digits = format!("0x{}", "AB".repeat(32));
+        assert_eq!(TxId::from_text(&digits), digits.parse());
+        for invalid in ["", "not found", &"a".repeat(257)] {
+            BlockId::from_text(invalid).unwrap_err();
         }
     }
 

@@ -92,6 +92,7 @@ pub mod __private {
 
     pub use crate::{
         freshness::date_tip,
+        id::{listed_transaction, text_of},
         interval::{BlockDate, BlockInterval},
         logos::source::standing::with_block_time,
         model::NO_BLOCK,

@@ -1,6 +1,6 @@
 //! The requests of the `[chain]` table to one node.
 
-mod bodies;
+pub(crate) mod bodies;
 pub(crate) mod driver;
 pub(crate) mod transfers;
 mod values;
@@ -169,15 +169,7 @@ impl ChainClient {
 
     /// The block with this id; `None` if the node does not know it.
     pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
-        let operands = [("id", hex::encode(id).into())];
-        let _permit = self.block_permits.acquire().await;
-        let block = ChainBlock::read(self.ask(&self.table.block, &operands).await?)?;
-        if self.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
-            return Err(ChainError::Unexpected(
-                "with a chain driver, it must give `transactions`, each with its `id`, `inputs` and `outputs`".to_owned(),
-            ));
-        }
-        Ok(block)
+        block(self, &hex::encode(id)).await
     }
 
     /// The name or number of its chain; `None` without a request for it.
@@ -310,10 +302,12 @@ impl ChainClient {
         if let Some(gateway) = &self.gateway {
             gateway.turn().await.map_err(ChainError::RateLimited)?;
         }
-        // These operands are digits, which need no escaping. Without other tags, nothing is left to render.
+        // Letters and digits need no escaping. Without other tags, nothing is left to render.
         let operand = |found: &Captures<'_>| {
             let operand = operands.iter().find(|(name, _)| *name == &found[1]);
-            operand.map_or_else(|| found[0].to_owned(), |(_, value)| value.to_string())
+            let text = operand.map(|(_, value)| value.to_string());
+            text.filter(|text| text.bytes().all(|it| it.is_ascii_alphanumeric()))
+                .unwrap_or_else(|| found[0].to_owned())
         };
         let request = request.with_templates(|text| {
             if !text.contains("{%") {
@@ -426,6 +420,19 @@ fn as_text(value: Value) -> String {
         Value::String(text) => text,
         other => json::json_text(&other),
     }
+}
+
+/// As [`ChainClient::block`], for an id in any notation.
+pub async fn block(client: &ChainClient, id: &str) -> Asked<Option<ChainBlock>> {
+    let operands = [("id", id.into())];
+    let _permit = client.block_permits.acquire().await;
+    let block = ChainBlock::read(client.ask(&client.table.block, &operands).await?)?;
+    if client.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
+        return Err(ChainError::Unexpected(
+            "with a chain driver, it must give `transactions`, each with its `id`, `inputs` and `outputs`".to_owned(),
+        ));
+    }
+    Ok(block)
 }
 
 /// The ids of the pending transactions; `None` without a request for them.

@@ -149,7 +149,8 @@ async fn confirm(chain: &ChainSession, node: &NodeHandle, block: &Block) -> Step
     chain
         .wait_for(Needs::node(name), &goal, within, answers)
         .await?;
-    let (source, id) = (chain.source(node)?, block.id.parse::<BlockId>()?);
+    let source = chain.source(node)?;
+    let id = BlockId::from_text(&block.id)?;
     let head = source.head().await?;
     if head.tip == id || source.block(id).await?.is_some() {
         return Ok(());

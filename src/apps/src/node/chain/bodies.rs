@@ -7,38 +7,45 @@ use super::{Asked, ChainClient, ChainError, NOT_FOUND, refused, values};
 impl ChainClient {
     /// The result of `transactions` for the block with this id; `None` if the table has no such request.
     pub async fn transaction_ids(&self, id: &[u8]) -> Asked<Option<Vec<String>>> {
-        let Some(request) = &self.table.transactions else {
-            return Ok(None);
-        };
-        let operands = [("id", hex::encode(id).into())];
-        let received = self.send(request, &operands, Duration::ZERO).await?;
-        let result = self.result(request, &received).await?;
-        let ids: Vec<String> = serde::Deserialize::deserialize(&result)
-            .map_err(|_| values::unexpected("a list of ids", &result))?;
-        // With `// []` or `[]?`, a misspelt key makes every block look empty.
-        let filter = request.filter.as_ref().filter(|_| ids.is_empty());
-        match filter.and_then(|it| it.any_misspelt_in(received.body())) {
-            Some(key) => Err(ChainError::Unexpected(format!(
-                "its filter reads `{key}`, but the response has only a similar key"
-            ))),
-            None => Ok(Some(ids)),
-        }
+        transaction_ids(self, &hex::encode(id)).await
     }
 
     /// The unfiltered response to `transactions`, or else to `block`; `None` if the node does not know the block.
     pub async fn block_response(&self, id: &[u8]) -> Asked<Option<String>> {
-        let request = self
-            .table
-            .transactions
-            .as_ref()
-            .unwrap_or(&self.table.block);
-        let operands = [("id", hex::encode(id).into())];
-        let received = self.send(request, &operands, Duration::ZERO).await?;
-        match received.body().trim() {
-            _ if received.answer.status == NOT_FOUND => Ok(None),
-            _ if !received.answer.is_success => Err(refused(&received)),
-            "null" => Ok(None),
-            body => Ok(Some(body.to_owned())),
-        }
+        block_response(self, &hex::encode(id)).await
+    }
+}
+
+/// As [`ChainClient::transaction_ids`], for an id in any notation.
+pub async fn transaction_ids(client: &ChainClient, id: &str) -> Asked<Option<Vec<String>>> {
+    let Some(request) = &client.table.transactions else {
+        return Ok(None);
+    };
+    let operands = [("id", id.into())];
+    let received = client.send(request, &operands, Duration::ZERO).await?;
+    let result = client.result(request, &received).await?;
+    let ids: Vec<String> = serde::Deserialize::deserialize(&result)
+        .map_err(|_| values::unexpected("a list of ids", &result))?;
+    // With `// []` or `[]?`, a misspelt key makes every block look empty.
+    let filter = request.filter.as_ref().filter(|_| ids.is_empty());
+    match filter.and_then(|it| it.any_misspelt_in(received.body())) {
+        Some(key) => Err(ChainError::Unexpected(format!(
+            "its filter reads `{key}`, but the response has only a similar key"
+        ))),
+        None => Ok(Some(ids)),
+    }
+}
+
+/// As [`ChainClient::block_response`], for an id in any notation.
+pub async fn block_response(client: &ChainClient, id: &str) -> Asked<Option<String>> {
+    let table = &client.table;
+    let request = table.transactions.as_ref().unwrap_or(&table.block);
+    let operands = [("id", id.into())];
+    let received = client.send(request, &operands, Duration::ZERO).await?;
+    match received.body().trim() {
+        _ if received.answer.status == NOT_FOUND => Ok(None),
+        _ if !received.answer.is_success => Err(refused(&received)),
+        "null" => Ok(None),
+        body => Ok(Some(body.to_owned())),
     }
 }

@@ -51,6 +51,8 @@ impl ChainBlock {
             (None, None) => return Err(unexpected(expected, &table.into())),
         };
         let parent = match table.remove("parent") {
+            // Each notation has its own way to write that there is none.
+            Some(_) if has_height && number == 0 => None,
             Some(parent) => id(parent)?,
             None if number <= 1 => None,
             // A misspelt key must not make each block the first one.
@@ -145,6 +147,7 @@ mod tests {
             (json!({"parent": "AB", "height": "0x14"}), Some((true, 20))),
             (json!({"parent": "0xab", "slot": "14"}), Some((true, 14))),
             (json!({"parent": "0x00", "height": 0}), Some((false, 0))),
+            (json!({"parent": "1111", "height": 0}), Some((false, 0))),
             (json!({"parent": "", "height": "500"}), Some((false, 500))),
             (json!({"parent": null, "height": 0}), Some((false, 0))),
             (json!({"parent": null, "height": json::missing()}), None),

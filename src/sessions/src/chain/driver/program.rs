@@ -41,8 +41,13 @@ enum Fees {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Signed {
+    #[serde(deserialize_with = "in_any_notation")]
     id: TxId,
     transaction: Encoded,
+}
+
+fn in_any_notation<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<TxId, D::Error> {
+    TxId::from_text(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }
 
 /// Why the steps that need `feature` cannot use this driver.

@@ -4,17 +4,17 @@
 
 use std::{
     collections::HashMap,
-    str::FromStr,
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
 use trellis_apps::{
-    __private::{ChainTransfer, transfers_of},
+    __private::{ChainTransfer, chain_block, transfers_of},
     ChainClient, ChainError, RequestError,
 };
 use trellis_chain::{
-    __private::Refusal, Block, BlockId, IdError, Output, SourceError, SourceErrorKind, Transaction,
+    __private::{Refusal, listed_transaction},
+    Block, BlockId, IdError, Output, SourceError, SourceErrorKind, Transaction, TxId,
 };
 use trellis_clock::Instant;
 
@@ -89,7 +89,7 @@ impl Headers {
 
     /// Requests the header.
     pub(super) async fn fetch(&self, id: BlockId) -> Asked<Option<Header>> {
-        let found = self.client.block(id.as_bytes()).await;
+        let found = chain_block(&self.client, &id.to_string()).await;
         let Some(found) = found.map_err(|error| self.error("block", error))? else {
             return Ok(None);
         };
@@ -98,7 +98,7 @@ impl Headers {
         }
         let transaction = |id: &String| {
             Ok(Transaction {
-                id: self.parse("block", id)?,
+                id: self.listed("block", id)?,
                 inputs: Vec::new(),
                 outputs: Vec::new(),
             })
@@ -130,7 +130,7 @@ impl Headers {
             operation: 0,
         });
         Ok(Transaction {
-            id: self.parse("block", &found.id)?,
+            id: self.checked("block", TxId::from_text(&found.id))?,
             inputs: found.inputs.iter().map(|id| id.as_str().into()).collect(),
             outputs: outputs.collect(),
         })
@@ -210,10 +210,18 @@ impl Headers {
         }
     }
 
-    /// An id in the result of the `entry` of the table.
-    pub(super) fn parse<T: FromStr<Err = IdError>>(&self, entry: &str, text: &str) -> Asked<T> {
-        let invalid = |error: IdError| self.invalid(entry, error.to_string());
-        text.parse().map_err(invalid)
+    /// The id of a block in the result of the `entry` of the table.
+    pub(super) fn parse(&self, entry: &str, text: &str) -> Asked<BlockId> {
+        self.checked(entry, BlockId::from_text(text))
+    }
+
+    /// The same for a transaction in a list.
+    pub(super) fn listed(&self, entry: &str, text: &str) -> Asked<TxId> {
+        self.checked(entry, listed_transaction(text))
+    }
+
+    fn checked<T>(&self, entry: &str, id: Result<T, IdError>) -> Asked<T> {
+        id.map_err(|error| self.invalid(entry, error.to_string()))
     }
 
     pub(super) fn invalid(&self, entry: &str, problem: impl Into<String>) -> SourceError {

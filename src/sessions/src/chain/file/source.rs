@@ -16,7 +16,7 @@ use std::{
 use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
-use trellis_apps::__private::{mine_for, mining_calls};
+use trellis_apps::__private::{block_response, mine_for, mining_calls, transaction_ids};
 use trellis_chain::{
     __private::NO_BLOCK, Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry,
     Freshness, Head, Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
@@ -326,9 +326,9 @@ impl ChainSource for FileSource {
 
     async fn transaction_ids(&self, block: BlockId) -> Asked<Option<Vec<TxId>>> {
         let headers = &self.headers;
-        let listed = headers.client.transaction_ids(block.as_bytes()).await;
+        let listed = transaction_ids(&headers.client, &block.to_string()).await;
         if let Some(ids) = listed.map_err(|error| headers.error("transactions", error))? {
-            let ids = ids.iter().map(|it| headers.parse("transactions", it));
+            let ids = ids.iter().map(|it| headers.listed("transactions", it));
             return ids.collect::<Asked<_>>().map(Some);
         }
         let unlisted = || {
@@ -344,7 +344,7 @@ impl ChainSource for FileSource {
     }
 
     async fn block_json(&self, id: BlockId) -> Asked<Option<String>> {
-        let response = self.headers.client.block_response(id.as_bytes()).await;
+        let response = block_response(&self.headers.client, &id.to_string()).await;
         response.map_err(|error| self.headers.error("block", error))
     }
 

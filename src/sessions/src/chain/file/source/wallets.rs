@@ -12,7 +12,7 @@ impl FileSource {
     pub(super) async fn pending(&self) -> Asked<Vec<TxId>> {
         let headers = &self.headers;
         match mempool(&headers.client).await {
-            Ok(Some(ids)) => ids.iter().map(|id| headers.parse("mempool", id)).collect(),
+            Ok(Some(ids)) => ids.iter().map(|id| headers.listed("mempool", id)).collect(),
             Ok(None) => self.unsupported("the mempool"),
             Err(error) => Err(headers.error("mempool", error)),
         }
