@@ -74,7 +74,7 @@ pub mod __private {
         client::{
             Transport, failure_of_load,
             judge::{is_only_denial, is_unknown, looks_like_error, took_error_for_data},
-            misspelling_of_load,
+            misspelling_of_load, read_with_value,
             response::{Part, Response, Section, is_command},
         },
         keys::{

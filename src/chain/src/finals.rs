@@ -27,9 +27,11 @@ pub struct FinalTransaction {
 /// Cheap to clone. Transactions that only mint belong to their block, and are left out.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Finals {
+    /// With wallets, the transactions that spend count. Otherwise, those that steps and loads have named do.
+    has_wallets: bool,
     /// Without those of pruned blocks that were final for all.
     transactions: IdMap<TxId, FinalTransaction>,
-    /// With them, but without those that are known only by their ids.
+    /// With them.
     count: u64,
     /// The height of the highest block with one.
     height: Option<u64>,
@@ -38,8 +40,44 @@ pub(crate) struct Finals {
 }
 
 impl Finals {
-    /// Adds what has become final for `node`.
+    pub(crate) fn new(has_wallets: bool) -> Self {
+        Self {
+            has_wallets,
+            ..Self::default()
+        }
+    }
+
+    /// Adds what has become final for `node`, on a chain with wallets.
     pub(crate) fn update(&mut self, node: &NodeView, graph: &Graph) {
+        self.advance(node, graph, |entry| Some(spending(entry).collect()));
+    }
+
+    /// The same for the transactions that loads have `sent`, on a chain without wallets.
+    pub(crate) fn update_sent(
+        &mut self,
+        sent: &HashSet<TxId>,
+        node: &NodeView,
+        graph: &Graph,
+        inclusions: &Inclusions,
+    ) {
+        if self.has_wallets {
+            return;
+        }
+        self.advance(node, graph, |entry| {
+            let listed = inclusions.transactions_of(entry);
+            let mut ids = listed.or_else(|| (entry.height == 0).then(Vec::new))?;
+            ids.retain(|it| sent.contains(it));
+            Some(ids)
+        });
+    }
+
+    /// Goes through the new final blocks of `node`, from the oldest up to one whose transactions are not read yet.
+    fn advance(
+        &mut self,
+        node: &NodeView,
+        graph: &Graph,
+        transactions_of: impl Fn(&Entry) -> Option<Vec<TxId>>,
+    ) {
         let Some(now) = node.current_final() else {
             return;
         };
@@ -47,17 +85,23 @@ impl Finals {
         if before == Some(now.id) {
             return;
         }
-        Arc::make_mut(&mut self.last).insert(Arc::clone(&node.name), now.id);
         let known = before.and_then(|it| graph.common_ancestor(&it, &now.id));
         let chain = graph.chain(&now.id);
-        for entry in chain.take_while(|it| Some(it.block_ref()) != known) {
-            for id in spending(entry) {
-                if !self.transactions.contains_key(&id) {
-                    self.count += 1;
-                    self.height = self.height.max(Some(entry.block_ref().height));
-                }
-                self.record(id, entry.block_ref(), node);
+        let new: Vec<_> = chain
+            .take_while(|it| Some(it.block_ref()) != known)
+            .collect();
+        let mut last = known;
+        for entry in new.into_iter().rev() {
+            let Some(ids) = transactions_of(entry) else {
+                break;
+            };
+            for id in ids {
+                self.record(id, entry.block_ref(), node, true);
             }
+            last = Some(entry.block_ref());
+        }
+        if let Some(last) = last {
+            Arc::make_mut(&mut self.last).insert(Arc::clone(&node.name), last.id);
         }
     }
 
@@ -75,13 +119,17 @@ impl Finals {
         for id in named {
             let block = inclusions.on_chain(id, graph, &last);
             if let Some(block) = block.filter(|it| graph.contains(&it.id)) {
-                self.record(*id, block, node);
+                self.record(*id, block, node, !self.has_wallets);
             }
         }
     }
 
-    fn record(&mut self, id: TxId, block: BlockRef, node: &NodeView) {
+    fn record(&mut self, id: TxId, block: BlockRef, node: &NodeView, is_counted: bool) {
         let known = self.transactions.get(&id).cloned();
+        if known.is_none() && is_counted {
+            self.count += 1;
+            self.height = self.height.max(Some(block.height));
+        }
         let mut record = known.unwrap_or(FinalTransaction {
             id,
             block,
@@ -103,7 +151,7 @@ impl Finals {
 
 #[doc(hidden)]
 impl ChainView {
-    /// The number of transactions that were ever final for a node, on a chain with wallets.
+    /// The number of transactions that were ever final for a node. On a chain without wallets, only named ones count.
     pub fn final_transactions(&self) -> u64 {
         self.finals.count
     }
@@ -126,7 +174,7 @@ impl ChainView {
         };
         // Without wallets, a block may come without its transactions, and may have a lost one again.
         let is_unread = |it: &&Entry| it.height > 0 && !self.inclusions.has_read(it);
-        if self.finals.count == 0 && entries.iter().any(is_unread) {
+        if (!self.finals.has_wallets || self.finals.count == 0) && entries.iter().any(is_unread) {
             return None;
         }
         let chain: HashSet<BlockId> = entries.iter().map(|it| it.block.id).collect();

@@ -94,7 +94,7 @@ pub mod __private {
         values::values_of_node,
         workloads::{
             aim::Aim,
-            requests::{failure_without_success, with_prepared},
+            requests::{failure_without_success, naming_transactions, with_prepared},
             thread::keep_load_on_this_thread,
         },
     };

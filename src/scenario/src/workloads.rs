@@ -5,6 +5,7 @@ mod delivery;
 mod history;
 mod inscriptions;
 mod mining;
+mod naming;
 mod reads;
 pub(crate) mod requests;
 mod schedule;

@@ -28,7 +28,7 @@ pub use waiter::Waiter;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::chain::resending::{until_admitted, until_admitted_once};
-    pub use crate::chain::search::{Reception, Sought};
+    pub use crate::chain::search::{Reception, Sought, follow_sent, transaction_in};
     pub use trellis_consistency::__private::{
         CLIENT_KINDS, Claim, Found, Judgement, anomalies, judge, words_of,
     };

@@ -263,6 +263,8 @@ impl Planner<'_> {
                 steps: self.answer_step..self.step_number,
             }),
             OwnEffect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
+            OwnEffect::NamesTransactions => self.names.has_transactions = true,
+            OwnEffect::CountsTransactions => self.require_transactions(step),
             OwnEffect::Kind(effect) => self.plan_kinds(effect, step),
             OwnEffect::Snapshot(_) if self.focus.app.is_some() => {}
             OwnEffect::Snapshot(effect) => self.snapshots.follow(effect, step),

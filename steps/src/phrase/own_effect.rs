@@ -35,6 +35,10 @@ pub(crate) enum OwnEffect {
     RecordsSecret(ValueText),
     /// Uses the transactions whose names begin with this.
     RecallsPrefix(String),
+    /// Starts load that names its transactions.
+    NamesTransactions,
+    /// Claims something about all final transactions.
+    CountsTransactions,
     Kind(KindEffect),
     Snapshot(SnapshotEffect),
     Chain(ChainEffect),

@@ -24,7 +24,7 @@ mod last_answer;
 pub(super) mod load;
 mod logs;
 mod monitoring;
-mod outgoing;
+pub(super) mod outgoing;
 mod recording;
 mod requests;
 mod waits;

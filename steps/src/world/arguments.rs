@@ -10,6 +10,7 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     TrellisWorld,
     names::{ValueState, note_unrecorded},
+    records::recorded_transaction,
 };
 use crate::phrase::Template;
 
@@ -33,6 +34,8 @@ pub(crate) enum Source {
         /// Whether digits also stand for a number.
         is_untyped: bool,
     },
+    /// The id of the transaction with this name.
+    Transaction(String),
     /// A tag of the phrase that uses its arguments.
     Expression(Tag, Vec<Operand>),
 }
@@ -67,7 +70,7 @@ impl Source {
     /// The texts whose names must be looked up for its value.
     pub(crate) fn templates(&self) -> Vec<Template> {
         match self {
-            Self::Value(_) => Vec::new(),
+            Self::Value(_) | Self::Transaction(_) => Vec::new(),
             Self::Text { text, .. } => vec![Template::plain(text.clone())],
             Self::Expression(tag, operands) => {
                 let is_operand = |name: &&String| operands.iter().any(|it| it.name == **name);
@@ -101,6 +104,7 @@ impl TrellisWorld {
     fn value_of(&mut self, source: &Source) -> StepResult<Value> {
         match source {
             Source::Value(value) => Ok(value.clone()),
+            Source::Transaction(name) => Ok(recorded_transaction(self, name)?.text.into()),
             Source::Text {
                 text,
                 environment,

@@ -1,6 +1,9 @@
 //! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use readable::__private::joined;
 use serde_json::Value;
@@ -28,6 +31,8 @@ pub(crate) struct ValueState {
     pub(crate) cookies: Option<Arc<CookieJar>>,
     /// Recorded values, by name.
     pub(crate) recorded: BTreeMap<String, Value>,
+    /// The names among those that only a transaction has.
+    transactions: BTreeSet<String>,
 }
 
 impl Extension for ValueState {}
@@ -75,6 +80,19 @@ pub(crate) fn condition_of(
 }
 
 impl ValueState {
+    pub(crate) fn record(&mut self, name: String, value: Value) {
+        self.transactions.remove(&name);
+        self.recorded.insert(name, value);
+    }
+
+    /// Records the id of a transaction, unless a step has recorded a value of its own under that name.
+    pub(crate) fn record_id(&mut self, name: String, id: String) {
+        if !self.recorded.contains_key(&name) || self.transactions.contains(&name) {
+            self.transactions.insert(name.clone());
+            self.recorded.insert(name, id.into());
+        }
+    }
+
     /// Fills recorded values into a plain text.
     ///
     /// # Errors
@@ -147,6 +165,20 @@ mod tests {
         assert_eq!(
             state.fill(&"Bearer {{ token }}".into()).unwrap(),
             "Bearer abc"
+        );
+    }
+
+    #[test]
+    fn a_value_comes_before_a_transaction_of_its_name() {
+        let mut state = ValueState::default();
+        state.record("a".to_owned(), json!("value"));
+        for id in ["first", "second"] {
+            state.record_id("a".to_owned(), id.to_owned());
+            state.record_id("b".to_owned(), id.to_owned());
+        }
+        assert_eq!(
+            state.fill(&"{{ a }} {{ b }}".into()).unwrap(),
+            "value second"
         );
     }
 

@@ -17,7 +17,10 @@ use trellis_sessions::{
 
 use crate::{
     phrase::CHAIN,
-    world::{Ending, Extension, TrellisWorld, names::known_names},
+    world::{
+        Ending, Extension, TrellisWorld,
+        names::{ValueState, known_names},
+    },
 };
 
 /// Values by name. They belong to one cluster.
@@ -59,6 +62,8 @@ static NONE: LazyLock<ChainRecords> = LazyLock::new(ChainRecords::default);
 #[derive(Debug, Clone)]
 pub(crate) struct NamedTransaction {
     pub(crate) built: BuiltTransaction,
+    /// Its id as the node spelt it.
+    pub(crate) text: String,
     /// The name of the wallet that built it; `None` if submitting it does not count for a wallet.
     pub(crate) wallet: Option<String>,
     /// The node to which it was submitted last, and its answer.
@@ -79,7 +84,12 @@ impl TrellisWorld {
     /// # Errors
     /// No chain yet, or a name that is taken.
     pub fn name_transaction(&mut self, name: &str, id: TxId) -> StepResult {
-        record_transaction(self, name.to_owned(), &known_by_id(id), None)?;
+        self.name_transaction_as(name, id, id.to_string())
+    }
+
+    /// The same for an id that a node has spelt as `text`.
+    pub(crate) fn name_transaction_as(&mut self, name: &str, id: TxId, text: String) -> StepResult {
+        record_as(self, name.to_owned(), &known_by_id(id), None, text)?;
         Sought::new(self.chain()?, id).begin_search();
         self.attempt.has_other_senders = true;
         self.journal().note(format!("transaction {name:?} is {id}"));
@@ -128,6 +138,16 @@ pub(crate) fn record_transaction(
     built: &BuiltTransaction,
     wallet: Option<String>,
 ) -> StepResult {
+    record_as(world, alias, built, wallet, built.effect.id.to_string())
+}
+
+fn record_as(
+    world: &mut TrellisWorld,
+    alias: String,
+    built: &BuiltTransaction,
+    wallet: Option<String>,
+    text: String,
+) -> StepResult {
     let known = &mut chain_records(world)?.transactions;
     if known.contains_key(&alias) {
         let text = format!("{alias:?} is already the name of a transaction");
@@ -135,13 +155,15 @@ pub(crate) fn record_transaction(
     }
     let named = NamedTransaction {
         built: built.clone(),
+        text: text.clone(),
         wallet,
         answer: None,
         reception: Reception::Unsent,
         listed: (0, BTreeSet::new()),
         debits: None,
     };
-    known.insert(alias, named);
+    known.insert(alias.clone(), named);
+    world.extension_mut::<ValueState>().record_id(alias, text);
     Ok(())
 }
 

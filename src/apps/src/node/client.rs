@@ -29,7 +29,7 @@ pub(super) use crate::request::guess::Purpose;
 pub use exchange::Transport;
 use exchange::{Resend, Route};
 pub(super) use redirect::Unfollowed;
-pub use repeated::{RepeatedRequest, Unread, failure_of_load};
+pub use repeated::{RepeatedRequest, Unread, failure_of_load, read_with_value};
 
 use crate::{
     data::{

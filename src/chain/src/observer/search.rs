@@ -4,7 +4,8 @@
 //! Both cost requests, so nothing is read until a step has named an id.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashSet},
+    mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -33,12 +34,20 @@ struct Ids {
     wanted: BTreeSet<TxId>,
     /// Those that a block or a mempool has had. They outlast a reorg and an eviction.
     found: BTreeSet<TxId>,
+    /// Those that loads have sent since the last cycle.
+    just_sent: BTreeSet<TxId>,
+    /// The first one that a load has sent.
+    first_sent: Option<TxId>,
+    /// Whether a block has had one that a load has sent.
+    has_found_sent: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     cycles: usize,
     old_blocks: usize,
+    /// The transactions of loads.
+    sent: HashSet<TxId>,
 }
 
 impl TransactionSearch {
@@ -51,6 +60,25 @@ impl TransactionSearch {
     /// Searches for this transaction from the next cycle on.
     pub fn add(&self, transaction: TxId) {
         self.ids().wanted.insert(transaction);
+    }
+
+    /// Follows a transaction that was just sent, and so is in no old block. A cycle costs no more for many of these.
+    pub fn add_sent(&self, transaction: TxId) {
+        let mut ids = self.ids();
+        ids.first_sent.get_or_insert(transaction);
+        ids.just_sent.insert(transaction);
+    }
+
+    /// A transaction of a load, if no block has had any of them.
+    pub fn unconfirmed_sample(&self) -> Option<TxId> {
+        let ids = self.ids();
+        ids.first_sent.filter(|_| !ids.has_found_sent)
+    }
+
+    /// Why the transactions on the chain of a running node are not all known.
+    pub fn unread(view: &ChainView) -> Option<String> {
+        let block = view.running().find_map(|it| unread_in_graph(view, it))?;
+        Some(not_read(view, block))
     }
 
     /// Whether the transaction was added.
@@ -77,12 +105,7 @@ impl TransactionSearch {
         if !self.contains(transaction) && view.has_all_transactions(node) {
             return None;
         }
-        let block = next_unread(view, node, transaction)?;
-        let why = view.inclusions.search_failure.as_ref();
-        let why = why.map(|it| format!(": {it}")).unwrap_or_default();
-        Some(format!(
-            "the transactions of block {block} have not been read{why}"
-        ))
+        next_unread(view, node, transaction).map(|block| not_read(view, block))
     }
 
     /// Whether the next cycle will read more blocks that may have `transaction`.
@@ -96,9 +119,13 @@ impl TransactionSearch {
 
     pub(super) async fn advance(&self, sources: &[Source], state: &mut ChainState) {
         let wanted = self.ids().wanted.clone();
-        if wanted.is_empty() {
+        let mut named = mem::take(&mut self.ids().just_sent);
+        state.search.sent.extend(&named);
+        if wanted.is_empty() && state.search.sent.is_empty() {
             return;
         }
+        // The response with an id may arrive after its block has become final.
+        named.extend(&wanted);
         let view = state.view();
         let until = Instant::now() + SEARCH_FOR;
         state.inclusions.search_failure = None;
@@ -122,10 +149,19 @@ impl TransactionSearch {
                 state.inclusions.search_failure = Some(why.into());
             }
         }
+        let ChainState {
+            finals,
+            graph,
+            inclusions,
+            search: Progress { sent, .. },
+            ..
+        } = state;
         for node in view.running() {
-            state
-                .finals
-                .update_named(&wanted, node, &state.graph, &state.inclusions);
+            finals.update_named(&named, node, graph, inclusions);
+            finals.update_sent(sent, node, graph, inclusions);
+        }
+        if self.unconfirmed_sample().is_some() && sent.iter().any(|it| inclusions.has_seen(it)) {
+            self.ids().has_found_sent = true;
         }
         let is_shown = |id: &TxId| {
             state.inclusions.has_seen(id) || view.running().any(|node| node.has_pending(id))
@@ -141,12 +177,23 @@ impl TransactionSearch {
 /// The highest unread block of `node` that may have `transaction`.
 fn next_unread(view: &ChainView, node: &NodeView, transaction: &TxId) -> Option<BlockRef> {
     let index = &view.inclusions;
-    let head = node.current_head()?;
-    let mut chain = view.graph.chain(&head.id);
-    let observed = chain.find(|it| it.height > 0 && !index.has_read(it));
+    node.current_head()?;
     // All branches share the old blocks, so a transaction of any branch is not in those.
     let old = index.unread.filter(|_| !index.has_seen(transaction));
-    observed.map(Entry::block_ref).or(old)
+    unread_in_graph(view, node).or(old)
+}
+
+fn unread_in_graph(view: &ChainView, node: &NodeView) -> Option<BlockRef> {
+    let head = node.current_head()?;
+    let mut chain = view.graph.chain(&head.id);
+    let unread = chain.find(|it| it.height > 0 && !view.inclusions.has_read(it));
+    unread.map(Entry::block_ref)
+}
+
+fn not_read(view: &ChainView, block: BlockRef) -> String {
+    let why = view.inclusions.search_failure.as_ref();
+    let why = why.map(|it| format!(": {it}")).unwrap_or_default();
+    format!("the transactions of block {block} have not been read{why}")
 }
 
 /// Reads transactions from one node during one cycle.

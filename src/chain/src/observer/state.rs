@@ -78,7 +78,7 @@ impl ChainState {
             retreats: Retreats::default(),
             common_final: None,
             audit: has_wallets.then(|| Audit::new(ledger.clone().unwrap_or_default())),
-            finals: Finals::default(),
+            finals: Finals::new(has_wallets),
             ledger: ledger.map(Ledger::new),
             inclusions: Inclusions::default(),
             search: super::search::Progress::default(),

@@ -14,7 +14,7 @@ use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{
     __private::{check_functions, misspelling_of_load, took_error_for_data},
-    AppFile, NodeClient, RepeatedRequest, Request,
+    AppFile, NodeClient, RepeatedRequest, Request, ValueRef,
 };
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
@@ -24,6 +24,7 @@ use trellis_settings::Limit;
 use super::{
     aim::{Aim, Selector},
     delivery::{Delivery, Recovery},
+    naming::Naming,
     sender::{Blame, Job, Mode, Remarks, Sender, Targets, probe},
     thread,
 };
@@ -51,6 +52,8 @@ pub struct Requests {
     headers: BTreeMap<String, String>,
     /// What a step has made of the request, its body and its headers.
     prepared: Option<Arc<Request>>,
+    /// The value of each response that is the id of a transaction.
+    transaction: Option<ValueRef>,
     /// Cancelled at the first success of this request.
     answered: CancellationToken,
     blame: Arc<Mutex<Blame>>,
@@ -69,6 +72,12 @@ pub fn with_prepared(mut requests: Requests, request: Request) -> Requests {
     requests
 }
 
+/// `requests` whose responses have the id of a transaction at `value`.
+pub fn naming_transactions(mut requests: Requests, value: ValueRef) -> Requests {
+    requests.transaction = Some(value);
+    requests
+}
+
 impl Requests {
     /// `rate` requests a second, such as `GET /health`, or the name of a request in the file of the application.
     pub fn per_second(rate: u32, request: impl Into<String>) -> Self {
@@ -80,6 +89,7 @@ impl Requests {
             to: None,
             headers: BTreeMap::new(),
             prepared: None,
+            transaction: None,
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
             first_fault: Arc::default(),
@@ -176,6 +186,11 @@ impl Requests {
             targets.collect()
         };
         let targets = watch::Sender::new(find_targets());
+        let naming = self.transaction.clone().map(|value| {
+            let chain = context.chain()?.clone();
+            StepResult::Ok(Arc::new(Naming { value, chain }))
+        });
+        let naming = naming.transpose()?;
         let sent = thread::run(Sender::run(Job {
             per_second: rate,
             mode,
@@ -185,6 +200,7 @@ impl Requests {
             stop: context.stop.clone(),
             first_success: self.answered.clone(),
             blame: Arc::clone(&self.blame),
+            naming: naming.clone(),
         }));
         let recovery = |end_us: u64| {
             // The last request of each node was due in the last round.
@@ -201,6 +217,7 @@ impl Requests {
                 node,
                 context.latencies().answer_within(),
                 &delivery,
+                naming.as_deref(),
             )
         };
         let stopped = async {
@@ -241,6 +258,7 @@ impl Requests {
             .iter()
             .chain(&doubt)
             .chain(&remarks.without_success)
+            .chain(&remarks.failures)
         {
             cluster.journal().note(format!("{self}: {note}"));
         }
@@ -328,11 +346,12 @@ async fn probe_any(
     node: Option<NodeName>,
     within: Duration,
     delivery: &Delivery,
+    naming: Option<&Naming>,
 ) -> StepResult {
     let mut probes = Vec::new();
     for (_, request) in targets {
         if (node.as_ref()).is_none_or(|node| node == request.client().node().name()) {
-            probes.push(probe(request, within, delivery).boxed());
+            probes.push(probe(request, within, delivery, naming).boxed());
         }
     }
     if probes.is_empty() {

@@ -19,7 +19,11 @@ use tokio_util::{
 use trellis_apps::{__private::failure_of_load, RepeatedRequest, RequestError};
 use trellis_domain::{NodeName, VerdictKind};
 
-use super::{delivery::Delivery, schedule::Schedule};
+use super::{
+    delivery::Delivery,
+    naming::{Naming, read},
+    schedule::Schedule,
+};
 use crate::{
     Latencies, StepError, StepResult,
     latency::{Entry, NodeIndex, Pace, REMEDY, missed_rate},
@@ -63,6 +67,7 @@ pub(super) struct Job {
     pub(super) first_success: CancellationToken,
     /// What its failures show.
     pub(super) blame: Arc<Mutex<Blame>>,
+    pub(super) naming: Option<Arc<Naming>>,
 }
 
 /// What a failed request shows.
@@ -88,6 +93,8 @@ pub(super) struct Remarks {
     pub(super) skipped: Option<String>,
     /// A line for each node that was asked, and has never succeeded.
     pub(super) without_success: Vec<String>,
+    /// A line for each other node on which a request has failed.
+    pub(super) failures: Vec<String>,
 }
 
 pub(super) struct Sender {
@@ -214,6 +221,7 @@ impl Sender {
                 entry,
                 self.unread.clone(),
                 self.job.delivery.token(),
+                self.job.naming.clone(),
             ));
         }
     }
@@ -323,7 +331,18 @@ impl Sender {
         Ok(Remarks {
             skipped: (skipped > 0).then(|| format!("Trellis skipped {skipped} of {due} requests")),
             without_success: self.without_success(),
+            failures: self.failures_beside_successes(),
         })
+    }
+
+    fn failures_beside_successes(&self) -> Vec<String> {
+        let failed = self.failed.iter();
+        failed
+            .filter(|(node, _)| self.job.delivery.has_success_of(node))
+            .map(|(node, (count, error))| {
+                format!("{count} failed on {node}; the first error: {error}")
+            })
+            .collect()
     }
 
     fn without_success(&self) -> Vec<String> {
@@ -396,13 +415,15 @@ pub(super) async fn probe(
     request: Arc<RepeatedRequest>,
     within: Duration,
     delivery: &Delivery,
+    naming: Option<&Naming>,
 ) -> StepResult {
     let node = request.client().node();
     let begun = Instant::now();
-    let answer = async { request.send(within).await?.read(within).await };
+    let answer = async { read(request.send(within).await?, within, naming).await };
     match answer.await {
-        Ok(answer) if answer.is_success => Ok(()),
-        Ok(answer) => {
+        Ok((_, Some(problem))) => Err(StepError::violation(format!("{node} {problem}"))),
+        Ok((answer, _)) if answer.is_success => Ok(()),
+        Ok((answer, _)) => {
             let text = failure_of_load(&request, &answer);
             if request.is_ambiguous(&answer) {
                 delivery.note_unknown(node.name(), begun, text.clone());
@@ -418,6 +439,7 @@ async fn send(
     mut entry: Entry,
     unread: TaskTracker,
     _waiting: TaskTrackerToken,
+    naming: Option<Arc<Naming>>,
 ) -> Result<Answered, Failed> {
     let (due, within) = (entry.due(), entry.answer_within());
     entry.note_departure();
@@ -425,28 +447,30 @@ async fn send(
         Ok(answer) => {
             entry.note_answer();
             let _reading = unread.token();
-            answer.read(within).await
+            read(answer, within, naming.as_deref()).await
         }
         Err(error) => Err(error),
     };
     let node = request.client().node();
     let blame = match &answer {
-        Ok(answer) if request.is_ambiguous(answer) => {
+        // As long as no request has succeeded, the step may look for its value in the wrong place.
+        Ok((_, Some(_))) | Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),
+        Ok((answer, _)) if request.is_ambiguous(answer) => {
             entry.note_unknown();
             Blame::Unknown
         }
-        Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),
         Err(error) if error.verdict_kind() == VerdictKind::Mistake => {
             Blame::Of(VerdictKind::Mistake)
         }
         _ => Blame::Of(VerdictKind::Violation),
     };
     let error = match answer {
-        Ok(answer) if answer.is_success => {
+        Ok((_, Some(problem))) => format!("{node} {problem}"),
+        Ok((answer, _)) if answer.is_success => {
             entry.complete(Ok(()));
             return Ok((request, due));
         }
-        Ok(answer) => failure_of_load(&request, &answer),
+        Ok((answer, _)) => failure_of_load(&request, &answer),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
             return Err(skip(entry, "it stalled until a request timed out"));
         }

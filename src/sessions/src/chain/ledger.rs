@@ -1,4 +1,4 @@
-//! The invariants of a chain with wallets: no double spend, no overpayment, and no lost final transaction.
+//! The invariants of a ledger: no lost final transaction, and on a chain with wallets no double spend and no overpayment.
 
 use std::{
     collections::BTreeSet,
@@ -6,7 +6,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView};
+use trellis_chain::{
+    __private::TransactionSearch, BlockRef, ChainView, FinalTransaction, Mode, NodeView,
+};
 use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
 use trellis_runtime::{__private::operations_on, FaultKind, FaultPeriod, Journal};
 
@@ -77,7 +79,7 @@ impl LedgerGuard {
 }
 
 impl ChainSession {
-    /// Waits until `count` more transactions are final for any node. Those that only mint do not count.
+    /// Waits until `count` more transactions are final for any node. Those that only mint do not count, and on a chain without wallets only named ones do.
     ///
     /// # Errors
     /// As for [`ChainSession::confirm`].
@@ -86,9 +88,26 @@ impl ChainSession {
         let due = before.final_transactions().saturating_add(count);
         let goal = format!("{count} more transactions to be final");
         let is_reached = |view: &ChainView| view.final_transactions() >= due;
-        self.confirm(Witnesses::Any, &goal, within, is_reached)
-            .await
-            .map_err(|error| Absent::Payments.blame(self, error))
+        let confirmed = self
+            .confirm(Witnesses::Any, &goal, within, is_reached)
+            .await;
+        confirmed.map_err(|error| match self.doubt_about_named() {
+            Some(doubt) if error.kind() == Some(VerdictKind::Violation) => {
+                StepError::inconclusive(format!("{doubt}\n{error}"))
+            }
+            _ => Absent::Payments.blame(self, error),
+        })
+    }
+
+    /// Why Trellis may have missed final transactions, on a chain without wallets.
+    fn doubt_about_named(&self) -> Option<String> {
+        let seen = self.chain().latest().filter(|_| self.signer().is_err())?;
+        TransactionSearch::unread(&seen.snapshot).or_else(|| {
+            let sample = self.search().unconfirmed_sample()?;
+            Some(format!(
+                "no block has listed any transaction of the load, such as {sample}; check that the nodes accept them, which value is recorded, and what [chain] gives as `transactions`"
+            ))
+        })
     }
 
     /// Waits until each running node has each transaction that was ever final for any node, and their final blocks are on one chain. Nothing is submitted again.
@@ -108,7 +127,8 @@ impl ChainSession {
         let mut refutation = None;
         let is_reached = |view: &ChainView| {
             guard.check(view, self.cluster().journal());
-            let has_heads = view.running().all(|it| it.current_head().is_some());
+            let is_read = self.signer().is_ok() || TransactionSearch::unread(view).is_none();
+            let has_heads = is_read && view.running().all(|it| it.current_head().is_some());
             let found = loss(view, |_, _| true).or_else(|| split(view));
             // A head that is not fetched yet does not undo what the last one showed.
             if has_heads || found.is_some() {
@@ -133,7 +153,7 @@ impl ChainSession {
         let confirmed = self.confirm(Witnesses::All, GOAL, within, is_reached).await;
         let evidence = confirmed.map_err(|error| match explained(problem, error) {
             error if refutation.is_none() && error.kind() == Some(VerdictKind::Violation) => {
-                error.with_kind(VerdictKind::Inconclusive)
+                explained(self.doubt_about_named(), error).with_kind(VerdictKind::Inconclusive)
             }
             error => error,
         })?;
@@ -182,11 +202,9 @@ impl ChainSession {
             let is_reached = |view: &ChainView| {
                 let found = loss(view, is_due);
                 // A head that is not fetched yet does not undo what the last one showed.
-                if found.is_some()
-                    || view
-                        .running()
-                        .all(|it| it.current_head().is_some() || it.failing.is_some())
-                {
+                let is_known =
+                    |it: &NodeView| view.missing_finals(it).is_some() || it.failing.is_some();
+                if found.is_some() || view.running().all(is_known) {
                     (problem, to_go) = (found, blocks_to_go(view, is_due));
                 }
                 problem.is_none()

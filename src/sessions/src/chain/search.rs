@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
-use trellis_chain::{__private::TransactionSearch, BlockId, ChainView, Inclusion, NodeView, TxId};
+use serde_json::Value;
+use trellis_chain::{
+    __private::{TransactionSearch, text_of},
+    BlockId, ChainView, Inclusion, NodeView, TxId,
+};
 use trellis_clock::Instant;
 
 use super::{ChainSession, driver::confirm_signing};
@@ -27,6 +31,30 @@ pub enum Reception {
     Refused,
     /// A node has accepted it, and may drop it later.
     Accepted,
+}
+
+/// The id of a transaction in a `value` of a response, and its text.
+///
+/// # Errors
+/// The rest of a sentence about that value.
+pub fn transaction_in(value: &Value) -> Result<(TxId, &str), String> {
+    let text = value.as_str().unwrap_or_default().trim();
+    let digits = text.to_ascii_lowercase().parse();
+    match digits.or_else(|_| TxId::from_text(text)) {
+        // Some nodes respond with zeros if they have no id yet.
+        Ok(id) if *id.as_bytes() != [0; 32] => Ok((id, text)),
+        _ => Err(format!(
+            "is not a transaction id: {}\n\
+             expected one word; select it with a pointer such as /hash, \
+             or with a filter such as `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
+            trellis_apps::shown(value)
+        )),
+    }
+}
+
+/// Lets the checks of final transactions cover one that a load has just sent.
+pub fn follow_sent(chain: &ChainSession, id: TxId) {
+    chain.search().add_sent(id);
 }
 
 /// One transaction on the observed chain.
@@ -109,6 +137,11 @@ impl<'a> Sought<'a> {
                 "that is the id of block {block}; record the id of the transaction instead"
             ));
         }
+        let is_hexadecimal = |bytes: &[u8; 32]| text_of(bytes).is_none();
+        let head = view.best_head().map(|it| it.id);
+        if !is_hexadecimal(&bytes) && head.is_some_and(|it| is_hexadecimal(it.as_bytes())) {
+            return Some("the ids of blocks have 64 hexadecimal digits, but that one does not; check which value was recorded".to_owned());
+        }
         bytes.reverse();
         if is_seen(view, &TxId::from_bytes(bytes)) {
             let advice = "record it with the filter `[scan(\"[0-9a-fA-F]{2}\")] | reverse | add`";
@@ -121,6 +154,7 @@ impl<'a> Sought<'a> {
 
     /// Looks for the id in the other fields of recent blocks.
     async fn mention(self, view: &ChainView) -> Option<String> {
+        let quoted = format!("\"{}\"", self.id);
         let mut blocks = BTreeMap::new();
         for node in self.chain.cluster().running() {
             let source = self.chain.source(&node).ok()?;
@@ -139,7 +173,9 @@ impl<'a> Sought<'a> {
             for ((block, _), response) in blocks.iter().zip(responses) {
                 let json = response.ok()?.unwrap_or_default();
                 let mut words = json.split(|it: char| !it.is_ascii_alphanumeric());
-                if words.any(|it| it.len() >= 64 && it.parse() == Ok(self.id)) {
+                if words.any(|it| it.len() >= 64 && it.parse() == Ok(self.id))
+                    || json.contains(&quoted)
+                {
                     return Some(format!(
                         "block {block} has that id, but not in its list of transactions; check which value was recorded, and what a [chain] table gives as `transactions`"
                     ));

@@ -33,6 +33,8 @@ const OPERATORS: [&str; 8] = ["=", "!=", "<", "<=", ">", ">=", "containing", "ma
 
 /// The type of `true`, `false`, `null` and numbers, unless a crate has registered its own.
 const JSON: &str = "json";
+/// The type of the name of a transaction, which templates get as its id. The same holds for it.
+const TRANSACTION: &str = "transaction";
 
 #[derive(Debug, Clone)]
 pub(super) struct Parameter {
@@ -63,6 +65,16 @@ impl Parameter {
     pub(super) fn is_json(&self) -> bool {
         static IS_OURS: LazyLock<bool> = LazyLock::new(|| compile("{json}").is_none());
         self.kind == JSON && *IS_OURS
+    }
+
+    pub(super) fn is_transaction(&self) -> bool {
+        static IS_OURS: LazyLock<bool> = LazyLock::new(|| compile("{transaction}").is_none());
+        self.kind == TRANSACTION && *IS_OURS
+    }
+
+    /// Whether a feature writes it in quotes, unless it is a cell.
+    pub(super) fn is_quoted(&self) -> bool {
+        self.kind == "string" || self.is_transaction()
     }
 
     /// Whether one of `texts` has it as `{name}`.
@@ -106,7 +118,7 @@ impl<'a> Argument<'a> {
 
     /// `value` as a feature would have it.
     fn written(&self, value: String) -> String {
-        if self.parameter.kind != "string" {
+        if !self.parameter.is_quoted() {
             return value;
         }
         let quote = if value.contains("\\\"") { '\'' } else { '"' };
@@ -115,6 +127,9 @@ impl<'a> Argument<'a> {
 
     /// As a variable, which keeps its type in a condition and in JSON.
     fn source(&self) -> Source {
+        if self.parameter.is_transaction() {
+            return Source::Transaction(self.value.clone());
+        }
         let typed = match &*self.parameter.kind {
             "count" | "int" | "float" => written_number(&self.value),
             _ if self.parameter.is_json() => {
@@ -145,7 +160,7 @@ impl<'a> Argument<'a> {
 
     /// Whether it keeps its type after the operator of a condition. Any other word is read as a part of the condition.
     fn is_literal(&self) -> bool {
-        self.parameter.kind == "string"
+        self.parameter.is_quoted()
             || matches!(self.source(), Source::Value(_))
             || self.is_untyped && !untyped(self.value.clone()).is_string()
     }
@@ -171,7 +186,11 @@ pub(super) fn parameters_of(written: &str) -> Result<(String, Vec<Parameter>), S
         };
         let kind = found.name("type").unwrap_or(name).as_str();
         let parameter = Parameter::new(name.as_str(), kind);
-        let kind = if parameter.is_json() { "word" } else { kind };
+        let kind = match kind {
+            _ if parameter.is_json() => "word",
+            _ if parameter.is_quoted() => "string",
+            other => other,
+        };
         parameters.push(parameter);
         format!("{{{kind}}}")
     });

@@ -39,7 +39,7 @@ impl Column {
                 "has the column {written:?}, whose type is unknown; use json, or a parameter of the step reference, such as int, word or node"
             )
         };
-        let is_any_text = kind == "string" || parameter.is_json();
+        let is_any_text = parameter.is_quoted() || parameter.is_json();
         let pattern = (!is_any_text).then(|| compile(&format!("{{{kind}}}")).ok_or_else(unknown));
         Ok(Self {
             heading: heading.to_owned(),

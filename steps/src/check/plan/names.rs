@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use cucumber::gherkin::Step;
 use trellis_apps::__private::Text;
 use trellis_domain::NodeName;
-use trellis_sessions::chain::{AccountRef, NamedWallet, WalletRegistry};
+use trellis_sessions::chain::{AccountRef, ChainFeature, NamedWallet, WalletRegistry};
 
 use super::Planner;
 use crate::{
     phrase::{Meaning, Recorded, Unrecorded},
-    world::{arguments::Variable, names::known_names},
+    world::{SuiteApp, arguments::Variable, names::known_names},
 };
 
 /// The names that the steps of a scenario have given so far.
@@ -22,6 +22,8 @@ pub(super) struct Names {
     unfilled: BTreeSet<String>,
     /// The names in the expressions of each argument of an own phrase.
     in_arguments: BTreeMap<String, Vec<String>>,
+    /// Whether a step or a load has named a transaction.
+    pub(super) has_transactions: bool,
 }
 
 impl Planner<'_> {
@@ -48,7 +50,26 @@ impl Planner<'_> {
     }
 
     pub(super) fn record(&mut self, kind: Recorded, name: String) {
+        if kind == Recorded::Transaction {
+            self.names.has_transactions = true;
+            self.record(Recorded::Value, name.clone());
+        }
         self.names.recorded.entry(kind).or_default().insert(name);
+    }
+
+    /// Refuses a claim about final transactions if Trellis would know of none.
+    pub(super) fn require_transactions(&mut self, step: &Step) {
+        if self.uncertain || self.names.has_transactions {
+            return;
+        }
+        let lacking = |app: &SuiteApp| {
+            app.chain()?.lacks(ChainFeature::Wallets)?;
+            Some(format!(
+                "the application {} has no wallets, and no earlier step names a transaction; write `I keep sending .., and record /hash of each answer as a transaction`",
+                app.name()
+            ))
+        };
+        self.check_app(lacking, step);
     }
 
     /// Refuses a prefix that no earlier transaction has.

@@ -8,7 +8,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::__private::with_cookies;
 use trellis_clock::timeout;
 use trellis_scenario::{
-    __private::{Aim, failure_without_success, with_prepared},
+    __private::{Aim, failure_without_success, naming_transactions, with_prepared},
     Context, Latency, NoFailedRequest, Requests,
 };
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
@@ -21,7 +21,7 @@ use super::{
 use crate::{
     phrase::{
         Companion, Count, Declaration, NodesRef, Percent, Position, RequestText, Topic, VALUE,
-        Within, phrase,
+        ValueText, Within, phrase,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -31,11 +31,11 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 /// For the random decisions of transfers.
 const SEED: u64 = 0;
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
-const SENDING: Companion = Companion(&["I keep sending"]);
+pub(crate) const SENDING: Companion = Companion(&["I keep sending"]);
 
 const PHRASE: Declaration = Topic::Values.phrase();
 
-fn check_aim(nodes: &NodesRef) -> Result<(), String> {
+pub(crate) fn check_aim(nodes: &NodesRef) -> Result<(), String> {
     match nodes.node() {
         Some(_) => Ok(()),
         None => nodes.to_string().parse::<Aim>().map(drop),
@@ -141,7 +141,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 #[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate))]
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
-    start(world, &request, rate, None, None, None).await
+    Sending::default().start(world, &request, rate).await
 }
 
 /// Sends a request with a body at a constant rate, until the scenario ends.
@@ -160,7 +160,11 @@ async fn keep_sending_body(
     rate: Count,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, None, None, Some(step)).await
+    let sending = Sending {
+        body: Some(step),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends the request at a constant rate, and counts only this status as a success.
@@ -176,7 +180,11 @@ async fn keep_expecting(
     rate: Count,
     status: i32,
 ) -> StepResult {
-    start(world, &request, rate, None, Some(status), None).await
+    let sending = Sending {
+        status: Some(status),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends a request with a body at a constant rate, and counts only this status as a success.
@@ -196,7 +204,12 @@ async fn keep_sending_body_expecting(
     status: i32,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, None, Some(status), Some(step)).await
+    let sending = Sending {
+        status: Some(status),
+        body: Some(step),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends the request at a constant rate to a single node, or to every node of one kind.
@@ -214,7 +227,11 @@ async fn keep_sending_to(
     rate: Count,
     nodes: NodesRef,
 ) -> StepResult {
-    start(world, &request, rate, Some(nodes), None, None).await
+    let sending = Sending {
+        nodes: Some(nodes),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends a request with a body at a constant rate to a single node, or to every node of one kind.
@@ -239,7 +256,12 @@ async fn keep_sending_body_to(
     nodes: NodesRef,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, Some(nodes), None, Some(step)).await
+    let sending = Sending {
+        nodes: Some(nodes),
+        body: Some(step),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends the request at a constant rate to these nodes, and counts only this status as a success.
@@ -256,7 +278,12 @@ async fn keep_expecting_of(
     nodes: NodesRef,
     status: i32,
 ) -> StepResult {
-    start(world, &request, rate, Some(nodes), Some(status), None).await
+    let sending = Sending {
+        nodes: Some(nodes),
+        status: Some(status),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
 /// Sends a request with a body at a constant rate to these nodes, and counts only this status as a success.
@@ -282,57 +309,76 @@ async fn keep_sending_body_expecting_of(
     status: i32,
     step: &Step,
 ) -> StepResult {
-    start(world, &request, rate, Some(nodes), Some(status), Some(step)).await
+    let sending = Sending {
+        nodes: Some(nodes),
+        status: Some(status),
+        body: Some(step),
+        ..Sending::default()
+    };
+    sending.start(world, &request, rate).await
 }
 
-async fn start(
-    world: &mut TrellisWorld,
-    request: &RequestText,
-    rate: Count,
-    nodes: Option<NodesRef>,
-    status: Option<i32>,
-    body: Option<&Step>,
-) -> StepResult {
-    let load = current_load(world)?;
-    let context = &load.context;
-    let mut prepared = request_of(world, request, body)?;
-    let state = world.extension_mut::<ValueState>();
-    if let Some(jar) = &state.cookies {
-        prepared = with_cookies(prepared, &Arc::new(jar.snapshot()));
-    }
-    let rate = checked_rate(rate).map_err(StepError::mistake)?;
-    let requests = Requests::per_second(rate, state.template(request)?);
-    let mut requests = with_prepared(requests, prepared);
-    if let Some(status) = status {
-        requests = requests.expecting(status);
-    }
-    if let Some(nodes) = nodes {
-        requests = requests.to(match nodes.node() {
-            Some(node) => world.resolve(&node).await?.to_string(),
-            None => nodes.to_string(),
+/// The options of `I keep sending`.
+#[derive(Default)]
+pub(crate) struct Sending<'a> {
+    pub(crate) nodes: Option<NodesRef>,
+    pub(crate) status: Option<i32>,
+    pub(crate) body: Option<&'a Step>,
+    /// The value of each response that is the id of a transaction.
+    pub(crate) transaction: Option<ValueText>,
+}
+
+impl Sending<'_> {
+    pub(crate) async fn start(
+        self,
+        world: &mut TrellisWorld,
+        request: &RequestText,
+        rate: Count,
+    ) -> StepResult {
+        let load = current_load(world)?;
+        let context = &load.context;
+        let mut prepared = request_of(world, request, self.body)?;
+        let state = world.extension_mut::<ValueState>();
+        if let Some(jar) = &state.cookies {
+            prepared = with_cookies(prepared, &Arc::new(jar.snapshot()));
+        }
+        let rate = checked_rate(rate).map_err(StepError::mistake)?;
+        let requests = Requests::per_second(rate, state.template(request)?);
+        let mut requests = with_prepared(requests, prepared);
+        if let Some(value) = &self.transaction {
+            requests = naming_transactions(requests, state.value(value)?);
+        }
+        if let Some(status) = self.status {
+            requests = requests.expecting(status);
+        }
+        if let Some(nodes) = self.nodes {
+            requests = requests.to(match nodes.node() {
+                Some(node) => world.resolve(&node).await?.to_string(),
+                None => nodes.to_string(),
+            });
+        }
+        let goal = format!("a success for {requests}");
+        let (shared, workload) = (Arc::clone(context), requests.clone());
+        let work = async move { workload.run_in_background(&shared).await };
+        load.spawn(requests.to_string(), work);
+        let latencies = context.latencies();
+        let seen = || {
+            latencies
+                .last_error()
+                .unwrap_or_else(|| "no answer".to_owned())
+        };
+        let answered = timeout(ANSWERED_WITHIN, requests.answered());
+        let waiter = world.waiter();
+        let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
+        let answered = answered.await?.map_err(|_| {
+            let text = format!(
+                "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {}",
+                seen()
+            );
+            failure_without_success(&requests, text)
         });
+        load.report(answered)
     }
-    let goal = format!("a success for {requests}");
-    let (shared, workload) = (Arc::clone(context), requests.clone());
-    let work = async move { workload.run_in_background(&shared).await };
-    load.spawn(requests.to_string(), work);
-    let latencies = context.latencies();
-    let seen = || {
-        latencies
-            .last_error()
-            .unwrap_or_else(|| "no answer".to_owned())
-    };
-    let answered = timeout(ANSWERED_WITHIN, requests.answered());
-    let waiter = world.waiter();
-    let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
-    let answered = answered.await?.map_err(|_| {
-        let text = format!(
-            "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {}",
-            seen()
-        );
-        failure_without_success(&requests, text)
-    });
-    load.report(answered)
 }
 
 /// Declares that the cluster is not expected to recover, for example after it has lost its quorum.

@@ -69,7 +69,7 @@ pub(super) fn request_of(
 }
 
 /// The templates and uploads of the body in the doc string, or of the form in the table.
-pub(super) fn body(step: &Step) -> Result<(Vec<Template>, Vec<Upload>), String> {
+pub(crate) fn body(step: &Step) -> Result<(Vec<Template>, Vec<Upload>), String> {
     if step.table.is_none() {
         return Ok((vec![input(step)?], Vec::new()));
     }

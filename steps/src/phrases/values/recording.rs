@@ -88,10 +88,7 @@ async fn record(
         }
         (_, found) => found,
     };
-    world
-        .extension_mut::<ValueState>()
-        .recorded
-        .insert(name, found);
+    world.extension_mut::<ValueState>().record(name, found);
     Ok(())
 }
 

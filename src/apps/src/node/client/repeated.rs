@@ -7,15 +7,17 @@ use std::{
 
 use node_http::Connections;
 use readable::__private::without_values;
+use serde_json::Value;
 use trellis_clock::timeout;
 
 use super::{
     NodeClient, Purpose, Rendered, RequestError, Resend, Route,
     judge::is_unknown,
+    response::Response,
     varying::{Varying, is_varying},
 };
 use crate::{
-    data::template::Variables,
+    data::{template::Variables, value::ValueRef},
     request::{
         Request,
         answer::{Answer, Received},
@@ -119,6 +121,28 @@ impl RepeatedRequest {
             received,
         })
     }
+}
+
+/// As [`Unread::read`], and also the `value` of a success, as a step would record it.
+///
+/// # Errors
+/// Also a filter of that value that fails.
+pub async fn read_with_value(
+    unread: Unread<'_>,
+    value: &ValueRef,
+    within: Duration,
+) -> Result<(Answer, Option<Value>), RequestError> {
+    let Unread {
+        client, written, ..
+    } = unread;
+    let received = unread.received.clone();
+    let answer = unread.read(within).await?;
+    if !answer.is_success {
+        return Ok((answer, None));
+    }
+    let response = Response::read(client, written, received, within).await?;
+    let part = response.part(&response.recorded_as(value.clone())).await?;
+    Ok((response.answer, part.value))
 }
 
 impl Unread<'_> {

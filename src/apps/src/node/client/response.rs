@@ -180,7 +180,7 @@ impl Response {
         Self::read(client, request, received, within).await
     }
 
-    async fn read(
+    pub(super) async fn read(
         client: &NodeClient,
         request: &Request,
         received: Received,

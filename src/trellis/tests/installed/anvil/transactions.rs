@@ -97,3 +97,36 @@ fn a_transaction_is_found_long_after_its_block_and_lost_by_a_rollback() {
     );
     assert_steps(&trellis(), &undone, 0, &[]);
 }
+
+#[test]
+fn a_transaction_that_reverts_is_included_and_does_not_succeed() {
+    if !has_anvil() {
+        return;
+    }
+    // The code of this contract is the invalid instruction.
+    let reverts = r#"[{"from": "{{ me }}", "data": "0xfe", "gas": "0x20000"}]"#;
+    for (call, code, part) in [(PAYMENT, 0, "1 passed"), (reverts, 1, "/status")] {
+        let steps = format!(
+            r#"{STARTED}
+            And I send rpc eth_sendTransaction {call} to NODE_1
+            And I record / of the answer as transaction "the call"
+            Then transaction "the call" is included on NODE_1 in 30 seconds
+            And transaction "the call" succeeds on NODE_1 in 30 seconds"#
+        );
+        assert_steps(&trellis(), &steps, code, &[part]);
+    }
+}
+
+#[test]
+fn load_names_its_transactions() {
+    if !has_anvil() {
+        return;
+    }
+    let steps = format!(
+        "{STARTED}
+        And I keep sending rpc eth_sendTransaction {PAYMENT} 10 times a second, and record / of each answer as a transaction
+        Then 5 more transactions are final within 60 seconds
+        And every node has every final transaction within 60 seconds"
+    );
+    assert_steps(&trellis(), &steps, 0, &["1 passed"]);
+}

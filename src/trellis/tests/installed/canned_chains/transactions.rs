@@ -117,13 +117,14 @@ fn an_id_in_another_form_proves_no_absence() {
         (&*reversed, "in reverse order"),
         (BLAKE2B, "not in its list of transactions"),
         (&Chain::up_to(3).id(2), "that is the id of block"),
+        (&SHA256[..60], "but that one does not"),
     ] {
         assert_claim(&file, 3, id, ABSENT, 1, &[expected, "kind: inconclusive"]);
     }
     assert_claim(
         &file,
         3,
-        &SHA256[..60],
+        "not found",
         ABSENT,
         1,
         &["is not a transaction id", "kind: mistake"],

@@ -6,7 +6,7 @@ use cucumber::{gherkin::Step, then, when};
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
-    __private::{Absent, Sought},
+    __private::{Absent, Sought, transaction_in},
     StepError, StepResult,
     chain::{ChainFeature, Witnesses},
 };
@@ -31,7 +31,7 @@ use crate::{
 const PHRASE: Declaration = Topic::Chains.phrase();
 
 /// Names a transaction by the id, or hash, in the last response or in the output of the last command.
-/// The id must be 64 hexadecimal digits, in either case and with or without `0x`.
+/// The id can have any notation. The name is also a recorded value, so later steps get the id as `{{ payment }}`.
 /// Write `/` if the id is the whole response.
 /// See [transactions that your own tools send](../how-to/chains.md#transactions-that-your-own-tools-send).
 ///
@@ -44,19 +44,9 @@ const PHRASE: Declaration = Topic::Chains.phrase();
 #[when(expr = "I record {value} of the answer as transaction {string}")]
 async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) -> StepResult {
     let found = required_value(world, &value, false).await?;
-    let id = found
-        .as_str()
-        .and_then(|it| it.trim().to_ascii_lowercase().parse::<TxId>().ok());
-    // Some nodes respond with zeros if they have no id yet.
-    let Some(id) = id.filter(|it| *it.as_bytes() != [0; 32]) else {
-        return Err(StepError::mistake(format!(
-            "{value} of the answer is not a transaction id: {}\n\
-             expected 64 hexadecimal digits; select them with a pointer such as /hash, \
-             or with a filter such as `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
-            trellis_apps::shown(&found)
-        )));
-    };
-    world.name_transaction(&alias, id)
+    let (id, text) = transaction_in(&found)
+        .map_err(|why| StepError::mistake(format!("{value} of the answer {why}")))?;
+    world.name_transaction_as(&alias, id, text.to_owned())
 }
 
 /// Waits until the transaction is in a block on the chain of the node.
