@@ -9,6 +9,11 @@ pub(crate) const SUBSTRATE: &str = include_str!("../apps/substrate.toml");
 /// Each with the program and the name of the application, either of which selects it.
 const STARTERS: &[Starter] = &[
     Starter::new("cometbft", "cometbft", COMETBFT),
+    Starter {
+        manual_feature: Some(include_str!("../features/cosmos-manual.feature")),
+        ..Starter::new("injectived", "cosmos", include_str!("../apps/cosmos.toml"))
+            .with_feature(include_str!("../features/cosmos.feature"))
+    },
     Starter::new("devchain", "devchain", devchain::FILE)
         .with_feature(include_str!("../features/devchain.feature")),
     Starter::new("etcd", "etcd", include_str!("../apps/etcd.toml"))
@@ -69,6 +74,7 @@ pub struct Starter {
     /// The tables that it needs in `trellis.toml`.
     pub settings: &'static str,
     feature: Option<&'static str>,
+    manual_feature: Option<&'static str>,
 }
 
 impl Starter {
@@ -81,10 +87,17 @@ impl Starter {
 
     /// Its own first feature, for an application called `name`.
     pub fn feature(&self, name: &str) -> Option<String> {
-        Some(
-            self.feature?
-                .replace(&format!("\"{}\"", self.name), &format!("\"{name}\"")),
-        )
+        Some(self.renamed(self.feature?, name))
+    }
+
+    /// The same for a feature that needs a cluster of `trellis up`, and so is kept apart from the others.
+    pub fn manual_feature(&self, name: &str) -> Option<String> {
+        let feature = self.renamed(self.manual_feature?, name);
+        Some(feature.replace(&format!("up {}", self.name), &format!("up {name}")))
+    }
+
+    fn renamed(&self, feature: &str, name: &str) -> String {
+        feature.replace(&format!("\"{}\"", self.name), &format!("\"{name}\""))
     }
 
     const fn new(program: &'static str, name: &'static str, file: &'static str) -> Self {
@@ -95,6 +108,7 @@ impl Starter {
             is_complete: true,
             settings: "",
             feature: None,
+            manual_feature: None,
         }
     }
 

@@ -22,7 +22,7 @@ apps = "apps"
 /// The folder `.trellis` gets the JSON Schemas and the phrases with which editors complete and check the files, and `.vscode/settings.json` names the phrases.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path. `web` writes an example of a web service with a database. Known systems: cometbft, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
+    /// The program that runs a node: a name on `PATH`, or a path. `web` writes an example of a web service with a database. Known systems: cometbft, cosmos, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
     #[arg(required_unless_present = "editor")]
     program: Option<String>,
     /// Name of the application [default: that of the program]
@@ -117,14 +117,17 @@ fn project(program: &str, known: Option<&Starter>, name: &str) -> Project {
         Some(_) => format!("add the files that the comments in apps/{name}.toml ask for, and "),
         None => format!("edit apps/{name}.toml to pass the listen address to {program}, and "),
     };
+    let mut files = vec![
+        application_file(name, &app),
+        (
+            format!("features/{name}.feature"),
+            first.unwrap_or_else(|| feature(name)),
+        ),
+    ];
+    let manual = known.and_then(|known| known.manual_feature(name));
+    files.extend(manual.map(|text| (format!("manual/{name}.feature"), text)));
     Project {
-        files: vec![
-            application_file(name, &app),
-            (
-                format!("features/{name}.feature"),
-                first.unwrap_or_else(|| feature(name)),
-            ),
-        ],
+        files,
         run_settings: String::new(),
         tables: known.map_or("", |it| it.settings),
         next: format!("Next, {before_run}run:\n  trellis test"),

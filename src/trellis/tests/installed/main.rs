@@ -1,5 +1,6 @@
 //! The `trellis` command as users install it, in empty folders.
 
+mod account_chains;
 mod administration;
 mod alarms;
 mod answers;
