@@ -26,7 +26,7 @@ use crate::{
     Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline,
     faults::{Damaged, IncompleteLoss, Links},
     logs::NodeLogs,
-    monitor::watch_exits,
+    monitor::{has_run, watch_exits},
     recording::NodeRecord,
 };
 
@@ -338,7 +338,9 @@ impl Cluster {
         }
         let nodes = self.inner.inventory.snapshot();
         for node in nodes.nodes().filter(|node| node.is_managed()) {
-            if let Some(report) = control.exited(node.name()).now_or_never() {
+            if has_run(node)
+                && let Some(report) = control.exited(node.name()).now_or_never()
+            {
                 let is_disrupted = control.is_disrupted(node.name());
                 self.inner.journal.node_ended(node, &report, is_disrupted);
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use trellis_bootstrap::{__private::with_refused_calls, NodeControl};
-use trellis_domain::{NodeInventory, NodeName, NodeState};
+use trellis_domain::{NodeHandle, NodeInventory, NodeName, NodeState};
 
 use crate::{Cluster, recording::NodeRecord};
 
@@ -14,6 +14,11 @@ impl Cluster {
         let fleet = self.inner.fleet.as_ref();
         fleet.is_some_and(|fleet| fleet.control().is_ending(node))
     }
+}
+
+/// Before the first start, a backend reports the end of the last `init` command as that of the node.
+pub(crate) fn has_run(node: &NodeHandle) -> bool {
+    node.incarnation > 0
 }
 
 /// Watches a node over all its starts, until the task is cancelled or the node leaves the inventory.
@@ -33,7 +38,7 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
         let report = tokio::select! {
             // Biased, so that a restart does not hide an exit.
             biased;
-            report = control.exited(&node) => report,
+            report = control.exited(&node), if has_run(&handle) => report,
             _ = changes.wait_for(started_again) => continue,
         };
         let is_disrupted = control.is_disrupted(&node);

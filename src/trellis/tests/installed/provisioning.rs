@@ -34,6 +34,15 @@ fn a_failed_init_shows_the_rendered_command_and_its_output() {
 }
 
 #[test]
+fn a_failed_init_of_a_later_node_is_no_crash() {
+    let trellis = with_file(&format!(
+        "init = ['run test {{{{ node.index }}}} = 1']\n{SLEEPER}"
+    ));
+    let parts = ["cannot initialise NODE_2", "kind: inconclusive"];
+    assert_steps(&trellis, &format!("{ONE}\nWhen I start NODE_2"), 1, &parts);
+}
+
+#[test]
 fn a_later_node_is_initialised_and_a_restarted_one_is_not() {
     let file = r#"
         init = [{ name = "id", command = "run sh -c 'echo $0 >>$1/runs; echo id-$0' {{ node.name }} {{ node.data }}" }]
