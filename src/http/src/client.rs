@@ -72,9 +72,9 @@ pub fn needs_new_connection() -> bool {
     OWN_CLIENT.try_with(|_| ()).is_ok()
 }
 
-/// The client for a request: within [`on_a_new_connection`] its own, and otherwise the `usual` one, which must be like [`client`].
-pub fn client_instead_of(usual: &Client) -> Client {
-    let own = OWN_CLIENT.try_with(|it| it.get_or_init(client).clone());
+/// The client for a request: the `usual` one, or within [`on_a_new_connection`] another that `make` makes like it.
+pub fn client_instead_of(usual: &Client, make: impl FnOnce() -> Client) -> Client {
+    let own = OWN_CLIENT.try_with(|it| it.get_or_init(make).clone());
     own.unwrap_or_else(|_| usual.clone())
 }
 

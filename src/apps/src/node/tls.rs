@@ -27,6 +27,9 @@ const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 pub(crate) struct ClusterTls {
     authority: String,
     nodes: NodeIdentities,
+    server_name: Option<String>,
+    /// That of the harness.
+    identity: Option<Identity>,
     /// Trusts the authority, and presents the certificate of the harness.
     pub(crate) http: Opaque<Client>,
     /// The folder with the files of the harness, for commands.
@@ -74,9 +77,21 @@ impl ClusterTls {
             http: Opaque::new(http_client(&authority, server_name, client.as_ref())?),
             authority,
             nodes,
+            server_name: server_name.map(str::to_owned),
+            identity: client,
             folder: folder.path().to_owned(),
             removal: Mutex::new(Some(folder)),
         })
+    }
+
+    /// A client like `http` that shares no connection with it.
+    pub(crate) fn another_client(&self) -> Client {
+        let made = http_client(
+            &self.authority,
+            self.server_name.as_deref(),
+            self.identity.as_ref(),
+        );
+        made.expect("the same certificates have made a client before")
     }
 
     /// The files of `node`. It keeps its certificate for all its starts.

@@ -99,7 +99,7 @@ impl HttpClient {
         json: Option<String>,
     ) -> Result<Response, SourceErrorKind> {
         let url = self.0.config.url.at(path).expose();
-        let client = client_instead_of(&self.0.client);
+        let client = client_instead_of(&self.0.client, node_http::client);
         let request = match json {
             Some(json) => client
                 .post(url)

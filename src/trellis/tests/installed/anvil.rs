@@ -274,6 +274,11 @@ fn sync_check_tells_synced_behind_and_forked_nodes_apart() {
         trellis.call(&line.split(' ').collect::<Vec<_>>())
     };
     check("--app ethereum").assert(0, &["all nodes follow the chain of", "(height 20)"]);
-    check("--app ethereum --stall-after 1m --within 5s").assert(3, &[]);
+    let stalls = format!(
+        "sync-check --app ethereum --stall-after 1m --json --local {local} --public {public}"
+    );
+    trellis
+        .start(&stalls.split(' ').collect::<Vec<_>>())
+        .wait_for(r#""why":"stalled""#);
     check("--wire bitcoin").assert(2, &["has another interface", "use --app ethereum"]);
 }

@@ -15,6 +15,20 @@ fn with_etcd() -> Option<TrellisCommand> {
     has_etcd().then_some(trellis)
 }
 
+/// Writes the authorities `ca` and `other`, and the certificate `node` that `ca` has signed.
+fn make_certificates(trellis: &TrellisCommand) {
+    let new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+    let signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1,DNS:node.test -addext basicConstraints=CA:false";
+    for (name, more) in [("ca", ""), ("other", ""), ("node", signed)] {
+        let line = format!("{new} -subj /CN={name} -keyout {name}.key -out {name}.pem {more}");
+        let mut openssl = Command::new("openssl");
+        let made = openssl
+            .args(line.split_whitespace())
+            .current_dir(trellis.path("apps"));
+        assert!(made.output().unwrap().status.success(), "{line}");
+    }
+}
+
 #[test]
 fn only_a_client_with_the_certificate_gets_an_answer_and_no_key_is_kept() {
     let has_curl = has(&["curl", "--version"], "apt-get install curl");
@@ -45,16 +59,7 @@ fn the_certificates_of_the_user_are_used_and_verified() {
     let Some(trellis) = with_etcd().filter(|_| has_openssl) else {
         return;
     };
-    let new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
-    let signed = "-CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1,DNS:node.test -addext basicConstraints=CA:false";
-    for (name, more) in [("ca", ""), ("other", ""), ("node", signed)] {
-        let line = format!("{new} -subj /CN={name} -keyout {name}.key -out {name}.pem {more}");
-        let mut openssl = Command::new("openssl");
-        let made = openssl
-            .args(line.split_whitespace())
-            .current_dir(trellis.path("apps"));
-        assert!(made.output().unwrap().status.success(), "{line}");
-    }
+    make_certificates(&trellis);
     let file = fs::read_to_string(trellis.path("apps/etcd-tls.toml")).unwrap();
     let named = "server_name = 'node.test'";
     for (ca, key, more, within, code, message) in [
@@ -86,4 +91,41 @@ fn the_certificates_of_the_user_are_used_and_verified() {
             format!("Given nodes must be ready within {within} seconds\nAnd a cluster of 1 node");
         assert_steps(&trellis, &steps, code, &[message]);
     }
+}
+
+#[test]
+fn a_sync_check_asks_for_a_head_and_its_block_over_one_connection() {
+    let has_python = has(&["python3", "--version"], "apt-get install python3");
+    if !has_python || !has(&["openssl", "version"], "apt-get install openssl") {
+        return;
+    }
+    let trellis = super::with_file(
+        r#"program = "python3"
+        args = ["{{ app.dir }}/balancer.py", "{{ node.http.port }}", "{{ node.tls.cert }}", "{{ node.tls.key }}"]
+        ports.http = "443/https"
+        tls = { ca = "ca.pem", cert = "node.pem", key = "node.key" }
+        [chain]
+        steady = false
+        head = "GET /head | .id"
+        block = "GET /blocks/{{ id }} | {parent, height}""#,
+    );
+    trellis.write("apps/balancer.py", include_str!("tls/balancer.py"));
+    make_certificates(&trellis);
+    let _up = trellis.up(&["mine", "--nodes", "2"]);
+    let [local, peer] = ["NODE_1", "NODE_2"].map(|name| trellis.node("mine", name));
+    let [local, peer] = [&local, &peer].map(|it| it["endpoints"]["http"].as_str().unwrap());
+    let check = [
+        "sync-check",
+        "--app",
+        "mine",
+        "--within",
+        "30s",
+        "--local",
+        local,
+        "--public",
+        peer,
+    ];
+    trellis
+        .call(&check)
+        .assert(0, &["all nodes follow the chain"]);
 }

@@ -178,15 +178,19 @@ impl NodeClient {
         if let Some(connections) = route.connections {
             for_client(connections, &mut outgoing);
         }
-        let sent = if self.has_custom_http || self.has_private_tls {
-            // Such a client cannot be made again, so each of its connections serves one of these requests.
+        let sent = if self.has_custom_http {
+            // The client of the user cannot be made again, so each of its connections serves one of these requests.
             if needs_new_connection() {
                 let close = HeaderValue::from_static("close");
                 outgoing.headers_mut().insert(CONNECTION, close);
             }
             self.http.execute(outgoing)
         } else {
-            client_instead_of(&self.http).execute(outgoing)
+            let make = || match self.cluster.tls() {
+                Ok(Some(tls)) if self.has_private_tls => tls.another_client(),
+                _ => node_http::client(),
+            };
+            client_instead_of(&self.http, make).execute(outgoing)
         };
         let response = if self.has_custom_http && request.follows_redirects {
             sent.await

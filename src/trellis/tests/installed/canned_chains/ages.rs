@@ -153,10 +153,9 @@ fn new_blocks_with_old_dates_pass_only_on_a_chain_that_is_not_steady() {
         })
     };
     let (by_default, _) = TABLE.split_once("mine =").unwrap();
-    for (steady, within, code) in [("", "5s", 3), ("steady = false", "60s", 0)] {
+    for (steady, part) in [("", STALLED), ("steady = false", SYNCED)] {
         let trellis = with_file(&format!("{by_default}{steady}"));
-        let options = format!("--app mine --within {within}");
-        check(&trellis, &options, &node(), &[node()]).assert(code, &[]);
+        assert_reports(&trellis, "--app mine", &node(), node(), part);
     }
 }
 
