@@ -14,11 +14,13 @@ Feature: A network of Cosmos SDK validators
     Then transaction "payment" succeeds on NODE_4 in 30 seconds
 
   Scenario: A late node downloads the chain
-    Given NODE_1 is at height 10 in 60 seconds
+    Given I keep sending transfer 1 times a second, and record /txhash of each answer as a transaction
+    And NODE_1 is at height 10 in 60 seconds
     And I record the LIB of NODE_1 as "before"
     When I start NODE_5
     Then NODE_5 has the recorded block "before" on its chain in 60 seconds
     And all nodes converged to within 1 blocks in 60 seconds
+    And every node has every final transaction within 60 seconds
 
   Scenario: Three validators go on while the fourth is down
     Given I keep sending transfer 1 times a second, and record /txhash of each answer as a transaction

@@ -86,7 +86,8 @@ fn a_new_node_follows_a_manual_cluster() {
     let _up = trellis.up(&["cosmos", "--nodes", "4"]);
     let node = trellis.node("cosmos", "NODE_1");
     let mut test = trellis.command(&["test", "manual"]);
-    test.env("COSMOS_URL", node["endpoints"]["http"].as_str().unwrap());
+    let url = node["endpoints"]["http"].as_str().unwrap();
+    test.env("COSMOS_URL", format!("{url}/"));
     Printed::from(test.output().unwrap()).assert(0, &["1 passed"]);
 }
 
