@@ -52,5 +52,6 @@ pub mod __private {
         journal::operations_on,
         operations::require_all,
         run::dependency_as,
+        timeline::view::faults_apart_from_joins,
     };
 }

@@ -3,7 +3,7 @@
 //! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
 
 mod cuts;
-mod view;
+pub(crate) mod view;
 
 use std::{sync::Arc, time::Duration, time::Instant};
 

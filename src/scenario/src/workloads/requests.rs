@@ -174,7 +174,11 @@ impl Requests {
         let find_targets = || -> Targets {
             let mut clients = selector.targets(values, &request);
             note_targets(context, &delivery, &clients);
-            clients.retain(|it| it.node().state.is_running());
+            // A node that joins is in the inventory while its `init` still runs.
+            clients.retain(|it| {
+                let node = it.node();
+                node.state.is_running() && (node.incarnation > 0 || !node.is_managed())
+            });
             let targets = clients.into_iter().map(|client| {
                 let node = context.latencies().index_of(client.node().name());
                 let (request, connections) = (Arc::clone(&request), Arc::clone(&connections));

@@ -10,7 +10,10 @@ use trellis_chain::{
     __private::TransactionSearch, BlockRef, ChainView, FinalTransaction, Mode, NodeView,
 };
 use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
-use trellis_runtime::{__private::operations_on, FaultKind, FaultPeriod, Journal};
+use trellis_runtime::{
+    __private::{faults_apart_from_joins, operations_on},
+    Journal,
+};
 
 use super::{ChainSession, Witnesses, driver::Absent};
 use crate::{Needs, StepError, StepResult, error::fail_in_background};
@@ -112,33 +115,36 @@ impl ChainSession {
 
     /// Waits until each running node has each transaction that was ever final for any node, and their final blocks are on one chain. Nothing is submitted again.
     ///
+    /// Transactions that become final during the wait count only up to the first block that is evidence.
+    ///
     /// # Errors
     /// A missing transaction; as for [`ChainSession::confirm`]; or no final transaction before a fault, or in a block from after the last one.
     pub async fn confirm_finals_everywhere(&self, within: Duration) -> StepResult<Evidence> {
         let timeline = self.cluster().timeline().view();
-        let faults = || {
-            timeline
-                .faults()
-                .iter()
-                .filter(|it| it.kind != FaultKind::Join)
-        };
-        let changed_us = faults().map(FaultPeriod::changed_us).max().unwrap_or(0);
-        let (guard, mut problem) = (&self.finality().ledger, None::<String>);
+        let faults = faults_apart_from_joins(&timeline);
+        let changed_us = faults.iter().map(|it| it.changed_us()).max().unwrap_or(0);
+        let guard = &self.finality().ledger;
+        let mut problem = None::<String>;
         let mut refutation = None;
+        // Under load, a node that is always one block behind would never have the newest transactions.
+        let mut due_up_to = None;
         let is_reached = |view: &ChainView| {
             guard.check(view, self.cluster().journal());
             let is_read = self.signer().is_ok() || TransactionSearch::unread(view).is_none();
             let has_heads = is_read && view.running().all(|it| it.current_head().is_some());
-            let found = loss(view, |_, _| true).or_else(|| split(view));
+            // Blocks from before a fault become final during it, and show nothing about it.
+            let newest = view.final_transactions_height();
+            due_up_to = due_up_to.or(newest.filter(|_| newest > guard.height_before(changed_us)));
+            let is_due = |_: &NodeView, transaction: &FinalTransaction| {
+                due_up_to.is_none_or(|height| transaction.block.height <= height)
+            };
+            let found = loss(view, is_due).or_else(|| split(view));
             // A head that is not fetched yet does not undo what the last one showed.
             if has_heads || found.is_some() {
                 refutation = found;
             }
             problem.clone_from(&refutation);
-            // Blocks from before a fault become final during it, and show nothing about it.
-            if problem.is_none()
-                && view.final_transactions_height() <= guard.height_before(changed_us)
-            {
+            if problem.is_none() && due_up_to.is_none() {
                 let when = if changed_us == 0 {
                     ""
                 } else {
@@ -157,7 +163,7 @@ impl ChainSession {
             }
             error => error,
         })?;
-        let last_begin_us = faults().map(|it| it.begin_us).max();
+        let last_begin_us = faults.iter().map(|it| it.begin_us).max();
         if last_begin_us.is_some() && guard.seen().first_final_us > last_begin_us {
             return Err(StepError::inconclusive(
                 "too little evidence: no transaction was final before a fault; wait for one first, as with `1 more transaction is final within 60 seconds`",

@@ -19,6 +19,8 @@ const SEARCH_FOR: Duration = Duration::from_mins(1);
 const INSPECTED_MAX: usize = 256;
 /// The number of these that are requested at a time.
 const CONCURRENT_MAX: usize = 8;
+/// A shorter id could be in a block by chance.
+const DISTINCT_BYTES_MIN: usize = 16;
 
 /// What nodes have made of a transaction that steps submit, from the least to the most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +47,8 @@ pub fn transaction_in(value: &Value) -> Result<(TxId, &str), String> {
         Ok(id) if *id.as_bytes() != [0; 32] => Ok((id, text)),
         _ => Err(format!(
             "is not a transaction id: {}\n\
-             expected one word; select it with a pointer such as /hash, \
-             or with a filter such as `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
+             expected a string of one word; select it with a pointer such as /hash, \
+             or with a filter such as `.number | tostring`, `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
             trellis_apps::shown(value)
         )),
     }
@@ -154,7 +156,12 @@ impl<'a> Sought<'a> {
 
     /// Looks for the id in the other fields of recent blocks.
     async fn mention(self, view: &ChainView) -> Option<String> {
-        let quoted = format!("\"{}\"", self.id);
+        // An id in another notation must be spelt exactly as blocks list it, which is easy to miss.
+        let spelt = text_of(self.id.as_bytes()).map(|it| it.to_lowercase());
+        let spelt = spelt
+            .as_ref()
+            .map(|it| format!("{}\"", it.trim_start_matches("0x")));
+        let spelt = spelt.filter(|it| it.len() > DISTINCT_BYTES_MIN);
         let mut blocks = BTreeMap::new();
         for node in self.chain.cluster().running() {
             let source = self.chain.source(&node).ok()?;
@@ -174,7 +181,9 @@ impl<'a> Sought<'a> {
                 let json = response.ok()?.unwrap_or_default();
                 let mut words = json.split(|it: char| !it.is_ascii_alphanumeric());
                 if words.any(|it| it.len() >= 64 && it.parse() == Ok(self.id))
-                    || json.contains(&quoted)
+                    || spelt
+                        .as_ref()
+                        .is_some_and(|it| json.to_lowercase().contains(it))
                 {
                     return Some(format!(
                         "block {block} has that id, but not in its list of transactions; check which value was recorded, and what a [chain] table gives as `transactions`"

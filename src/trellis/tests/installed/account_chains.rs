@@ -149,6 +149,47 @@ fn a_final_transaction_of_a_load_must_survive() {
 }
 
 #[test]
+fn a_node_that_joins_under_load_and_stays_behind_has_lost_nothing() {
+    if !has_python() {
+        return;
+    }
+    let trellis = coin(&[
+        ("chain[int(argument) :]", "chain[int(argument) : -4]"),
+        (
+            "error = ",
+            "init = ['run sleep 0.5']\nrequests.pay = 'POST /pay?{{ node.data | length }}'\nerror = ",
+        ),
+        ("self.path == \"/pay\"", "self.path.startswith(\"/pay\")"),
+    ]);
+    let load = LOAD.replace("POST /pay", "pay");
+    let claims = format!(
+        "Then {MORE} 60 seconds\nAnd every node has every final transaction within 30 seconds"
+    );
+    for steps in [
+        format!("{load}\nWhen I start NODE_3\n{claims}"),
+        format!(
+            "{}\n{claims}",
+            load.replace("2 nodes", "1 node\nAnd I start NODE_2")
+        ),
+    ] {
+        assert_steps(&trellis, &steps, 0, &["1 passed"]);
+    }
+}
+
+#[test]
+fn an_id_that_is_only_a_height_gets_a_note() {
+    if !has_python() {
+        return;
+    }
+    let trellis = coin(&[(
+        "\"id\": base58(",
+        "\"id\": f\"b{block['height']}\" or base58(",
+    )]);
+    let steps = "Given a cluster of 1 node\nThen NODE_1 is at height 3 in 30 seconds";
+    assert_steps(&trellis, steps, 0, &["is the height of its block"]);
+}
+
+#[test]
 fn a_chain_that_stops_taking_transactions_is_a_violation() {
     if !has_python() {
         return;

@@ -299,7 +299,7 @@ impl Filling<'_> {
             let operands = used.map(|it| Operand {
                 name: it.parameter.name.clone(),
                 source: it.source(),
-                gives_way: it.parameter.is_in_braces,
+                gives_way: it.parameter.is_in_braces && !it.parameter.is_transaction(),
             });
             let operands: Vec<Operand> = operands.collect();
             if operands.is_empty() {
@@ -357,7 +357,7 @@ impl Filling<'_> {
                 let source = Source::Text {
                     text: "".into(),
                     environment: Some(cell.to_owned()),
-                    is_untyped: false,
+                    is_untyped: argument.is_untyped,
                 };
                 self.add(&mut variables.late, "late", source, cell)
             });

@@ -196,7 +196,7 @@ async fn more_are_final(world: &mut TrellisWorld, count: Count, within: Within) 
 
 /// Waits until every transaction that was ever final on some node is on the chain of every running node.
 /// The final blocks of all nodes must also be on one chain.
-/// Trellis does not submit any transaction again.
+/// Trellis does not submit any transaction again, and does not wait for those that a load keeps adding during the step.
 /// On a chain without wallets, the claim covers the transactions that a load or a step has named.
 ///
 /// To pass, at least one transaction must have become final.

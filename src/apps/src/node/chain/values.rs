@@ -87,7 +87,7 @@ pub(super) fn id(value: Value) -> Asked<Option<String>> {
             let digits = text.strip_prefix("0x").unwrap_or(&text);
             Ok(digits.bytes().any(|digit| digit != b'0').then_some(text))
         }
-        other => Err(unexpected("an id", &other)),
+        other => Err(unexpected("an id as a string", &other)),
     }
 }
 

@@ -110,6 +110,7 @@ fn a_transaction_that_reverts_is_included_and_does_not_succeed() {
             r#"{STARTED}
             And I send rpc eth_sendTransaction {call} to NODE_1
             And I record / of the answer as transaction "the call"
+            And I record `"0x" + "1" * 64` of the answer as "transaction"
             Then transaction "the call" is included on NODE_1 in 30 seconds
             And transaction "the call" succeeds on NODE_1 in 30 seconds"#
         );
