@@ -172,11 +172,6 @@ impl ChainView {
             Some(_) => Vec::new(),
             None => self.graph.chain(&node.current_head()?.id).collect(),
         };
-        // Without wallets, a block may come without its transactions, and may have a lost one again.
-        let is_unread = |it: &&Entry| it.height > 0 && !self.inclusions.has_read(it);
-        if (!self.finals.has_wallets || self.finals.count == 0) && entries.iter().any(is_unread) {
-            return None;
-        }
         let chain: HashSet<BlockId> = entries.iter().map(|it| it.block.id).collect();
         let is_missing = |it: &&FinalTransaction| {
             let blocks = self.inclusions.blocks_with(&it.id);
@@ -189,7 +184,11 @@ impl ChainView {
             .filter(is_missing)
             .collect();
         missing.sort_by_key(|it| (it.block, it.id));
-        Some(missing)
+        // Without wallets, a block may come without its transactions, and may have a lost one again.
+        let is_unread = |it: &&Entry| it.height > 0 && !self.inclusions.has_read(it);
+        let is_by_id = !self.finals.has_wallets || self.finals.count == 0;
+        let is_unknown = is_by_id && !missing.is_empty() && entries.iter().any(is_unread);
+        (!is_unknown).then_some(missing)
     }
 }
 
