@@ -94,14 +94,14 @@ fn the_certificates_of_the_user_are_used_and_verified() {
 }
 
 #[test]
-fn a_sync_check_asks_for_a_head_and_its_block_over_one_connection() {
+fn each_head_of_a_sync_check_has_a_new_connection_that_stays_open_for_its_block() {
     let has_python = has(&["python3", "--version"], "apt-get install python3");
     if !has_python || !has(&["openssl", "version"], "apt-get install openssl") {
         return;
     }
     let trellis = super::with_file(
         r#"program = "python3"
-        args = ["{{ app.dir }}/balancer.py", "{{ node.http.port }}", "{{ node.tls.cert }}", "{{ node.tls.key }}"]
+        args = ["{{ app.dir }}/chain.py", "{{ node.http.port }}", "{{ node.tls.cert }}", "{{ node.tls.key }}"]
         ports.http = "443/https"
         tls = { ca = "ca.pem", cert = "node.pem", key = "node.key" }
         [chain]
@@ -109,7 +109,7 @@ fn a_sync_check_asks_for_a_head_and_its_block_over_one_connection() {
         head = "GET /head | .id"
         block = "GET /blocks/{{ id }} | {parent, height}""#,
     );
-    trellis.write("apps/balancer.py", include_str!("tls/balancer.py"));
+    trellis.write("apps/chain.py", include_str!("tls/chain.py"));
     make_certificates(&trellis);
     let _up = trellis.up(&["mine", "--nodes", "2"]);
     let [local, peer] = ["NODE_1", "NODE_2"].map(|name| trellis.node("mine", name));
@@ -128,4 +128,6 @@ fn a_sync_check_asks_for_a_head_and_its_block_over_one_connection() {
     trellis
         .call(&check)
         .assert(0, &["all nodes follow the chain"]);
+    let log = trellis.ok(&["logs", "NODE_2"]);
+    assert!(log.matches("new open").count() >= 8, "{log}");
 }

@@ -1,4 +1,4 @@
-"""An address at which only the connection that has reported the head knows that block: balancer.py PORT CERT KEY"""
+"""A node that logs how each request for its head arrives: chain.py PORT CERT KEY"""
 
 import json
 import ssl
@@ -10,14 +10,15 @@ TOP = 9
 
 class Connection(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    known = TOP - 1
+    is_new = True
 
     def do_GET(self) -> None:
         if self.path == "/head":
-            self.known = TOP
+            print("new" if self.is_new else "kept", self.headers.get("Connection", "open"), flush=True)
+        self.is_new = False
         height = TOP if self.path == "/head" else int(self.path.split("block-")[1])
         block = {"id": f"block-{height}", "parent": f"block-{height - 1}", "height": height}
-        body = json.dumps(block if height <= self.known else None).encode()
+        body = json.dumps(block).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
