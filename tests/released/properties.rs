@@ -81,6 +81,15 @@ const WITHOUT_WALLETS: [(&[&str], &[&str]); 2] = [
     ),
 ];
 
+/// Applications without wallets, and the phrases that they now accept after a step has named a transaction.
+const AFTER_NAMING: ([&str; 4], [&str; 2]) = (
+    ["cometbft", "ethereum", "logos", "substrate"],
+    [
+        "every node has every final transaction within {duration}",
+        "{count} more transaction(s) is/are final within {duration}",
+    ],
+);
+
 /// Phrases that say nearly the same as another one, which is listed in their place.
 const UNLISTED: [&str; 4] = [
     "the clients work for {duration}",
@@ -117,8 +126,9 @@ fn phrases_are_listed_under_their_topics_for_the_same_applications() {
     for (column, app) in apps.iter().enumerate() {
         let topics = topics(&trellis.ok(&["steps", "--app", app]));
         for row in rows.iter().filter(|it| !UNLISTED.contains(&&*it.phrase)) {
-            let is_listed =
-                matches!(row.marks[column], '+' | 'l') || has_later_support(app, &row.phrase);
+            let is_listed = matches!(row.marks[column], '+' | 'l')
+                || has_later_support(app, &row.phrase)
+                || AFTER_NAMING.0.contains(&app.as_str()) && AFTER_NAMING.1.contains(&&*row.phrase);
             let released = if MISLISTED.0.contains(&&*row.phrase) {
                 matches!(row.marks[column], '+' | 'a').then_some(MISLISTED.1)
             } else {
