@@ -10,6 +10,9 @@ use trellis_observation::{WaitError, WaitReason};
 use super::{ChainSession, WalletView, Witnesses, describe_chain, describe_reorg};
 use crate::{Needs, StepError, StepResult, waiter::failed_wait};
 
+/// In one poll, a head may just be too new. After this many in a row, Trellis is too slow.
+const BEHIND_MIN: usize = 3;
+
 /// A condition on a view. Not generic, so that each wait is compiled once instead of for each step.
 pub(super) type Condition<'a> = &'a mut (dyn FnMut(&ChainView) -> bool + Send);
 /// Gives the reason why a goal cannot be reached.
@@ -150,9 +153,16 @@ impl ChainSession {
         within: Duration,
         is_reached: Condition<'_>,
     ) -> StepResult<ChainView> {
-        let (mut reason, mut was_polled) = (None, false);
+        let mut reason = None;
+        let mut was_polled = false;
+        let mut polls_behind = 0;
         let mut is_over = |view: &ChainView| {
             was_polled = true;
+            polls_behind = if is_behind_nodes(view) {
+                polls_behind + 1
+            } else {
+                0
+            };
             if is_reached(view) {
                 return true;
             }
@@ -177,6 +187,14 @@ impl ChainSession {
                 StepError::inconclusive(format!(
                     "waited {within:?} for {goal}; no poll ended in that time; the next one: {seen}",
                     within = readable::rounded(within)
+                ))
+            }
+            (Err(error), _)
+                if error.reason == WaitReason::Timeout && polls_behind >= BEHIND_MIN =>
+            {
+                StepError::inconclusive(format!(
+                    "Trellis has not kept up with the blocks of the nodes; a [chain] table with `at_height` lets it fetch many at a time\n{}",
+                    self.describe_failure(&error)
                 ))
             }
             (Err(error), _) => {
@@ -215,4 +233,15 @@ impl ChainSession {
     pub(super) fn describe_failure(&self, error: &WaitError<ChainView>) -> String {
         error.describe_with(|view| describe_chain(&self.with_unpolled(view)))
     }
+}
+
+/// Whether a node serves blocks above all that Trellis has fetched.
+fn is_behind_nodes(view: &ChainView) -> bool {
+    let fetched = view.best_head().map_or(0, |it| it.height);
+    view.running().any(|node| {
+        node.current_tip().is_none()
+            && node.reported.as_ref().is_some_and(|it| it.height > fetched)
+            && view.fetch_failure(&node.name).is_none()
+            && view.other_genesis(node).is_none()
+    })
 }

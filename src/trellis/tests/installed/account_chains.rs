@@ -24,6 +24,7 @@ logs = []
 [chain]
 head = "GET /head | .id"
 block = "GET /blocks/{{ id }} | {parent, height, time, transactions}"
+at_height = "GET /heights/{{ height }} | .id"
 peers = "GET /head | .peers"
 finalized = 2
 "#;
@@ -74,7 +75,10 @@ fn ids_in_base58_pass_the_features_about_chains() {
         let text = text.replace("\"devchain\"", "\"mine\"");
         trellis.write(&format!("features/{name}.feature"), &text);
     }
-    trellis.call(&["test"]).assert(0, &["8 passed"]);
+    // Each node is a Python process.
+    trellis
+        .call(&["test", "--concurrency", "1"])
+        .assert(0, &["8 passed"]);
 }
 
 #[test]
@@ -174,6 +178,31 @@ fn a_node_that_joins_under_load_and_stays_behind_has_lost_nothing() {
     ] {
         assert_steps(&trellis, &steps, 0, &["1 passed"]);
     }
+}
+
+#[test]
+fn blocks_that_come_faster_than_trellis_can_fetch_them_blame_no_node() {
+    if !has_python() {
+        return;
+    }
+    let trellis = coin(&[
+        ("at_height =", "# at_height ="),
+        ("finalized = 2", "finalized = 0"),
+        ("time.sleep(0.2)", "time.sleep(0.02)"),
+        (
+            "by_id.get(argument)",
+            "time.sleep(0.2) or by_id.get(argument)",
+        ),
+    ]);
+    let steps = "Given a cluster of 1 node
+        When the cluster runs for 3 seconds
+        Then all nodes share the same LIB at or above height 200 in 15 seconds";
+    assert_steps(
+        &trellis,
+        steps,
+        1,
+        &["kind: inconclusive", "has not kept up"],
+    );
 }
 
 #[test]

@@ -50,6 +50,8 @@ class Node(BaseHTTPRequestHandler):
         _, route, argument = (self.path + "/").split("/")[:3]
         if route == "blocks":
             return self.respond(by_id.get(argument))
+        if route == "heights":
+            return self.respond(chain[int(argument)] if int(argument) < len(chain) else None)
         if route == "from":
             return self.respond(chain[int(argument) :])
         if route == "receipts":
