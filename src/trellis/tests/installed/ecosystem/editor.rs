@@ -27,6 +27,10 @@ fn the_editor_finds_all_shipped_phrases_and_a_misspelt_one() {
     fs::create_dir_all(trellis.path("features")).unwrap();
     for starter in fs::read_dir(repository().join("src/systems/features")).unwrap() {
         let starter = starter.unwrap();
+        // It has a phrase of its application file.
+        if starter.file_name() == "cosmos.feature" {
+            continue;
+        }
         fs::copy(
             starter.path(),
             trellis.path("features").join(starter.file_name()),
