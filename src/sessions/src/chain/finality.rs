@@ -7,7 +7,7 @@ use std::{
 };
 
 use quick_async_trait::async_trait;
-use trellis_chain::{__private::text_of, ChainView};
+use trellis_chain::ChainView;
 use trellis_domain::{__private::Impact, NodeHandle, NodeName, Operation, VerdictKind};
 use trellis_runtime::{
     __private::{Excuses, operations_on},
@@ -114,25 +114,7 @@ impl ChainSession {
             cluster.progress().note(&text);
             cluster.journal().note(text);
         }
-        self.note_counted_ids();
         Box::pin(self.finish_ledger()).await;
-    }
-
-    /// Every comparison takes two blocks with one id for the same block.
-    fn note_counted_ids(&self) {
-        let head = self.chain().latest().and_then(|it| it.snapshot.best_head());
-        let Some((id, height)) = head.and_then(|it| Some((text_of(it.id.as_bytes())?, it.height)))
-        else {
-            return;
-        };
-        let number = id.trim_start_matches(|it: char| !it.is_ascii_digit());
-        if number.parse() == Ok(height) {
-            let text = format!(
-                "note: the id {id} is the height of its block, so Trellis cannot tell two different blocks at one height apart, and misses forks and losses; let [chain] give a hash as the id"
-            );
-            self.cluster().progress().note(&text);
-            self.cluster().journal().note(text);
-        }
     }
 
     /// The running managed nodes whose silence no fault explains.

@@ -139,10 +139,11 @@ impl<'a> Sought<'a> {
                 "that is the id of block {block}; record the id of the transaction instead"
             ));
         }
-        let is_hexadecimal = |bytes: &[u8; 32]| text_of(bytes).is_none();
-        let head = view.best_head().map(|it| it.id);
-        if !is_hexadecimal(&bytes) && head.is_some_and(|it| is_hexadecimal(it.as_bytes())) {
-            return Some("the ids of blocks have 64 hexadecimal digits, but that one does not; check which value was recorded".to_owned());
+        if let Some(head) = view.best_head().filter(|it| self.is_unlike(it.id)) {
+            return Some(format!(
+                "it does not look like the id of a block, such as {}; check which value was recorded",
+                head.id
+            ));
         }
         bytes.reverse();
         if is_seen(view, &TxId::from_bytes(bytes)) {
@@ -152,6 +153,14 @@ impl<'a> Sought<'a> {
             ));
         }
         self.mention(view).await
+    }
+
+    /// Whether the id is much shorter than that of the `block`, or lacks its hexadecimal digits.
+    fn is_unlike(self, block: BlockId) -> bool {
+        match (text_of(self.id.as_bytes()), text_of(block.as_bytes())) {
+            (Some(own), Some(other)) => 2 * own.len() < other.len(),
+            (own, _) => own.is_some(),
+        }
     }
 
     /// Looks for the id in the other fields of recent blocks.

@@ -110,6 +110,12 @@ fn a_named_transaction_is_a_value_and_an_argument() {
         1,
         &["in no block", "kind: violation"],
     );
+    assert_steps(
+        &coin(&[]),
+        &named("/pay", included).replace("/signature", "/status"),
+        1,
+        &["check which value was recorded", "kind: inconclusive"],
+    );
 }
 
 #[test]
@@ -206,16 +212,27 @@ fn blocks_that_come_faster_than_trellis_can_fetch_them_blame_no_node() {
 }
 
 #[test]
-fn an_id_that_is_only_a_height_gets_a_note() {
+fn an_id_that_is_only_a_height_is_refused() {
     if !has_python() {
         return;
     }
-    let trellis = coin(&[(
-        "\"id\": base58(",
-        "\"id\": f\"b{block['height']}\" or base58(",
-    )]);
-    let steps = "Given a cluster of 1 node\nThen NODE_1 is at height 3 in 30 seconds";
-    assert_steps(&trellis, steps, 0, &["is the height of its block"]);
+    let by_height = |id: &str| {
+        coin(&[
+            ("/head | .id", &format!("/head | {id}")),
+            ("}} | .id", &format!("}} | {id}")),
+            ("/blocks/{{ id }}", "/heights/{{ id | split('-') | first }}"),
+            (
+                "{parent, ",
+                &format!("{{parent: ({{height: (.height - 1), id: .parent}} | if .height < 0 then null else {id} end), "),
+            ),
+            ("{\"id\": chain[-1][\"id\"], ", "{**chain[-1], "),
+        ])
+    };
+    let steps = "Given a cluster of 1 node\nThen NODE_1 is at height 3 in 5 seconds";
+    let refusal = ["is only the number of its block"];
+    assert_steps(&by_height(".height | tostring"), steps, 1, &refusal);
+    let both = by_height("[.height, .id] | map(tostring) | join(\\\"-\\\")");
+    assert_steps(&both, &steps.replace("5 s", "30 s"), 0, &["1 passed"]);
 }
 
 #[test]

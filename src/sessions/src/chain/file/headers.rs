@@ -89,12 +89,20 @@ impl Headers {
 
     /// Requests the header.
     pub(super) async fn fetch(&self, id: BlockId) -> Asked<Option<Header>> {
-        let found = chain_block(&self.client, &id.to_string()).await;
+        let text = id.to_string();
+        let found = chain_block(&self.client, &text).await;
         let Some(found) = found.map_err(|error| self.error("block", error))? else {
             return Ok(None);
         };
         if !found.has_height && self.client.table().has_at_height() {
             return Err(self.invalid("block", "it must give `height`, since there is `at_height`"));
+        }
+        // Every comparison takes two blocks with one id for the same block.
+        if [found.number.to_string(), format!("{:#x}", found.number)].contains(&text) {
+            let problem = format!(
+                "the id {text} is only the number of its block, which would hide every fork and loss; give a hash as the id, or both, as in `17-HASH`"
+            );
+            return Err(self.invalid("block", problem));
         }
         let transaction = |id: &String| {
             Ok(Transaction {

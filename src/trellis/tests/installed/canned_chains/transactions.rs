@@ -117,7 +117,7 @@ fn an_id_in_another_form_proves_no_absence() {
         (&*reversed, "in reverse order"),
         (BLAKE2B, "not in its list of transactions"),
         (&Chain::up_to(3).id(2), "that is the id of block"),
-        (&SHA256[..60], "but that one does not"),
+        (&SHA256[..60], "does not look like the id of a block"),
     ] {
         assert_claim(&file, 3, id, ABSENT, 1, &[expected, "kind: inconclusive"]);
     }
