@@ -14,6 +14,12 @@ pub async fn refused_calls(control: &dyn NodeControl, node: &NodeHandle) -> Opti
     })
 }
 
+/// Says which system calls of `node` have led out of the supervisor's sight, if any.
+pub async fn unseen_calls(control: &dyn NodeControl, node: &NodeHandle) -> Option<String> {
+    let calls = Vec::from_iter(ask(control, node).await?.unseen).join(", ");
+    (!calls.is_empty()).then(|| format!("it has called {calls}, and the file operations that it sends that way are no crash points"))
+}
+
 /// Adds the refused calls of `node` to the `report` of its end, which they may have caused.
 pub async fn with_refused_calls(
     control: &dyn NodeControl,

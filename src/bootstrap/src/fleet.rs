@@ -23,6 +23,7 @@ use trellis_domain::{
 };
 
 use crate::{
+    __private::SERVERLESS,
     Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
     NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError,
     node_files::{NodeFiles, NodeRecord},
@@ -236,11 +237,20 @@ impl Fleet {
         let mut command = self.app().command(&self.record(node)?.plan);
         let image = command.image.clone().filter(|_| self.uses_images);
         let program = image.or_else(|| Some(command.program.as_ref()?.display().to_string()));
-        let line = shlex::try_join(program.iter().chain(&command.args).map(String::as_str));
+        let is_serverless = command.env.contains_key(SERVERLESS);
+        if is_serverless && self.uses_images {
+            let problem = "its application has neither `program` nor `image`, so it runs only with `--on local`";
+            return Err(NodeAction::Configure.failed(node, problem).into());
+        }
+        let words = program
+            .iter()
+            .filter(|_| !is_serverless)
+            .chain(&command.args);
+        let line = shlex::try_join(words.map(String::as_str));
         lock(&self.commands)
             .entry(node.clone())
             .or_default()
-            .extend(line);
+            .extend(line.into_iter().filter(|it| !it.is_empty()));
         // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
         let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());
         unbuffered.or_insert_with(|| "1".to_owned());

@@ -102,13 +102,19 @@ pub mod __private {
         FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, named_logs,
         naming_advice, unnamed_logs, unread_reason,
     };
+    pub use crate::backend::node_log::telling::error_line;
     pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};
-    pub use crate::blind_spots::{incomplete_files, refused_calls, with_refused_calls};
+    pub use crate::blind_spots::{
+        incomplete_files, refused_calls, unseen_calls, with_refused_calls,
+    };
     pub use crate::patch::{
         copy::{in_order, with_needed_copies},
         document::Document,
     };
     use crate::{DynError, Loss, Supervisor};
+
+    /// The variable that makes a copy of this program the process of a node without a server.
+    pub const SERVERLESS: &str = "__TRELLIS_SERVERLESS";
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.
     pub fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {

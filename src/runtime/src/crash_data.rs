@@ -23,6 +23,8 @@ const COPIES_MAX: usize = 2;
 pub struct CrashRecord {
     /// The node.
     pub node: NodeName,
+    /// A time within its fault.
+    pub at_us: u64,
     /// Such as `kill of NODE_1 after it renames wal.tmp`. A second line says what a power loss has undone.
     pub text: String,
     /// The folder with the files that it left, or why there is none. `None` until the node is started.
@@ -49,6 +51,7 @@ impl Cluster {
     pub(crate) fn record_crash(&self, node: &NodeName, text: String) {
         self.crash_records().all.push(CrashRecord {
             node: node.clone(),
+            at_us: self.timeline().now_us(),
             text,
             data: None,
         });

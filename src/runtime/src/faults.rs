@@ -4,7 +4,7 @@ mod crash_point;
 mod damage;
 mod declared;
 mod disk;
-mod file_calls;
+pub(crate) mod file_calls;
 mod interference;
 mod links;
 mod network;

@@ -19,6 +19,7 @@ mod logs;
 mod membership;
 mod monitor;
 mod operations;
+mod own_words;
 mod panics;
 mod recording;
 mod restart;
@@ -49,8 +50,10 @@ pub mod __private {
         crash_data::{CrashRecord, crash_records, keep_crash_data},
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},
+        faults::file_calls::BLIND_SPOT,
         journal::operations_on,
         operations::require_all,
+        own_words::own_words,
         run::dependency_as,
         timeline::view::faults_apart_from_joins,
     };

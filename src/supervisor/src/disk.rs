@@ -45,7 +45,7 @@ pub(crate) struct Disk {
     folders: Option<Folders>,
     is_failing: bool,
     /// If set, the log has only the names of files.
-    keeps_power: bool,
+    pub(crate) keeps_power: bool,
     next_writeback: Instant,
     writes: u64,
     /// Why the log may lack a sync.

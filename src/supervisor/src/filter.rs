@@ -12,7 +12,7 @@ use crate::{
     abi::{self, call},
 };
 
-/// Calls that would change files out of the supervisor's sight, with their names. It fails them with `ENOSYS`.
+/// Calls that would change files out of the supervisor's sight, with their names. It fails them with `ENOSYS`, unless a node that keeps its power may need them.
 pub(crate) const REFUSED: [(u32, &str); 3] = [
     (call::IO_URING_SETUP, "io_uring_setup"),
     (call::IO_SETUP, "io_setup"),

@@ -61,7 +61,7 @@ pub use container::ContainerRole;
 pub use error::SupervisorError;
 pub use model::{
     CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs, Undone,
-    UndoneFile,
+    UndoneFile, UnsyncedRanges,
 };
 pub use platform::check;
 pub use supervisor::Supervisor;

@@ -1,6 +1,6 @@
 //! The settings of a supervisor, and its reports.
 
-use std::{collections::BTreeSet, fmt, path::PathBuf, str::FromStr, time::Duration};
+use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf, str::FromStr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub struct Scope {
     pub data: Option<PathBuf>,
     /// Whether the wall clock can be set.
     pub clock: bool,
-    /// Whether no power loss will follow. The contents of files are then not followed, which is faster.
+    /// Whether no power loss will follow. The contents of files are then not followed, which is faster, and the node may use AIO and `io_uring`.
     pub keeps_power: bool,
 }
 
@@ -72,6 +72,21 @@ pub struct Undone {
     pub names: Vec<PathBuf>,
     /// The number of writes to the data folder since the supervisor started.
     pub writes: u64,
+    /// If some unsynced writes have survived: what has become of those of each file.
+    #[serde(default)]
+    pub ranges: Vec<UnsyncedRanges>,
+}
+
+/// The unsynced bytes of one file after a torn or reordered loss. The ranges are sorted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct UnsyncedRanges {
+    /// Its path, relative to the data folder.
+    pub path: PathBuf,
+    /// Those that have reached the disk.
+    pub kept: Vec<Range<u64>>,
+    /// Those that have not.
+    pub dropped: Vec<Range<u64>>,
 }
 
 /// What a supervisor could not follow.
@@ -80,6 +95,8 @@ pub struct Undone {
 pub struct BlindSpots {
     /// The system calls that it has refused.
     pub refused: BTreeSet<String>,
+    /// Those that it has let through, and whose further work it cannot see.
+    pub unseen: BTreeSet<String>,
     /// [`Undone::incomplete`] of the last power loss.
     pub incomplete: Vec<PathBuf>,
 }

@@ -1,6 +1,6 @@
 //! Power loss, sync faults and clocks of a node, in the terms of its supervisor.
 
-use std::{fmt::Write as _, path::PathBuf, sync::Arc};
+use std::{fmt::Write as _, ops::Range, path::PathBuf, sync::Arc};
 
 use readable::__private::abridged;
 use trellis_domain::Operation;
@@ -10,6 +10,8 @@ use crate::{DynError, FaultSupport, Interference};
 
 /// The number of files that a report names.
 const SHOWN_MAX: usize = 3;
+/// The number of files with their ranges, and that of the ranges in one list.
+const RANGES_MAX: usize = 8;
 
 /// The calls that are intercepted in a cluster.
 #[derive(Debug, Clone, Copy)]
@@ -117,7 +119,28 @@ fn describe(undone: &Undone) -> String {
             let _ = write!(text, "; {what}: {}", names(files.iter()));
         }
     }
+    let files = undone.ranges.iter().map(|file| {
+        let (kept, dropped) = (listed(&file.kept), listed(&file.dropped));
+        format!(
+            "of the unsynced bytes of {}, kept {kept} and dropped {dropped}",
+            file.path.display()
+        )
+    });
+    if !undone.ranges.is_empty() {
+        let _ = write!(text, "; {}", abridged(files, "; ", RANGES_MAX));
+    }
     text
+}
+
+/// Such as `0-4095, 8192-9000`, with the last byte of each.
+fn listed(ranges: &[Range<u64>]) -> String {
+    if ranges.is_empty() {
+        return "none".to_owned();
+    }
+    let ranges = ranges
+        .iter()
+        .map(|it| format!("{}-{}", it.start, it.end - 1));
+    abridged(ranges, ", ", RANGES_MAX)
 }
 
 pub(crate) fn names<'a>(paths: impl ExactSizeIterator<Item = &'a PathBuf>) -> String {

@@ -3,12 +3,17 @@
 use readable::__private::abridged;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::{__private::refused_calls, CallCount, DynError, NodeAction, Supervisor};
+use trellis_bootstrap::{
+    __private::{refused_calls, unseen_calls},
+    CallCount, DynError, NodeAction, Supervisor,
+};
 use trellis_domain::{NodeName, Operation};
 use trellis_report::Fact;
 
 use crate::{Cluster, OperationError};
 
+/// The kind of the fact with a note on calls that a supervisor could not follow. A search repeats that note.
+pub const BLIND_SPOT: &str = "blind_spot";
 /// The number of names in a message.
 const SHOWN_MAX: usize = 30;
 
@@ -79,11 +84,14 @@ impl Cluster {
         };
         let inventory = self.inventory().snapshot();
         for node in inventory.nodes() {
-            if let Some(refused) = refused_calls(&**fleet.control(), node).await {
-                let name = node.name();
-                self.tell(format!(
-                    "note: {name}: {refused}; the code that uses them was not tested"
-                ));
+            let control = &**fleet.control();
+            let refused = refused_calls(control, node).await;
+            let refused = refused.map(|it| format!("{it}; the code that uses them was not tested"));
+            for spot in refused.into_iter().chain(unseen_calls(control, node).await) {
+                let note = format!("note: {}: {spot}", node.name());
+                self.journal()
+                    .observe(|| vec![Fact::new(BLIND_SPOT, None, &note)]);
+                self.tell(note);
             }
         }
     }

@@ -180,7 +180,12 @@ impl Cluster {
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
         self.timeline().explain_downtime(name, CAUSE);
         let place = place.map(|it| format!(" {it}")).unwrap_or_default();
-        self.record_crash(name, format!("{CAUSE} of {name}{place}\n{result}"));
+        let kind = match loss {
+            Loss::Torn(_) => " with torn writes",
+            Loss::Reordered(_) => " with reordered writes",
+            _ => "",
+        };
+        self.record_crash(name, format!("{CAUSE} of {name}{kind}{place}\n{result}"));
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
             self.incomplete_losses().push(IncompleteLoss {

@@ -201,7 +201,14 @@ impl Log {
             (!is_deleted || may_return) && entry.name.is_some() && !entry.changes.is_empty()
         });
         entries.sort_by(|left, right| left.name.cmp(&right.name));
+        let unsynced: Vec<_> = entries.iter().map(outcome::unsynced).collect();
         let kept_pages = outcome::choose(loss, &mut entries);
+        for ((entry, before), kept) in entries.iter().zip(&unsynced).zip(&kept_pages) {
+            undone.ranges.push(outcome::ranges(entry, before, kept));
+        }
+        if undone.ranges.iter().all(|it| it.kept.is_empty()) {
+            undone.ranges.clear();
+        }
         for (entry, kept) in entries.iter().zip(kept_pages) {
             let (Some(path), Some(oldest)) =
                 (&entry.name, entry.changes.iter().map(|it| it.at).min())

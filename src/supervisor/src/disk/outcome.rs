@@ -7,10 +7,10 @@ use std::{collections::BTreeSet, ops::Range};
 use fastrand::Rng;
 
 use super::{
-    changes::{Kind, overlap, pages},
+    changes::{Kind, PAGE_BYTES, overlap, pages},
     entry::Entry,
 };
-use crate::Loss;
+use crate::{Loss, UnsyncedRanges};
 
 const SECTOR_BYTES: u64 = 512;
 
@@ -32,6 +32,51 @@ pub(super) fn choose(loss: Loss, entries: &mut [Entry]) -> Vec<BTreeSet<u64>> {
         }
     }
     kept
+}
+
+/// The bytes of `entry` with writes that are not durable, sorted and joined.
+pub(super) fn unsynced(entry: &Entry) -> Vec<Range<u64>> {
+    let mut all = writes(std::slice::from_ref(entry));
+    all.sort_by_key(|(.., range)| range.start);
+    let mut joined: Vec<Range<u64>> = Vec::new();
+    for (.., range) in all {
+        match joined.last_mut() {
+            Some(last) if range.start <= last.end => last.end = last.end.max(range.end),
+            _ => joined.push(range),
+        }
+    }
+    joined
+}
+
+/// What [`choose`] has made of the ranges that were [`unsynced`] `before` it.
+pub(super) fn ranges(
+    entry: &Entry,
+    before: &[Range<u64>],
+    kept_pages: &BTreeSet<u64>,
+) -> UnsyncedRanges {
+    let pages: Vec<_> = kept_pages.iter().map(|it| *it..it + PAGE_BYTES).collect();
+    let dropped = without(&unsynced(entry), &pages);
+    UnsyncedRanges {
+        path: entry.name.clone().unwrap_or_default(),
+        kept: without(before, &dropped),
+        dropped,
+    }
+}
+
+/// Both lists are sorted.
+fn without(ranges: &[Range<u64>], holes: &[Range<u64>]) -> Vec<Range<u64>> {
+    let mut rest = Vec::new();
+    for range in ranges {
+        let mut start = range.start;
+        let later = &holes[holes.partition_point(|it| it.end <= start)..];
+        for hole in later.iter().take_while(|it| it.start < range.end) {
+            rest.push(start..hole.start);
+            start = hole.end;
+        }
+        rest.push(start..range.end);
+    }
+    rest.retain(|it| !it.is_empty());
+    rest
 }
 
 /// The writes of all files in their order, each with its number and the index of its file.

@@ -10,7 +10,7 @@ use rustix::{
 
 use super::{State, Tracer};
 use crate::{
-    clock,
+    abi, clock,
     disk::Operation,
     filter::REFUSED,
     notification, restart,
@@ -90,6 +90,13 @@ impl Tracer {
             return Ok(self.on_file_call(tracee, operation));
         }
         if let Some((_, name)) = REFUSED.iter().find(|(number, _)| *number == call.number) {
+            // A kill undoes nothing, and some stores have no other way to write.
+            if call.number != abi::call::OPENAT2
+                && self.disk.as_ref().is_some_and(|it| it.keeps_power)
+            {
+                self.blind_spots.unseen.insert((*name).to_owned());
+                return Ok(State::Running);
+            }
             self.blind_spots.refused.insert((*name).to_owned());
             return tracee.fail_call(libc::ENOSYS).map(|()| State::Running);
         }

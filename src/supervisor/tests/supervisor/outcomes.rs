@@ -75,3 +75,25 @@ fn each_page_of_reordered_writes_is_the_synced_or_the_last_one() {
         assert!(!ends.contains(&&rest), "seed {seed} reordered nothing");
     }
 }
+
+#[test]
+fn a_partial_loss_says_which_bytes_it_has_kept_and_dropped() {
+    let rig = Rig::new();
+    for loss in (0..10).flat_map(|seed| [Loss::Torn(seed), Loss::Reordered(seed)]) {
+        let mut node = rig.start();
+        node.run(&open("a", Use::Resize(0)));
+        node.run(&fsync("a"));
+        node.run(&open("a", Use::Pwrite(100, vec![1; 20_000])));
+        let undone = rig.cut_power_as(node, loss).unwrap();
+
+        let content = part(&fs::read(rig.path("a")).unwrap(), 0, 20_100);
+        let [ranges] = &undone.ranges[..] else {
+            panic!("{undone:?}");
+        };
+        for (at, byte) in (0..).zip(content).skip(100) {
+            let is_in =
+                [&ranges.kept, &ranges.dropped].map(|all| all.iter().any(|it| it.contains(&at)));
+            assert_eq!(is_in, [byte == 1, byte == 0], "{at}: {ranges:?}");
+        }
+    }
+}

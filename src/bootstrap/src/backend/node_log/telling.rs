@@ -61,6 +61,18 @@ pub fn report(output: &[u8], files: &[(String, Vec<u8>)]) -> Vec<String> {
     lines
 }
 
+/// The line of a [`report`] that names the cause. `None` if no line looks like an error.
+pub fn error_line(report: &[String]) -> Option<String> {
+    let telling = report.split(|it| it == LAST_LINES).next()?;
+    let has_error = telling.iter().any(|it| severity(it) > Severity::Unmarked);
+    match telling {
+        _ if !has_error => None,
+        // A panic of Rust has its message in the next line.
+        [first, next, ..] if first.ends_with(':') => Some(format!("{first} {}", next.trim())),
+        _ => telling.first().cloned(),
+    }
+}
+
 fn lines_of(text: &[u8]) -> Vec<String> {
     let lines = text
         .rsplit(|it| *it == b'\n')
