@@ -83,6 +83,10 @@ pub struct AppFile {
     pub(crate) image_template: Option<String>,
     /// Whether the program is on this machine, and not among the files of the node.
     is_installed: bool,
+    /// Whether its nodes consist of their clients.
+    pub(crate) is_serverless: bool,
+    /// The program of those clients, if it is searched on `PATH`.
+    tool: Option<PathBuf>,
     /// The installation command, shown if the program is missing.
     pub install: Option<String>,
     binding: Option<BindingKey>,
@@ -220,9 +224,13 @@ impl AppFile {
     /// The first error in the file, with its line.
     pub fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
         let mut source = Source::parse(file, text)?;
-        if source.raw.program.is_none() && source.raw.image.is_none() {
-            if source.raw.chain.is_none() {
-                return Err(source.error(0..0, "set `program` or `image`"));
+        let raw = &source.raw;
+        if raw.program.is_none() && raw.image.is_none() && !raw.is_serverless() {
+            if raw.chain.is_none() {
+                let help = "a library or a tool needs neither, but a [client] table, and no `ports` or `args`";
+                return Err(source
+                    .error(0..0, "set `program` or `image`")
+                    .with_help(help));
             }
             // Its nodes run elsewhere and are known by their URLs, so the number is never used.
             let http = raw::Spanned::new(0..0, raw::RawPort::Tcp(80));
@@ -240,7 +248,7 @@ impl AppFile {
     pub fn is_app_file(file: &Path) -> bool {
         let text = read_text(file).unwrap_or_default();
         let table = text.parse::<toml::Table>().unwrap_or_default();
-        ["program", "image", "extends"]
+        ["program", "image", "extends", "client"]
             .iter()
             .any(|key| table.contains_key(*key))
             || table
@@ -421,7 +429,8 @@ impl AppFile {
         let own = self.program.iter();
         let own = own.filter(|_| self.is_installed || self.program_template.is_none());
         let commands = self.init.iter().chain(&self.migrate);
-        own.chain(commands.filter_map(|it| it.program.as_ref()))
+        let commands = commands.filter_map(|it| it.program.as_ref());
+        own.chain(&self.tool).chain(commands)
     }
 
     /// The ports of a node.

@@ -10,5 +10,6 @@ pub(crate) mod log_scan;
 pub(crate) mod ports;
 pub(crate) mod ready;
 pub(crate) mod replica;
+mod serverless;
 pub(crate) mod starts;
 pub(crate) mod tls;

@@ -58,6 +58,8 @@ const STARTERS: &[Starter] = &[
         include_str!("../apps/redis-sentinel.toml"),
     )
     .with_feature(include_str!("../features/redis-sentinel.feature")),
+    Starter::new("sqlite3", "sqlite", include_str!("../apps/sqlite.toml"))
+        .with_feature(include_str!("../features/sqlite.feature")),
     Starter::new("substrate-node", "substrate", SUBSTRATE),
 ];
 

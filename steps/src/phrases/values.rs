@@ -14,7 +14,7 @@ use crate::{
 };
 
 mod answers;
-mod background;
+pub(crate) mod background;
 mod commands;
 mod comparisons;
 mod effects;

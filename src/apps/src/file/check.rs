@@ -13,6 +13,7 @@ mod ports;
 mod provision;
 mod replication;
 mod requests;
+mod serverless;
 
 use std::{
     cell::Cell,
@@ -133,8 +134,11 @@ impl<'a> Checker<'a> {
         self.refuse_templates(raw)?;
         let own = self.outline(raw, kind)?;
         let checker = self.with_samples(raw, &own, neighbours, true);
-        let app = checker.fields(raw, own, neighbours)?;
+        let mut app = checker.fields(raw, own, neighbours)?;
         checker.references(&app, raw)?;
+        if app.is_serverless {
+            checker.serverless(&mut app, raw)?;
+        }
         Ok(app)
     }
 
@@ -164,6 +168,8 @@ impl<'a> Checker<'a> {
             program_template: template(&raw.program),
             image: raw.image.as_ref().map(sampled).transpose()?,
             image_template: template(&raw.image),
+            is_serverless: raw.is_serverless(),
+            tool: None,
             install: raw.install.as_ref().map(plain),
             binding: raw.binding.as_ref().map(|name| self.binding(name)),
             args: args.collect::<Checked<_>>()?,

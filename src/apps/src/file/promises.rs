@@ -15,9 +15,15 @@ pub struct Promises {
     pub survives: Vec<String>,
     /// What its clients see: "linearizable", an isolation level such as "serializable", "consistent logs" or "no doubled messages".
     pub consistency: Option<String>,
-    /// The size of the largest value that the search writes, in KiB. Without it, all values are small.
+    /// The requests during which it survives a crash, such as a flush or a vacuum: names from `[requests]`, or requests such as "POST /compact".
+    #[serde(default)]
+    pub during: Vec<String>,
+    /// The crash points whose failure is known, as for `--skip`, such as "creates postmaster.pid".
+    #[serde(default)]
+    pub skip: Vec<String>,
+    /// The size of the largest value that the search writes, in KiB; 0 for only small ones. By default 20, if the store takes that.
     pub largest_value_kib: Option<u32>,
-    /// Whether a key keeps its first value, so that the search must not overwrite any.
+    /// Whether a key keeps its first value, so that the search must not overwrite or delete any.
     #[serde(default)]
     pub write_once: bool,
     /// Whether it survives those faults only while a majority of its nodes stays up.

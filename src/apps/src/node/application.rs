@@ -298,7 +298,7 @@ impl Application for FileApp {
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
         let file = self.file_of(&node.name);
-        let command = file.render_command(&self.configured_variables(node));
+        let command = file.render_command(node, &self.configured_variables(node));
         // `artifacts` has rendered it for this node before, and has reported an error.
         command.unwrap_or_else(|_| NodeCommand {
             program: file.program.clone(),
@@ -319,7 +319,7 @@ impl Application for FileApp {
         let configured = Some((node.clone(), variables.clone()));
         self.cluster
             .with_node(&node.name, |node| node.configured = configured);
-        file.render_command(&variables)?;
+        file.render_command(node, &variables)?;
         let files = file.render_files(node, &variables, Folder::Files);
         let tls = self.tls_files(node)?.into_iter().map(Ok);
         files.into_iter().chain(tls).collect()
@@ -347,6 +347,11 @@ impl Application for FileApp {
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let client = self.client(node);
+        if client.file.is_serverless
+            && let Err(seen) = client.probe_serverless().await
+        {
+            return Ok(Probe::NotYet(seen));
+        }
         if node.is_managed()
             && let Err(seen) = client.finish_start().await
         {

@@ -1,6 +1,6 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
-mod command;
+pub(super) mod command;
 mod exchange;
 mod http;
 pub(crate) mod judge;

@@ -86,12 +86,14 @@ impl NodeClient {
     ) -> Result<Received, RequestError> {
         let failed = |error: KeyError| RequestError::Driver(error.to_string());
         let watch = json!({ "op": "watch", "name": name });
-        let lease = self
-            .lease_driver(&self.cluster.drivers, watch.clone(), within)
-            .await;
-        let reply = timeout(within, lease.map_err(failed)?.ask(&watch)).await;
-        let reply = reply.map_err(|_| RequestError::TimedOut(within))?;
-        Ok(match reply.map_err(failed)? {
+        let reply = if self.file.is_serverless {
+            timeout(within, self.ask_in_node(&watch)).await
+        } else {
+            let lease = self.lease_driver(&self.cluster.drivers, watch.clone(), within);
+            let lease = lease.await.map_err(failed)?;
+            timeout(within, async { lease.ask(&watch).await.map_err(failed) }).await
+        };
+        Ok(match reply.map_err(|_| RequestError::TimedOut(within))?? {
             Reply::Ok(result) => Received::of_driver(true, result.get().to_owned()),
             Reply::Failed(text) | Reply::Unknown(text) => Received::of_driver(false, text),
         })

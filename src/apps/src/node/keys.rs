@@ -22,8 +22,9 @@ use thiserror::Error;
 use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
 
+pub(super) use self::call::probe;
 use self::{
-    call::{Call, probe},
+    call::Call,
     classify::{Class, Doubt, Said, classify},
     requests::Outcome,
 };
@@ -34,7 +35,7 @@ use crate::{
         client::NodeClient,
         driver::{Drivers, Reply},
     },
-    request::guess::signs::is_only_error,
+    request::{error::RequestError, guess::signs::is_only_error},
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.
@@ -150,7 +151,9 @@ impl NodeClient {
     /// The driver is broken, or has not answered `within` this time or its own limit.
     #[doc(hidden)]
     pub async fn connect(&self, within: Option<Duration>) -> Result<(), KeyError> {
-        if let (Some(connection), Some(driver)) = (&self.connection, self.driver()) {
+        if let (Some(connection), Some(driver)) = (&self.connection, self.driver())
+            && !self.file.is_serverless
+        {
             let within = within.unwrap_or(PATIENT_WITHIN);
             let lease = self.lease_driver(&connection.drivers, probe(driver), within);
             lease.await?.release();
@@ -210,9 +213,15 @@ impl NodeClient {
     async fn by_driver(&self, driver: &DriverCommand, call: Call<'_>) -> Result<Value, KeyError> {
         let connection = self.connection.clone().unwrap_or_default();
         let (within, operation) = (connection.answer_within(), call.to_json());
-        let free_within = driver.start_within.saturating_add(within);
-        let lease = self.lease_driver(&connection.drivers, probe(driver), free_within);
-        let reply = timeout(within, lease.await?.ask(&operation)).await;
+        let reply = if self.file.is_serverless {
+            let unanswered = |error: RequestError| KeyError::NoAnswer(error.to_string());
+            let reply = timeout(within, self.ask_in_node(&operation)).await;
+            reply.map(|it| it.map_err(unanswered))
+        } else {
+            let free_within = driver.start_within.saturating_add(within);
+            let lease = self.lease_driver(&connection.drivers, probe(driver), free_within);
+            timeout(within, lease.await?.ask(&operation)).await
+        };
         let late = |_| {
             KeyError::NoAnswer(format!(
                 "no answer within {within:?}",

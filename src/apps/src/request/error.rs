@@ -77,6 +77,9 @@ pub enum RequestError {
     #[doc(hidden)]
     #[error("{0}")]
     Driver(String),
+    /// A node without a server is down, or has ended before its answer.
+    #[error("{0}")]
+    Disconnected(String),
     /// The deadline passed.
     #[error("no answer within {:?}", readable::rounded(*.0))]
     TimedOut(Duration),
@@ -101,6 +104,7 @@ impl RequestError {
             // A filter or a driver may fail because it is wrong, or because the node is.
             Self::Filter { .. }
             | Self::Driver(_)
+            | Self::Disconnected(_)
             | Self::Http(_)
             | Self::Body(_)
             | Self::Unreadable { .. }

@@ -22,7 +22,7 @@ apps = "apps"
 /// The folder `.trellis` gets the JSON Schemas and the phrases with which editors complete and check the files, and `.vscode/settings.json` names the phrases.
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The program that runs a node: a name on `PATH`, or a path. `web` writes an example of a web service with a database. Known systems: cometbft, cosmos, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, substrate
+    /// The program that runs a node: a name on `PATH`, or a path. `web` writes an example of a web service with a database. Known systems: cometbft, cosmos, devchain, etcd, etcd-tls, ethereum, litecoin, logos, mosquitto, nats, nats-upgrade, postgres, redis, redis-sentinel, sqlite, substrate
     #[arg(required_unless_present = "editor")]
     program: Option<String>,
     /// Name of the application [default: that of the program]

@@ -54,6 +54,7 @@ mod search;
 mod search_clusters;
 mod search_tables;
 mod selection;
+mod serverless;
 mod snapshots;
 mod stalls;
 mod subsets;

@@ -47,6 +47,13 @@ fn a_replica_of_postgresql_is_promoted_and_no_shared_memory_is_left() {
 }
 
 #[test]
+fn sqlite_needs_no_server() {
+    if has(&["sqlite3", "--version"], "apt-get install sqlite3") {
+        assert_passes(&initialised("sqlite"));
+    }
+}
+
+#[test]
 fn sentinels_replace_the_master_of_redis() {
     if has(
         &["redis-server", "--version"],

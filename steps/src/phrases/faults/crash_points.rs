@@ -26,7 +26,7 @@ use crate::{
         NodeRef, Position, Template, Topic, Unrecorded, Within, parameter, phrase, plain_argument,
         require, unescape,
     },
-    phrases::lifecycle::check_log_text,
+    phrases::{lifecycle::check_log_text, values::background::confirm_commands_to},
     world::{TrellisWorld, member_nodes},
 };
 
@@ -148,7 +148,9 @@ async fn arm(world: &mut TrellisWorld, node: NodeRef, ending: Ending, point: Poi
 async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
     let reached = world.cluster()?.await_crash_point(&name, *within);
-    Ok(world.interruptible(reached).await??)
+    world.interruptible(reached).await??;
+    confirm_commands_to(world, &name);
+    Ok(())
 }
 
 /// Delays the one thread that reaches a file operation, and then lets it continue.

@@ -14,7 +14,7 @@ use trellis_apps::{
     NodeClient, Request, RequestError, Variables,
 };
 use trellis_clock::{Instant, timeout};
-use trellis_domain::{Evidence, VerdictKind};
+use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
@@ -74,6 +74,15 @@ impl Extension for InFlight {
             );
             ending.cluster.journal().failed(VerdictKind::Mistake, text);
         }
+    }
+}
+
+/// A crash point that is set for a command shows that the command has reached `node`.
+pub(crate) fn confirm_commands_to(world: &mut TrellisWorld, node: &NodeName) {
+    for pending in &mut world.extension_mut::<InFlight>().0 {
+        pending
+            .confirmed
+            .take_if(|_| pending.client.node().name() == node);
     }
 }
 
@@ -155,7 +164,12 @@ impl Pending {
         match ended {
             Err(error)
                 if error.is_local()
-                    || !matches!(error, RequestError::Http(_) | RequestError::Body(_)) =>
+                    || !matches!(
+                        error,
+                        RequestError::Http(_)
+                            | RequestError::Body(_)
+                            | RequestError::Disconnected(_)
+                    ) =>
             {
                 Err(unanswered(&self.client, &self.request, error))
             }

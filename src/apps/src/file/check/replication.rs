@@ -198,7 +198,7 @@ impl Checker<'_> {
         if request.port().is_none() && !uses(&request.templates(), "node") {
             let error = self.at(raw.span(), "the command is the same for all nodes");
             return Err(
-                error.with_help("pass the address of the node, as in {{ node.client.address }}")
+                error.with_help("pass the address or the folder of the node, as in {{ node.client.address }} or {{ node.data }}")
             );
         }
         Ok(request)

@@ -9,6 +9,7 @@ use crate::{
         placement::{Folder, locate, render_words},
         program_path,
     },
+    node::serverless,
 };
 
 /// What a private key in PEM contains, whatever its algorithm.
@@ -57,7 +58,11 @@ impl AppFile {
     }
 
     /// The command of a node.
-    pub(super) fn render_command(&self, variables: &Variables) -> Result<NodeCommand, DynError> {
+    pub(super) fn render_command(
+        &self,
+        node: &NodePlan,
+        variables: &Variables,
+    ) -> Result<NodeCommand, DynError> {
         let mut args = Vec::new();
         for argument in &self.args {
             match argument {
@@ -71,12 +76,16 @@ impl AppFile {
         };
         let env = self.env.iter();
         let env = env.map(|(name, text)| Ok((name.clone(), rendered(text, variables)?)));
-        Ok(NodeCommand {
+        let mut command = NodeCommand {
             program,
             image: self.render_image(variables)?,
             args,
             env: env.collect::<Result<_, DynError>>()?,
-        })
+        };
+        if self.is_serverless {
+            serverless::complete_command(&mut command, self, node, variables)?;
+        }
+        Ok(command)
     }
 
     pub(super) fn render_image(&self, variables: &Variables) -> Result<Option<String>, DynError> {

@@ -1,10 +1,13 @@
 //! Runs a local command, and collects its output.
 
-use std::{path::Path, process::Stdio};
+use std::{
+    path::{Path, PathBuf},
+    process::{Output, Stdio},
+};
 
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
-    process::Command,
+    process::{Child, Command},
 };
 use trellis_os::Tether;
 
@@ -25,17 +28,21 @@ impl NodeClient {
 }
 
 impl AppFile {
-    /// The process of a command, a driver or a console. A program with a relative path is beside the application file, or else in the current folder.
+    /// The process of a command, a driver or a console.
     pub(in crate::node) fn process(&self, program: &str, arguments: &[String]) -> Command {
-        let beside = program_path(&self.folder, program);
-        let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
-        let path = if is_current { program.into() } else { beside };
-        let mut command = Command::new(path);
+        let mut command = Command::new(self.path_of_command(program));
         command
             .args(arguments)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command
+    }
+
+    /// A program with a relative path is beside the application file, or else in the current folder.
+    pub(in crate::node) fn path_of_command(&self, program: &str) -> PathBuf {
+        let beside = program_path(&self.folder, program);
+        let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
+        if is_current { program.into() } else { beside }
     }
 }
 
@@ -49,11 +56,28 @@ pub(super) async fn run(
     let Some((program, arguments)) = words.split_first() else {
         return Err(RequestError::InvalidCommand(data::fill_text(command)));
     };
+    if client.file.is_serverless {
+        return client.run_in_node(&words, input).await;
+    }
     let mut command = client.process(program, arguments);
     command.stdin(input.as_ref().map_or_else(Stdio::null, |_| Stdio::piped()));
     let path = command.as_std().get_program().to_owned();
-    let (mut child, tether) =
-        Tether::spawn(&mut command).map_err(failed(&path.to_string_lossy()))?;
+    let (child, tether) = Tether::spawn(&mut command).map_err(failed(&path.to_string_lossy()))?;
+    let ended = output_of(child, input, program).await?;
+    tether.detach();
+    Ok(Received::of_command(
+        ended.status,
+        &ended.stdout,
+        &ended.stderr,
+    ))
+}
+
+/// Gives `child` its input, and waits for its end.
+pub(in crate::node) async fn output_of(
+    mut child: Child,
+    input: Option<String>,
+    program: &str,
+) -> Result<Output, RequestError> {
     let output = read(child.stdout.take().expect("it is piped"), program);
     let errors = read(child.stderr.take().expect("it is piped"), program);
     let pipe = child.stdin.take();
@@ -64,10 +88,13 @@ pub(super) async fn run(
         }
         Ok(())
     };
-    let (output, errors, ()) = tokio::try_join!(output, errors, written)?;
+    let (stdout, stderr, ()) = tokio::try_join!(output, errors, written)?;
     let status = child.wait().await.map_err(failed(program))?;
-    tether.detach();
-    Ok(Received::of_command(status, &output, &errors))
+    Ok(Output {
+        status,
+        stdout,
+        stderr,
+    })
 }
 
 async fn read(pipe: impl AsyncRead + Unpin, program: &str) -> Result<Vec<u8>, RequestError> {

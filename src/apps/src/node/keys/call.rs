@@ -166,7 +166,7 @@ impl Call<'_> {
 }
 
 /// The first operation of a new driver, which changes nothing.
-pub(super) fn probe(driver: &DriverCommand) -> Value {
+pub(in crate::node) fn probe(driver: &DriverCommand) -> Value {
     let log = PROBE_LOG;
     match driver.kinds[0] {
         ClientKind::Keys => PROBE.to_json(),

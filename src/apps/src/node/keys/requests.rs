@@ -15,7 +15,7 @@ use crate::{
     node::client::{NodeClient, Purpose, Unfollowed, judge::is_unknown},
     request::{
         Request,
-        answer::Received,
+        answer::{Answer, Received},
         error::RequestError,
         guess::signs::{Fields, Sign, is_error_line},
         wording,
@@ -220,8 +220,13 @@ impl NodeClient {
             received,
             ..
         } = exchange;
+        let Answer { status, text, .. } = &received.answer;
+        // Most tools fail for a missing key. Without a server, no broken connection can be the cause.
+        let is_exit_code = self.file.is_serverless && *status > 0;
         let looks_like_error = match class {
-            _ if !call.is_lookup() || !received.answer.has_good_status() => return None,
+            _ if !call.is_lookup() || !(received.answer.has_good_status() || is_exit_code) => {
+                return None;
+            }
             Class::Unknown(Doubt::Unrecognised)
                 if !received.answer.is_success && !received.is_broken() =>
             {
@@ -231,7 +236,11 @@ impl NodeClient {
             Class::Value(value) if is_nothing(value) => false,
             _ => return None,
         };
-        let wording = wording::of(received.body(), self.file.error.as_deref());
+        let wording = if is_exit_code {
+            format!("{status}\n{text}")
+        } else {
+            wording::of(received.body(), self.file.error.as_deref())
+        };
         let mut advice =
             "; further reads did not confirm that this is how the store says \"not found\""
                 .to_owned();
