@@ -83,6 +83,12 @@ pub struct Arguments {
     /// Options of `trellis test` for each run, such as `-- --on docker`
     #[arg(last = true, value_name = "OPTIONS")]
     pub(crate) options: Vec<OsString>,
+    /// Whether the crash points are those of a node that catches up.
+    #[arg(skip)]
+    pub(crate) catches_up: bool,
+    /// The crash points that the application file leaves out.
+    #[arg(skip)]
+    pub(crate) known_failures: Vec<Choice>,
 }
 
 /// One of several parts of a search, which can run on different machines.

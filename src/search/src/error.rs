@@ -4,33 +4,53 @@ use std::{io, path::Path};
 
 /// Why a scenario cannot be explored.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct SearchError(String);
+#[error("{text}")]
+pub struct SearchError {
+    text: String,
+    pub(crate) extent: Extent,
+}
+
+/// What an error affects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Scenario,
+    /// The other scenarios of a series would meet it too.
+    Series,
+    /// The same, for nodes that have started and do not serve their clients.
+    Clients,
+}
 
 impl SearchError {
     pub(crate) fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
+        Self {
+            text: text.into(),
+            extent: Extent::Scenario,
+        }
+    }
+
+    pub(crate) fn affecting(self, extent: Extent) -> Self {
+        Self { extent, ..self }
     }
 }
 
 impl From<io::Error> for SearchError {
     fn from(error: io::Error) -> Self {
-        Self(error.to_string())
+        Self::new(error.to_string())
     }
 }
 
 impl From<serde_json::Error> for SearchError {
     fn from(error: serde_json::Error) -> Self {
-        Self(error.to_string())
+        Self::new(error.to_string())
     }
 }
 
 impl From<trellis_report::EventReadError> for SearchError {
     fn from(error: trellis_report::EventReadError) -> Self {
-        Self(readable::in_one_line(&error))
+        Self::new(readable::in_one_line(&error))
     }
 }
 
 pub(crate) fn cannot_write(path: &Path) -> impl FnOnce(io::Error) -> SearchError {
-    move |error| SearchError(format!("cannot write {}: {error}", path.display()))
+    move |error| SearchError::new(format!("cannot write {}: {error}", path.display()))
 }

@@ -28,24 +28,19 @@ pub(crate) async fn shrink(
         symptom,
         ended,
     } = found;
+    let rows = table.rows();
+    let at_points = |crashes, ended| {
+        Box::pin(points::shrink(
+            trials, arguments, rows, crashes, peers, ended,
+        ))
+    };
     let text = match trial {
-        Trial::Crashes(crashes) => {
-            Box::pin(points::shrink(
-                trials,
-                arguments,
-                table.rows(),
-                crashes,
-                peers,
-                ended,
-            ))
-            .await?
-        }
+        Trial::Crashes(crashes) => at_points(Some(crashes), ended).await?,
+        Trial::Profile(_) => at_points(None, ended).await?,
         Trial::Outage(outage) => {
             Box::pin(seeds::shrink_outage(trials, arguments, outage, ended)).await?
         }
-        Trial::Seed(_) | Trial::Profile(_) => {
-            Box::pin(seeds::shrink(trials, arguments, ended)).await?
-        }
+        Trial::Seed(_) => Box::pin(seeds::shrink(trials, arguments, ended)).await?,
     };
     let stands = text.is_some();
     match text {
@@ -96,7 +91,7 @@ fn unshrunk(trials: &Trials, symptom: &str, row: &Row) -> String {
 fn name(trial: &Trial) -> String {
     match trial {
         Trial::Seed(seed) => format!("seed {seed}"),
-        Trial::Profile(_) => "no fault".to_owned(),
+        Trial::Profile(_) => "no crash point".to_owned(),
         Trial::Outage(outage) => outage.to_string(),
         Trial::Crashes(crashes) => readable::line(&crashes.to_string()),
     }

@@ -18,6 +18,7 @@ mod shrink;
 mod standard;
 mod subject;
 mod table;
+mod tags;
 mod trial;
 mod verdict;
 
@@ -79,8 +80,16 @@ pub async fn explore(
         .try_for_each(|it| table::require_folder(it))?;
     let fresh = || surroundings.out.join(format!("explore-{}", unique_name()));
     let folder = arguments.resume.first().cloned().unwrap_or_else(fresh);
-    let feature = match &arguments.feature {
-        Some(feature) if arguments.all => feature.into(),
+    match &arguments.feature {
+        Some(feature) if arguments.all => {
+            Box::pin(series::explore_all(
+                feature.as_ref(),
+                &folder,
+                arguments,
+                &surroundings,
+            ))
+            .await
+        }
         Some(selected) => {
             let has_choices = !arguments.only.is_empty() || !arguments.skip.is_empty();
             if has_choices && !arguments.crash_points {
@@ -88,23 +97,10 @@ pub async fn explore(
             }
             let template = Template::load(selected, arguments, &surroundings).await?;
             let trials = Trials::new(template, folder, arguments, &surroundings).await?;
-            return explore_scenario(&trials, arguments, &mut Totals::default()).await;
+            explore_scenario(&trials, arguments, &mut Totals::default()).await
         }
-        None => {
-            let text = series::standard_feature(arguments, &surroundings).await?;
-            if arguments.print {
-                return Ok(Ending::Clean(text.trim_end().to_owned()));
-            }
-            series::save_standard(&folder, &text)?
-        }
-    };
-    Box::pin(series::explore_all(
-        &feature,
-        &folder,
-        arguments,
-        &surroundings,
-    ))
-    .await
+        None => Box::pin(standard::explore(&folder, arguments, &surroundings)).await,
+    }
 }
 
 /// Adds its work to the `totals`.
@@ -113,6 +109,7 @@ async fn explore_scenario(
     arguments: &Arguments,
     totals: &mut Totals,
 ) -> Result<Ending, SearchError> {
+    let arguments = &arguments.completed_for(trials)?;
     let actions = arguments
         .crash_points
         .then(|| Actions::of(&trials.template, arguments));
@@ -205,6 +202,14 @@ fn end(
         return Ok(Ending::Clean(format!("interrupted after {covered}")));
     }
     let is_pass = |row: &Row| row.outcome == Outcome::Passed && !row.is_profile();
+    let is_empty = |row: &Row| row.reach.is_some_and(|it| it.is_empty);
+    let is_vacuous = |row: &Row| !is_pass(row) || is_empty(row);
+    if trials.template.is_directed() && rows.iter().any(is_empty) && rows.iter().all(is_vacuous) {
+        totals.uncovered += 1;
+        return Ok(Ending::Clean(format!(
+            "not covered, because no write was acknowledged during its fault in {covered}"
+        )));
+    }
     let without_pass = (!rows.iter().any(is_pass)).then(|| "no trial has had a result".to_owned());
     match conclusion.futility.or(without_pass) {
         Some(futility) => Err(SearchError::new(format!(

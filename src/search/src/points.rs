@@ -21,14 +21,14 @@ use trellis_runtime::Listing;
 pub(crate) use self::{
     choice::Choice,
     coverage::Covered,
-    plan::{Actions, Crashes},
+    plan::{Actions, Aim, Crashes, named},
 };
 use self::{coverage::Coverage, plan::Plan, queue::Queue};
 use crate::{
     Arguments, SearchError,
     scenario::Faults as _,
     search::{Conclusion, Planned, Strategy},
-    shrink::{SHORTENING, Shrinker},
+    shrink::Shrinker,
     subject::stable_hash,
     table::{Calls, Outcome, Peers, Phase, Row, Trial},
     trial::{Ended, Trials},
@@ -65,9 +65,13 @@ impl<'a> Points<'a> {
         let mut profiles: Vec<usize> = (1..=PROFILES).rev().collect();
         profiles.retain(|number| rows.iter().all(|row| row.trial != Trial::Profile(*number)));
         if !profiles.is_empty() {
+            let work = match &arguments.during {
+                Some(request) => readable::line(request),
+                None if arguments.catches_up => "a node that catches up".to_owned(),
+                None => humantime::format_duration(actions.window).to_string(),
+            };
             trials.say(format_args!(
-                "listing the file calls of {}, with the seed {seed}",
-                humantime::format_duration(actions.window)
+                "listing the file calls of {work}, with the seed {seed}"
             ));
         }
         let mut points = Self {
@@ -86,7 +90,8 @@ impl<'a> Points<'a> {
 
     /// Makes the queue, if all profiles have ended.
     fn begin(&mut self, rows: &[Row]) -> Result<(), SearchError> {
-        let profiles: Vec<&Row> = rows.iter().filter(|row| row.is_profile()).collect();
+        let is_usable = |row: &&Row| row.is_profile() && row.outcome == Outcome::Passed;
+        let profiles: Vec<&Row> = rows.iter().filter(is_usable).collect();
         if profiles.len() < PROFILES || !self.profiles.is_empty() {
             return Ok(());
         }
@@ -94,9 +99,10 @@ impl<'a> Points<'a> {
             .queue
             .insert(Queue::of(rows, self.actions, self.arguments));
         if queue.names.is_empty() {
-            return Err(SearchError::new(
-                "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
-            ));
+            return Err(SearchError::new(match &self.arguments.during {
+                Some(request) => format!("there is no crash point: the node made no call in its data folder before it answered {request}"),
+                None => "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step".to_owned(),
+            }));
         }
         let points = Coverage::of(queue, rows).count();
         if points == 0 {
@@ -116,6 +122,12 @@ impl<'a> Points<'a> {
                     choice.text
                 ));
             }
+        }
+        for choice in &self.arguments.known_failures {
+            self.trials.say(format_args!(
+                "leaving out {:?}, as `promises.skip` says",
+                choice.text
+            ));
         }
         let count = queue.first_round();
         if count == 0 {
@@ -151,7 +163,9 @@ impl Strategy for Points<'_> {
     fn plan(&self, trial: Trial, seed: u64) -> Planned {
         let crashes = crashes_of(&trial);
         let system = &self.trials.system;
-        let peers = crashes.filter(|_| system.nodes.len() > 1).map(|crashes| {
+        // A node that catches up needs its peers.
+        let has_peers = system.nodes.len() > 1 && !self.arguments.catches_up;
+        let peers = crashes.filter(|_| has_peers).map(|crashes| {
             let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
             if can_lag && !self.arguments.spare_majority {
                 Peers::Lagging
@@ -180,7 +194,7 @@ impl Strategy for Points<'_> {
         Coverage::of(queue, rows).write(&self.trials.folder)?;
         let ended = ended(rows);
         self.trials.say(format_args!(
-            "{time}  {ended} of {}: {}: {}",
+            "{time}  {ended} of {}: {}: {}{}",
             ended + queue.left(),
             readable::line(&crashes.to_string()),
             match &row.outcome {
@@ -188,6 +202,11 @@ impl Strategy for Points<'_> {
                 Outcome::Failed { .. } => "failed",
                 Outcome::NotReached => "not reached",
                 Outcome::NoResult { .. } => "no result",
+            },
+            if self.trials.system.nodes.len() > 1 {
+                row.reached()
+            } else {
+                String::new()
             }
         ));
         Ok(())
@@ -255,8 +274,9 @@ fn ended(rows: &[Row]) -> usize {
         .count()
 }
 
-/// The file calls that the run of `trial` has shown, of all victims or `only` of one.
-pub(crate) fn calls_of(trial: &Trial, record: &Record, only: Option<&String>) -> Vec<Calls> {
+/// The file calls that the run of `trial` has shown, of all victims or only of that of an `aim`.
+pub(crate) fn calls_of(trial: &Trial, record: &Record, aim: Option<&Aim>) -> Vec<Calls> {
+    let only = aim.map(|it| &it.node);
     let lists = record.calls.iter().enumerate();
     let calls = lists.filter_map(|(index, (node, listed))| {
         let phase = match trial {
@@ -273,6 +293,8 @@ pub(crate) fn calls_of(trial: &Trial, record: &Record, only: Option<&String>) ->
         };
         let (node, kind) = match crashes_of(trial) {
             Some(crashes) => (crashes.node.clone(), None),
+            // The profile of a node that catches up lists no other one.
+            None if record.victims.is_empty() => (only?.clone(), None),
             None => record.victims.get(node)?.clone(),
         };
         Some(Calls {
@@ -292,23 +314,22 @@ pub(crate) async fn shrink(
     trials: &Trials,
     arguments: &Arguments,
     rows: &[Row],
-    mut crashes: Crashes,
+    mut crashes: Option<Crashes>,
     peers: Option<Peers>,
     found: Ended,
 ) -> Result<Option<String>, SearchError> {
     // Only a crash that has happened is blamed.
-    crashes.second.take_if(|_| found.record.injected < 2);
+    if let Some(crashes) = &mut crashes {
+        crashes.second.take_if(|_| found.record.injected < 2);
+    }
     let actions = Actions::of(&trials.template, arguments)?;
     let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
-    let plan = Plan::new(trials, arguments, actions.window, Some(crashes), peers);
+    let plan = Plan::new(trials, arguments, actions.window, crashes, peers);
     let plan = plan.for_finding(found.record.has_restart);
     let shrinker = Shrinker::new(trials, found, plan, progress)?;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
-        while it
-            .take_first(it.best.simpler(&names), SHORTENING, stop)
-            .await?
-        {}
+        while it.take_reliable(it.best.simpler(&names), stop).await? {}
         Ok(())
     };
     shrinker.run(arguments, reduce).await

@@ -33,12 +33,18 @@ pub(crate) trait Faults: Clone + Eq + Hash {
     fn restarted(&self) -> Option<String> {
         None
     }
+
+    /// A step that follows the claims.
+    fn last_step(&self) -> Option<String> {
+        None
+    }
 }
 
 /// The only random step of a scenario, if that hits all members of the cluster.
 pub(crate) struct RandomStep {
     pub(crate) kinds: Vec<FaultKind>,
     pub(crate) duration: Duration,
+    pub(crate) spares_majority: bool,
 }
 
 /// One scenario with the steps of its backgrounds and the values of its example.
@@ -75,6 +81,7 @@ impl RandomStep {
         Ok(Self {
             kinds: step.kinds.clone(),
             duration: step.duration,
+            spares_majority: step.spares_majority,
         })
     }
 
@@ -171,6 +178,24 @@ impl Template {
     pub(crate) fn has_tag(&self, tag: &str) -> bool {
         let name = |tag: &str| tag.trim_start_matches('@').to_owned();
         self.tags.iter().any(|it| name(it) == name(tag))
+    }
+
+    /// The text in the brackets after a `tag`.
+    pub(crate) fn tag_value(&self, tag: &str) -> Option<&str> {
+        self.tags.iter().find_map(|it| {
+            let rest = it
+                .trim_start_matches('@')
+                .strip_prefix(tag.trim_start_matches('@'))?;
+            rest.strip_prefix('(')?.strip_suffix(')')
+        })
+    }
+
+    /// The number of its steps after the `Given` steps at its beginning.
+    pub(crate) fn steps_after_setup(&self) -> usize {
+        self.steps
+            .iter()
+            .skip_while(|it| it.kind == StepType::Context)
+            .count()
     }
 
     /// Whether a node can be restarted after its last step: no step after the random one changes the nodes.
@@ -274,6 +299,7 @@ impl Template {
         if let Some(node) = faults.restarted() {
             add("    ", &self.second_start(&node));
         }
+        add("    ", &faults.last_step().unwrap_or_default());
         if is_outline {
             add("    ", LINE_BREAK_EXAMPLE);
         }
@@ -291,6 +317,9 @@ impl Template {
         let clients = clients.filter(|_| needs_clients);
         let mut steps = Vec::from_iter(clients.map(|it| format!("Given {}", it.text)));
         steps.push(format!("When I restart {node}"));
+        // Only after a new write can a trial tell a loss from a node that is still loading.
+        steps
+            .extend(needs_clients.then(|| "And I write 1 time, for at most 30 seconds".to_owned()));
         steps.extend(claims.iter().map(|it| format!("Then {}", it.text)));
         steps.join("\n")
     }
@@ -384,6 +413,7 @@ Feature: F
             kinds: vec![FaultKind::Kills],
             duration: Duration::from_secs(1),
             has_scope: false,
+            spares_majority: false,
         };
         let planned = |step: PickleStep<'_>| {
             vec![PlannedStep {
@@ -468,7 +498,10 @@ Feature: F
 
         let steps = template.second_start("A");
 
-        assert_eq!(steps, "Given clients\nWhen I restart A\nThen no loss");
+        assert_eq!(
+            steps,
+            "Given clients\nWhen I restart A\nAnd I write 1 time, for at most 30 seconds\nThen no loss"
+        );
         assert!(template.has_step("no loss"));
     }
 

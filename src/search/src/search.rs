@@ -10,14 +10,17 @@ use trellis_sessions::__private::Trial as Phase;
 
 use crate::{
     Arguments, SearchError,
-    points::{Covered, calls_of},
+    error::Extent,
+    points::{Aim, Covered, calls_of},
     table::{Entry, Outcome, Peers, Row, Table, Trial},
+    tags::NO_FAULT,
     trial::{Ended, Trials},
     verdict::{Record, Verdict, is_same_symptom},
 };
 
 /// A search gives up if most of its trials have had no result, and at least so many.
 const WITHOUT_RESULT_MIN: usize = 3;
+const INTERRUPTED: &str = "it was interrupted";
 
 /// Chooses the trials. All that it knows comes from the rows of the table, so it can begin anywhere.
 pub(crate) trait Strategy {
@@ -93,6 +96,7 @@ impl<'a> Search<'a> {
     /// Runs trials until one shows a new symptom, none is left, or the time is over.
     pub(crate) async fn run(&mut self) -> Result<(), SearchError> {
         let trials = self.trials;
+        let arguments = self.arguments;
         let stop = &trials.interrupt.child_token();
         let mut running = FuturesUnordered::new();
         let mut result = Ok(());
@@ -102,7 +106,9 @@ impl<'a> Search<'a> {
                 && self.has_time()
                 && let Some(planned) = self.strategy.next()
             {
-                running.push(async move { (attempt(trials, &planned, stop).await, planned) });
+                running.push(
+                    async move { (attempt(trials, arguments, &planned, stop).await, planned) },
+                );
             }
             // After the stop, the others are awaited, so that they release their nodes.
             let Some((ended, planned)) = running.next().await else {
@@ -129,7 +135,7 @@ impl<'a> Search<'a> {
             }
             trials.say(format_args!("repeating an earlier failure: {symptom}"));
             let planned = self.strategy.plan(rows[0].trial.clone(), rows[0].seed);
-            let (_, mut ended) = attempt(trials, &planned, stop).await?;
+            let (_, mut ended) = attempt(trials, self.arguments, &planned, stop).await?;
             if ended.record.verdict.fails_as(symptom) {
                 ended.keep();
                 self.found.push(Found {
@@ -159,8 +165,12 @@ impl<'a> Search<'a> {
         if matches!(trial, Trial::Profile(_)) {
             self.profiled = Instant::now();
         }
-        let victims = self.trials.system.victims();
-        let only = victims.first().filter(|_| self.arguments.during.is_some());
+        let aim = Aim::of(&self.trials.system, self.arguments);
+        if trial == Trial::Profile(1) {
+            for note in &ended.record.blind_spots {
+                self.trials.say(readable::line(note));
+            }
+        }
         // One run of each kind is enough to look at, and a night of them could fill the disk.
         let is_first = match &outcome {
             Outcome::Passed | Outcome::NotReached => false,
@@ -174,7 +184,8 @@ impl<'a> Search<'a> {
             Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
         };
         self.table.add(Entry::Trial(Row {
-            calls: calls_of(&trial, &ended.record, only),
+            calls: calls_of(&trial, &ended.record, aim.as_ref()),
+            reach: ended.record.reach,
             faults: faults_of(&trial, &ended.record, self.trials),
             peers: peers.map(|it| {
                 if ended.record.was_helped {
@@ -247,6 +258,7 @@ pub(crate) fn without_result(rows: &[Row]) -> Option<(usize, String)> {
 /// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
 async fn attempt(
     trials: &Trials,
+    arguments: &Arguments,
     planned: &Planned,
     stop: &CancellationToken,
 ) -> Result<(Outcome, Ended), SearchError> {
@@ -261,9 +273,14 @@ async fn attempt(
             None => trials.run_seed(planned.seed, stop).await?,
         };
         let faults = faults_of(&planned.trial, &ended.record, trials);
-        let outcome =
-            outcome_of(&planned.trial, &ended, faults).inspect_err(|_| drop(ended.keep()))?;
-        let outcome = match outcome {
+        // The kill that makes a node fall behind is a fault too.
+        let has_fault = faults > 0 || arguments.catches_up && ended.record.has_fault;
+        let outcome = if trials.template.has_tag(NO_FAULT) {
+            outcome_without_fault(&ended.record)
+        } else {
+            outcome_of(&planned.trial, &ended, has_fault)
+        };
+        let outcome = match outcome.inspect_err(|_| drop(ended.keep()))? {
             Outcome::Failed { symptom } if ended.record.verdict.is_inconclusive() => match &doubted
             {
                 None => {
@@ -287,8 +304,33 @@ fn faults_of(trial: &Trial, record: &Record, trials: &Trials) -> usize {
     record.injected
 }
 
+/// A violation is a finding, unless it comes from the `Given` steps, which only try the application file.
+fn outcome_without_fault(record: &Record) -> Result<Outcome, SearchError> {
+    let extent = match &record.verdict {
+        Verdict::Passed => return Ok(Outcome::Passed),
+        Verdict::Interrupted => {
+            let reason = INTERRUPTED.to_owned();
+            return Ok(Outcome::NoResult { reason });
+        }
+        _ if record.reach.is_none() && !record.is_set_up => Extent::Series,
+        _ if !record.is_set_up => Extent::Clients,
+        Verdict::Invalid { .. } => Extent::Series,
+        Verdict::Failed {
+            is_inconclusive: true,
+            ..
+        } => Extent::Scenario,
+        Verdict::Failed { symptom, .. } => {
+            let symptom = symptom.clone();
+            return Ok(Outcome::Failed { symptom });
+        }
+    };
+    let report = record.verdict.report();
+    let text = format!("the scenario fails without any fault:\n{report}");
+    Err(SearchError::new(text).affecting(extent))
+}
+
 /// Decides first whether the faults have happened, and only then what the verdict means.
-fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, SearchError> {
+fn outcome_of(trial: &Trial, ended: &Ended, has_fault: bool) -> Result<Outcome, SearchError> {
     let record = &ended.record;
     let no_result = |reason: &str| {
         let reason = reason.to_owned();
@@ -316,9 +358,9 @@ fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, Se
     };
     match &record.verdict {
         Verdict::Passed => Ok(Outcome::Passed),
-        Verdict::Interrupted => no_result("it was interrupted"),
+        Verdict::Interrupted => no_result(INTERRUPTED),
         Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }
-            if matches!(trial, Trial::Profile(_)) =>
+            if matches!(trial, Trial::Profile(_)) && !has_fault =>
         {
             without_fault(report)
         }
@@ -335,11 +377,11 @@ fn outcome_of(trial: &Trial, ended: &Ended, faults: usize) -> Result<Outcome, Se
             symptom,
             is_inconclusive: true,
             ..
-        } if record.has_failed_fault || faults == 0 => match trial {
+        } if record.has_failed_fault || !has_fault => match trial {
             Trial::Crashes(_) if record.has_missed_point() => Ok(Outcome::NotReached),
             _ => no_result(symptom),
         },
-        Verdict::Failed { report, .. } if faults == 0 => without_fault(report),
+        Verdict::Failed { report, .. } if !has_fault => without_fault(report),
         Verdict::Failed { symptom, .. } => Ok(Outcome::Failed {
             symptom: symptom.clone(),
         }),

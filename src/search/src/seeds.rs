@@ -7,6 +7,7 @@ use std::{collections::HashSet, time::Duration};
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
+use trellis_sessions::__private::Reach;
 
 use crate::{
     Arguments, SearchError,
@@ -15,8 +16,9 @@ use crate::{
     points::Covered,
     scenario::{Faults, RandomStep},
     search::{Conclusion, Planned, Strategy},
-    shrink::{REMOVAL, SHORTENING, Shrinker, cancel_after},
+    shrink::{RUNS, Shrinker, cancel_after},
     table::{Outcome, Row, Trial},
+    tags::NO_FAULT,
     trial::{Ended, Trials},
 };
 
@@ -38,11 +40,14 @@ pub(crate) struct Seeds<'a> {
 
 impl<'a> Seeds<'a> {
     pub(crate) fn new(trials: &'a Trials, arguments: &Arguments, first: u64, rows: &[Row]) -> Self {
-        let (time, jobs) = (
-            humantime::format_duration(arguments.search_for),
-            trials.jobs,
-        );
-        trials.say(if trials.template.is_directed() {
+        let time = humantime::format_duration(arguments.search_for);
+        let jobs = trials.jobs;
+        let mut runs_left = usize::MAX;
+        trials.say(if trials.template.has_tag(NO_FAULT) {
+            runs_left = 1;
+            "running it once".to_owned()
+        } else if trials.template.is_directed() {
+            runs_left = DIRECTED_RUNS;
             format!("running it up to {DIRECTED_RUNS} times in {time}, {jobs} at a time")
         } else if arguments.search_for.is_zero() {
             format!("trying seeds from {first} on, with no time for more than the first")
@@ -67,11 +72,7 @@ impl<'a> Seeds<'a> {
             shard: arguments.shard,
             next: first,
             outages,
-            runs_left: if trials.template.is_directed() {
-                DIRECTED_RUNS
-            } else {
-                usize::MAX
-            },
+            runs_left,
             tried: seeds.map(|row| row.seed).collect(),
         }
     }
@@ -123,7 +124,17 @@ impl Strategy for Seeds<'_> {
             Outcome::NoResult { reason } => format!("no result, since {}", readable::line(reason)),
             Outcome::NotReached => "no result".to_owned(),
         };
-        self.trials.say(format_args!("{time}  {name}: {outcome}"));
+        // A single node takes no write while it is down.
+        let is_telling =
+            |it: Reach| it.is_empty || it.writes > 0 || self.trials.system.nodes.len() > 1;
+        let has_reach = row.faults > 0 && row.reach.is_some_and(is_telling);
+        let reached = if has_reach {
+            row.reached()
+        } else {
+            String::new()
+        };
+        self.trials
+            .say(format_args!("{time}  {name}: {outcome}{reached}"));
         Ok(())
     }
 
@@ -172,9 +183,7 @@ pub(crate) async fn shrink_outage(
 ) -> Result<Option<String>, SearchError> {
     let progress = |it: &Shrinker<'_, Outage>| format!("Its fault: {}", it.best);
     let reduce = async |it: &mut Shrinker<'_, Outage>, stop: &CancellationToken| {
-        it.take_first(it.best.simpler(), SHORTENING, stop)
-            .await
-            .map(drop)
+        it.take_reliable(it.best.simpler(), stop).await.map(drop)
     };
     let shrinker = Shrinker::new(trials, found, outage, progress)?;
     shrinker.run(arguments, reduce).await
@@ -196,7 +205,7 @@ impl Faults for Schedule {
 }
 
 impl Shrinker<'_, Schedule> {
-    /// Begins with the faults around the violation. Then it takes the first simpler schedule that still fails, until there is none.
+    /// Begins with the faults around the violation, and with each fault alone. Then it takes a simpler schedule that still fails, until there is none.
     async fn reduce(
         &mut self,
         budget: Duration,
@@ -205,17 +214,14 @@ impl Shrinker<'_, Schedule> {
         if self.trials.template.is_directed() {
             return Ok(());
         }
-        self.take_first(self.found.record.suspects.clone(), REMOVAL, stop)
+        self.take_any(self.found.record.suspects.clone(), stop)
             .await?;
-        while self
-            .take_first(self.with_fewer_faults(), REMOVAL, stop)
-            .await?
-        {}
+        while self.take_any(self.with_fewer_faults(), stop).await? {}
         self.try_without_faults(budget / PARTS_WITHOUT_FAULTS, stop)
             .await?;
         self.is_complete = !stop.is_cancelled();
         while self
-            .take_first(self.best.with_shorter_waits(), SHORTENING, stop)
+            .take_reliable(self.best.with_shorter_waits(), stop)
             .await?
         {}
         Ok(())
@@ -245,13 +251,16 @@ impl Shrinker<'_, Schedule> {
         }
         let stop = stop.child_token();
         tokio::select! {
-            taken = self.take_first(vec![Schedule::default()], REMOVAL, &stop) => taken.map(drop),
+            taken = self.take_any(vec![Schedule::default()], &stop) => taken.map(drop),
             () = cancel_after(within, &stop) => Ok(()),
         }
     }
 
     /// What shrinking has achieved.
     fn progress(&self) -> String {
+        if self.trials.template.has_tag(NO_FAULT) {
+            return "It needs no fault".to_owned();
+        }
         if self.trials.template.is_directed() {
             return "Its steps name its faults".to_owned();
         }
@@ -263,8 +272,8 @@ impl Shrinker<'_, Schedule> {
         if self.is_complete {
             return format!("Not shrunk from {faults}: no run with fewer failed in the same way");
         }
-        let runs = self.with_fewer_faults().len() * REMOVAL.runs;
-        let rounds = runs.div_ceil(self.trials.jobs.min(REMOVAL.runs)) as u64;
+        let runs = self.with_fewer_faults().len() * RUNS;
+        let rounds = runs.div_ceil(self.trials.jobs) as u64;
         let minutes = (self.found.took.as_secs().max(1) * rounds).div_ceil(60);
         format!(
             "Not shrunk from {faults}: the time was too short; allow about --shrink-for {minutes}m"

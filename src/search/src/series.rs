@@ -1,7 +1,7 @@
 //! Searches all scenarios of a feature, one after the other, each with a table and a share of the time.
 
 use std::{
-    fmt, fs,
+    fmt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -10,13 +10,12 @@ use readable::__private::counted;
 
 use crate::{
     Arguments, Ending, SearchError, Surroundings,
-    error::cannot_write,
+    error::Extent,
     explore_scenario, first_seed,
     plan::Plans,
     points::Covered,
     scenario::Template,
-    standard::{self, CRASH_POINTS, SPARE_MAJORITY},
-    subject::System,
+    tags::{CRASH_POINTS, NO_FAULT},
     trial::Trials,
 };
 
@@ -30,12 +29,17 @@ pub(crate) struct Totals {
     pub(crate) spent: Duration,
     pub(crate) trials: usize,
     pub(crate) points: Covered,
+    /// The scenarios whose faults have met no write.
+    pub(crate) uncovered: usize,
     /// The scenarios that were left out.
     unsearched: usize,
 }
 
 impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.uncovered > 0 {
+            write!(f, ", {} not covered", self.uncovered)?;
+        }
         if self.unsearched > 0 {
             write!(f, ", {} not searched", self.unsearched)?;
         }
@@ -47,38 +51,9 @@ impl fmt::Display for Totals {
     }
 }
 
-/// The standard feature of the application that the `arguments` name.
-pub(crate) async fn standard_feature(
-    arguments: &Arguments,
-    surroundings: &Surroundings,
-) -> Result<String, SearchError> {
-    let scratch = tempfile::tempdir()?;
-    let path = scratch.path().join("promises.feature");
-    let system_of = async |step: &str| {
-        fs::write(&path, format!("Feature: F\nScenario: S\n{step}\n"))?;
-        let template = Template::load_all(&path, &Plans::default())?.remove(0);
-        let trials = Trials::new(template, scratch.path().to_owned(), arguments, surroundings);
-        Ok::<System, SearchError>(trials.await?.system)
-    };
-    let system = system_of("Given nodes must be ready within 30 seconds").await?;
-    let name = &system.application;
-    let promises = system.promises.ok_or_else(|| {
-        SearchError::new(format!(
-            "the application {name} has no table [promises]; name a feature, or add one to its file:\n\n[promises]\ncluster = \"3 nodes\"\nsurvives = [\"kills\", \"power losses\"]"
-        ))
-    })?;
-    let invalid = |problem: String| SearchError::new(format!("{}: {problem}", promises.place));
-    let system = system_of(&promises.cluster_step()).await;
-    let system = system.map_err(|error| invalid(promises.explain_cluster(&error)))?;
-    standard::feature(&system, &promises).map_err(invalid)
-}
-
-/// Writes the standard feature into the `folder` of a search, and returns its path.
-pub(crate) fn save_standard(folder: &Path, text: &str) -> Result<PathBuf, SearchError> {
-    let path = folder.join("promises.feature");
-    let written = fs::create_dir_all(folder).and_then(|()| fs::write(&path, text));
-    written.map_err(cannot_write(&path))?;
-    Ok(path)
+/// The folder of a scenario, from 1 on, within that of its search.
+pub(crate) fn folder_of(number: usize, search: &Path) -> PathBuf {
+    search.join(format!("scenario-{number}"))
 }
 
 pub(crate) async fn explore_all(
@@ -99,7 +74,7 @@ pub(crate) async fn explore_all(
     let mut weights: u32 = templates.iter().map(weight).sum();
     let count = templates.len();
     let mut totals = Totals::default();
-    let first_tables = arguments.resume.iter().map(|it| it.join("scenario-1"));
+    let first_tables = arguments.resume.iter().map(|it| folder_of(1, it));
     let seed = first_seed(arguments.seed, first_tables);
     let (mut findings, mut obstacles, mut lines) = (Vec::new(), Vec::new(), Vec::new());
     for (number, template) in (1..).zip(templates) {
@@ -114,22 +89,23 @@ pub(crate) async fn explore_all(
         // The time that one leaves goes to the later ones.
         let share = arguments.search_for.saturating_sub(totals.spent) / weights * weight(&template);
         weights -= weight(&template);
-        let own = |folder: &Path| folder.join(format!("scenario-{number}"));
+        let own = |folder: &Path| folder_of(number, folder);
         // A search that is merged may have ended before this scenario.
         let merged = arguments.resume.iter().skip(1);
-        let merged = merged.filter(|it| own(it).exists() || !it.join("scenario-1").exists());
+        let merged = merged.filter(|it| own(it).exists() || !folder_of(1, it).exists());
         let resumed = arguments.resume.first().into_iter().chain(merged);
         let arguments = Arguments {
             crash_points: template.has_tag(CRASH_POINTS),
-            spare_majority: arguments.spare_majority || template.has_tag(SPARE_MAJORITY),
             search_for: Duration::from_secs(share.as_secs()),
             resume: resumed.map(|it| own(it)).collect(),
             seed: Some(seed),
             ..arguments.clone()
         };
+        let has_no_fault = template.has_tag(NO_FAULT);
         let trials = Trials::new(template, own(folder), &arguments, surroundings).await;
         let ending = match trials {
             Ok(trials) => Box::pin(explore_scenario(&trials, &arguments, &mut totals)).await,
+            Err(error) if has_no_fault => Err(error.affecting(Extent::Series)),
             Err(error) => Err(error),
         };
         let last_line = |text: &str| text.lines().last().unwrap_or_default().to_owned();
@@ -139,6 +115,9 @@ pub(crate) async fn explore_all(
                 let (details, result) = text.rsplit_once('\n').unwrap_or_default();
                 findings.push(format!("{details}\n"));
                 result.to_owned()
+            }
+            Err(error) if error.extent != Extent::Scenario && findings.is_empty() => {
+                return Err(error);
             }
             Err(error) => {
                 obstacles.push(format!("{name}: {error}\n\n"));
@@ -158,6 +137,9 @@ pub(crate) async fn explore_all(
         (0, 0) if surroundings.interrupt.is_cancelled() => Ok(Ending::Clean(format!(
             "{text}interrupted, with no failure so far in {scenarios}"
         ))),
+        (0, 0) if totals.uncovered == count => {
+            Err(SearchError::new(format!("{text}no verdict on {scenarios}")))
+        }
         (0, 0) => Ok(Ending::Clean(format!("\n{text}no failure in {scenarios}"))),
         (0, others) => Err(SearchError::new(format!(
             "{text}no verdict on {others} of {scenarios}"

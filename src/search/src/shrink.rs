@@ -24,17 +24,8 @@ use crate::{
     verdict::Verdict,
 };
 
-/// Fewer faults are kept if one of so many runs fails. At a hit rate of 60 %, all of them pass in 3 % of the cases.
-pub(crate) const REMOVAL: Test = Test { runs: 4, hits: 1 };
-/// Shorter waits are kept only if they cost no reliability.
-pub(crate) const SHORTENING: Test = Test { runs: 4, hits: 4 };
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Test {
-    pub(crate) runs: usize,
-    /// The failures that it needs; it ends as soon as it has them, or cannot get them.
-    hits: usize,
-}
+/// The runs that decide on simpler faults. At a hit rate of 60 %, all of them pass in 3 % of the cases.
+pub(crate) const RUNS: usize = 4;
 
 pub(crate) struct Shrinker<'a, F> {
     pub(crate) trials: &'a Trials,
@@ -51,6 +42,13 @@ pub(crate) struct Shrinker<'a, F> {
     is_confirmed: Cell<bool>,
     /// Says what shrinking has achieved.
     progress: fn(&Self) -> String,
+}
+
+/// A run that has ended.
+struct Run<'a, F> {
+    candidate: Option<&'a F>,
+    /// Its result, if it has failed in the same way.
+    hit: Option<Ended>,
 }
 
 impl<'a, F: Faults> Shrinker<'a, F> {
@@ -130,33 +128,64 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         Ok(Some(text))
     }
 
-    /// Makes the first of the `candidates` that passes `test` the best. Returns whether there is one.
-    pub(crate) async fn take_first(
+    /// Makes the first of the `candidates` that fails the best. Each gets one run before any gets another. Returns whether there is one.
+    pub(crate) async fn take_any(
+        &mut self,
+        mut candidates: Vec<F>,
+        stop: &CancellationToken,
+    ) -> Result<bool, SearchError> {
+        let mut known = self.tried.clone();
+        candidates.retain(|it| known.insert(it.clone()));
+        let due = (0..RUNS).flat_map(|_| &candidates).map(Some);
+        let runs = self.repeat(due.collect(), |is_hit| is_hit, stop).await?;
+        for candidate in &candidates {
+            if self.report(candidate, &runs) == RUNS {
+                self.tried.insert(candidate.clone());
+            }
+        }
+        self.take(runs)
+    }
+
+    /// The same for a candidate that fails in each of its runs, so that it costs no reliability.
+    pub(crate) async fn take_reliable(
         &mut self,
         candidates: Vec<F>,
-        test: Test,
         stop: &CancellationToken,
     ) -> Result<bool, SearchError> {
         for candidate in candidates {
-            if stop.is_cancelled() || !self.tried.insert(candidate.clone()) {
+            if !self.tried.insert(candidate.clone()) {
                 continue;
             }
-            let subject = Some((&candidate, test));
-            let (mut hits, runs) = self.repeat(subject, test.runs, stop).await?;
-            if runs > 0 {
-                self.trials.say(format_args!(
-                    "  {}: {} of {runs} runs fail",
-                    candidate.summary(),
-                    hits.len()
-                ));
-            }
-            if hits.len() >= test.hits {
-                (self.best, self.example) = (candidate, hits.pop());
-                self.save(&self.summary())?;
-                return Ok(true);
+            let due = vec![Some(&candidate); RUNS];
+            let runs = self.repeat(due, |is_hit| !is_hit, stop).await?;
+            if self.report(&candidate, &runs) == RUNS && runs.iter().all(|it| it.hit.is_some()) {
+                return self.take(runs);
             }
         }
         Ok(false)
+    }
+
+    /// Prints how `candidate` has done, and returns the number of its runs.
+    fn report(&self, candidate: &F, runs: &[Run<'_, F>]) -> usize {
+        let own = || runs.iter().filter(|it| it.candidate == Some(candidate));
+        let hits = own().filter(|it| it.hit.is_some()).count();
+        let count = own().count();
+        if count > 0 {
+            let summary = candidate.summary();
+            self.trials
+                .say(format_args!("  {summary}: {hits} of {count} runs fail"));
+        }
+        count
+    }
+
+    fn take(&mut self, runs: Vec<Run<'_, F>>) -> Result<bool, SearchError> {
+        let Some((candidate, hit)) = runs.into_iter().find_map(|it| it.candidate.zip(it.hit))
+        else {
+            return Ok(false);
+        };
+        self.best = candidate.clone();
+        self.example = Some(hit);
+        self.save(&self.summary()).map(|()| true)
     }
 
     /// The hit rate, by new runs, because those that selected the schedule would overstate it. Also the first failure, which alone has a report.
@@ -167,29 +196,31 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             self.trials
                 .say(format_args!("measuring the hit rate with {runs}"));
         }
-        let (hits, runs) = self.repeat(None, runs, stop).await?;
-        let rate = match runs {
+        let runs = self.repeat(vec![None; runs], |_| false, stop).await?;
+        let count = runs.len();
+        let hits: Vec<Ended> = runs.into_iter().filter_map(|it| it.hit).collect();
+        let rate = match count {
             0 => "not measured".to_owned(),
-            _ => format!("{} of {runs} runs", hits.len()),
+            _ => format!("{} of {count} runs", hits.len()),
         };
         Ok((rate, hits.into_iter().next()))
     }
 
-    /// The runs that fail in the same way, and the number of all that ended. The test of a candidate ends when it is decided.
+    /// Runs the candidates that are `due`, until one `decides` by failing in the same way or by not doing so.
     ///
-    /// Without a candidate, it runs the feature that was written, with the command in its comment.
-    async fn repeat(
+    /// `None` stands for the feature that was written, with the command in its comment.
+    async fn repeat<'c>(
         &self,
-        candidate: Option<(&F, Test)>,
-        runs: usize,
+        due: Vec<Option<&'c F>>,
+        decides: fn(bool) -> bool,
         stop: &CancellationToken,
-    ) -> Result<(Vec<Ended>, usize), SearchError> {
+    ) -> Result<Vec<Run<'c, F>>, SearchError> {
         let stop = &stop.child_token();
-        let due = (0..runs).take_while(|_| !stop.is_cancelled());
-        let trials = stream::iter(due).map(|_| async move {
+        let due = due.into_iter().take_while(|_| !stop.is_cancelled());
+        let trials = stream::iter(due).map(|candidate| async move {
             let trials = self.trials;
-            match candidate {
-                Some((faults, _)) => {
+            let ended = match candidate {
+                Some(faults) => {
                     let feature = trials.template.with(faults, "");
                     trials
                         .run_feature(&feature, self.found.seed, Phase::Shrinking, stop)
@@ -199,31 +230,34 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                     trials.run(&self.replay(), Phase::Shrinking, stop).await
                 }
                 None => trials.run(&self.replay(), Phase::Patient, stop).await,
-            }
+            };
+            (candidate, ended)
         });
         let mut trials = trials.buffer_unordered(self.trials.jobs);
-        let (mut hits, mut ended, mut error) = (Vec::new(), 0, None);
+        let mut runs = Vec::new();
+        let mut error = None;
         // All that have begun are awaited, so that they release their nodes.
-        while let Some(trial) = trials.next().await {
-            match trial {
-                Ok(trial) if trial.record.verdict == Verdict::Interrupted => {}
-                Ok(trial) => {
-                    ended += 1;
-                    if trial.record.verdict.fails_as(&self.symptom) {
-                        hits.push(trial);
+        while let Some((candidate, ended)) = trials.next().await {
+            match ended {
+                Ok(ended) if ended.record.verdict == Verdict::Interrupted => {}
+                Ok(ended) => {
+                    let is_hit = ended.record.verdict.fails_as(&self.symptom);
+                    if is_hit {
                         self.is_confirmed.set(candidate.is_none());
                     }
+                    if decides(is_hit) {
+                        stop.cancel();
+                    }
+                    let hit = is_hit.then_some(ended);
+                    runs.push(Run { candidate, hit });
                 }
-                Err(failure) => error = error.or(Some(failure)),
-            }
-            let possible = hits.len() + runs - ended;
-            let is_decided =
-                candidate.is_some_and(|(_, test)| hits.len() >= test.hits || possible < test.hits);
-            if error.is_some() || is_decided {
-                stop.cancel();
+                Err(failure) => {
+                    error = error.or(Some(failure));
+                    stop.cancel();
+                }
             }
         }
-        error.map_or(Ok((hits, ended)), Err)
+        error.map_or(Ok(runs), Err)
     }
 
     fn replay(&self) -> Call<'_> {

@@ -10,6 +10,7 @@ use crate::{
     scenario::Template,
     standard::Promises,
     table::{Fingerprint, Subject},
+    tags::CATCH_UP,
 };
 
 /// The line of JSON that the dry run of a trial prints.
@@ -53,6 +54,14 @@ impl System {
         }
         self.nodes.iter().take(1).cloned().collect()
     }
+
+    /// The words for a node that the others can do without. If the nodes have no roles, the first one is the most likely primary.
+    pub(crate) fn follower(&self) -> Option<String> {
+        if self.has_leader {
+            return self.victims().pop();
+        }
+        self.nodes.last().cloned()
+    }
 }
 
 impl Subject {
@@ -63,8 +72,9 @@ impl Subject {
     ) -> Result<Self, SearchError> {
         let files = system.files.iter().map(fs::read);
         let files: Vec<Vec<u8>> = files.collect::<Result<_, _>>()?;
-        // That request is a step of each trial.
-        let steps = template.steps() + arguments.during.as_deref().unwrap_or_default();
+        // Both add steps to each trial.
+        let during = arguments.during.as_deref().unwrap_or_default();
+        let steps = template.steps() + during + if arguments.catches_up { CATCH_UP } else { "" };
         Ok(Self {
             has_crash_points: arguments.crash_points,
             scenario: fingerprint(template.name.clone(), steps.as_bytes()),

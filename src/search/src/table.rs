@@ -9,11 +9,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use readable::__private::counted;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use trellis_bootstrap::CallCount;
+use trellis_sessions::__private::Reach;
 
 use crate::{
-    SearchError, error::cannot_write, outages::Outage, points::Crashes, verdict::is_same_symptom,
+    SearchError,
+    error::{Extent, cannot_write},
+    outages::Outage,
+    points::Crashes,
+    verdict::is_same_symptom,
 };
 
 const FILE: &str = "trials.ndjson";
@@ -49,7 +55,7 @@ struct Header {
 pub(crate) enum Trial {
     /// The faults that this seed stands for.
     Seed(u64),
-    /// No fault; the run lists the file calls. The number tells such runs apart.
+    /// No crash; the run lists the file calls. The number tells such runs apart.
     Profile(usize),
     Crashes(Crashes),
     Outage(Outage),
@@ -93,6 +99,9 @@ pub(crate) struct Row {
     /// For a crash point in a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peers: Option<Peers>,
+    /// For a scenario with clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reach: Option<Reach>,
     /// Its run, if that is kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) folder: Option<PathBuf>,
@@ -153,6 +162,22 @@ struct Entries {
 impl Row {
     pub(crate) fn is_profile(&self) -> bool {
         matches!(self.trial, Trial::Profile(_))
+    }
+
+    /// What a passed trial has reached, for the end of its line.
+    pub(crate) fn reached(&self) -> String {
+        let Some(reach) = self.reach.filter(|_| self.outcome == Outcome::Passed) else {
+            return String::new();
+        };
+        let writes = if reach.is_empty {
+            "no write during its fault".to_owned()
+        } else {
+            format!("{} during faults", counted(reach.writes, "write"))
+        };
+        match reach.leader_changes {
+            0 => format!("; {writes}"),
+            changes => format!("; {writes}, {} of leader", counted(changes, "change")),
+        }
     }
 }
 
@@ -348,8 +373,10 @@ fn parse(path: &Path, text: &[u8], subject: &Subject) -> Result<(u64, Entries), 
         version: u32,
     }
 
-    let refused =
-        |problem: String| SearchError::new(format!("cannot resume {}: {problem}", path.display()));
+    let refused = |problem: String| {
+        let text = format!("cannot resume {}: {problem}", path.display());
+        SearchError::new(text).affecting(Extent::Series)
+    };
     let damaged = |number: usize, error| refused(format!("line {number} is damaged: {error}"));
     let mut lines = text.split_inclusive(|byte| *byte == b'\n');
     let first = lines.next().unwrap_or_default();

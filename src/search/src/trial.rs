@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 use trellis_os::__private::{children, reap};
-use trellis_sessions::__private::Trial;
+use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE, Trial};
 
 use crate::{
     Arguments, SearchError, Surroundings,
@@ -132,7 +132,10 @@ impl Trials {
     ) -> Result<Ended, SearchError> {
         let file = self.write_feature(feature)?;
         let path = file.0.as_deref().expect("it is not kept");
-        self.run(&self.call(path, seed), phase, stop).await
+        let mut ended = self.run(&self.call(path, seed), phase, stop).await?;
+        let report = &mut ended.record.report_without_command;
+        *report = report.replace(&*path.to_string_lossy(), TRIAL_COPY);
+        Ok(ended)
     }
 
     pub(crate) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
@@ -147,7 +150,7 @@ impl Trials {
     /// Beside the original, because steps may name files relative to their feature. Its extension keeps it out of other runs.
     fn write_feature(&self, text: &str) -> Result<Temporary, SearchError> {
         let name = format!(
-            ".explore-{}-{}.trial",
+            "{TRIAL_FILE}{}-{}.trial",
             std::process::id(),
             self.next_number()
         );

@@ -6,9 +6,12 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
-use trellis_runtime::{FileCalls, Listing};
+use trellis_runtime::{
+    __private::{BLIND_SPOT, own_words},
+    FileCalls, Listing,
+};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
-use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS};
+use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS, Reach};
 use trellis_steps::__private::{
     FAILED_INNER_STEP, FAILED_START, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };
@@ -19,6 +22,8 @@ const ENDS: &str = "a node ends by itself";
 /// The kind of the fact for each fault of a timeline.
 const FAULT: &str = "fault";
 const ALARM: &str = "a node logs an alarm";
+/// Comes before the words that a node has logged with either.
+const LOGS: &str = ", saying ";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -57,6 +62,12 @@ pub(crate) struct Record {
     pub(crate) calls: Vec<(String, FileCalls)>,
     /// Whether one of the faults in place of the random ones could not be injected.
     pub(crate) has_failed_fault: bool,
+    /// Whether the `Given` steps at its beginning have passed.
+    pub(crate) is_set_up: bool,
+    /// `None` unless a cluster with clients has started.
+    pub(crate) reach: Option<Reach>,
+    /// The notes on calls that a supervisor could not follow.
+    pub(crate) blind_spots: Vec<String>,
     /// Whether it has got to the second start, if it has one.
     pub(crate) has_restart: bool,
     /// Whether writes have looked lost before the time of their claim was over.
@@ -118,10 +129,21 @@ impl Verdict {
     }
 }
 
-/// Of a node that logs an alarm and ends, either can be seen first.
+/// Of a node that logs an alarm and ends, either can be seen first. Its words may be missing, as in all tables of 0.1.3.
 pub(crate) fn is_same_symptom(one: &str, other: &str) -> bool {
-    let is_race = |one: &str, other: &str| one == ALARM && other.starts_with(ENDS);
-    one == other || is_race(one, other) || is_race(other, one)
+    fn parts(symptom: &str) -> Option<(&str, Option<&str>)> {
+        let is_incident = symptom.starts_with(ENDS) || symptom.starts_with(ALARM);
+        let parts = symptom.split_once(LOGS);
+        is_incident.then(|| parts.map_or((symptom, None), |(event, words)| (event, Some(words))))
+    }
+    let Some(((event, words), (other_event, other_words))) = parts(one).zip(parts(other)) else {
+        return one == other;
+    };
+    let is_same_event = event == other_event || event == ALARM || other_event == ALARM;
+    is_same_event
+        && words
+            .zip(other_words)
+            .is_none_or(|(one, other)| one == other)
 }
 
 impl Failed {
@@ -169,7 +191,20 @@ impl Record {
             VICTIMS => self.victims = serde_json::from_value(fact.value)?,
             TRIAL_REPORT => self.report_without_command = serde_json::from_value(fact.value)?,
             HELPED_BY_PEERS => self.was_helped = true,
-            LASTING_ERROR => self.lasting_error = wording(fact.value.as_str().unwrap_or_default()),
+            LASTING_ERROR => {
+                let words = wording(fact.value.as_str().unwrap_or_default());
+                self.lasting_error = format!(" ({words})");
+            }
+            BLIND_SPOT => self.blind_spots.push(serde_json::from_value(fact.value)?),
+            Reach::NO_WRITES => self.reach.get_or_insert_default().is_empty = true,
+            Reach::KIND => {
+                let is_empty = self.reach.is_some_and(|it| it.is_empty);
+                let counted = serde_json::from_value(fact.value)?;
+                self.reach = Some(Reach {
+                    is_empty,
+                    ..counted
+                });
+            }
             FAULT => self.has_fault = true,
             LIKELY_LOSS => self.has_likely_loss = true,
             _ => {}
@@ -248,12 +283,8 @@ impl Record {
                 _ => {}
             }
         }
-        // A start that fails often logs an alarm, which may or may not be seen first.
-        let first = incidents
-            .into_iter()
-            .filter(|it| !(has_failed_start && it.symptom == ALARM))
-            .find(|it| unexpected.contains(&it.symptom));
-        let failure = first.or(failure);
+        incidents.retain(|it| unexpected.contains(&it.symptom));
+        let failure = most_telling(incidents, has_failed_start).or(failure);
         let (verdict, failed_us, cause_us) = match &ends[..] {
             [(Status::Passed, _)] => (Verdict::Passed, u64::MAX, u64::MAX),
             [(Status::Failed, Some(reason))] => {
@@ -281,11 +312,19 @@ impl Record {
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
             has_failed_fault,
+            is_set_up: skipped < template.steps_after_setup(),
             // Only the repeated claims follow it.
             has_restart: skipped <= template.repeated_claims().len(),
             ..record
         }))
     }
+}
+
+/// The first of the `incidents`. A node that ends, or fails to start, often logs an alarm too, which may or may not be seen before that.
+fn most_telling(incidents: Vec<Failed>, has_failed_start: bool) -> Option<Failed> {
+    let has_ended = has_failed_start || incidents.iter().any(|it| it.symptom.starts_with(ENDS));
+    let is_telling = |it: &Failed| !(has_ended && it.symptom.starts_with(ALARM));
+    incidents.into_iter().find(is_telling)
 }
 
 fn is_skipped(event: &Event) -> bool {
@@ -302,10 +341,16 @@ fn schedule_until(rounds: &[(u64, Value)], until_us: u64) -> serde_json::Result<
 
 /// The symptom of an event that fails a scenario by itself.
 fn incident(event: &ClusterEvent) -> Option<String> {
+    let words = own_words(event)
+        .map(|it| wording(&it))
+        .filter(|it| !it.is_empty());
+    let words = words
+        .map(|it| format!("{LOGS}\"{it}\""))
+        .unwrap_or_default();
     Some(match event {
-        ClusterEvent::NodeEnded { status, .. } => format!("{ENDS}: {status}"),
+        ClusterEvent::NodeEnded { status, .. } => format!("{ENDS}: {status}{words}"),
         ClusterEvent::StopCrashed { .. } => "a node crashes when it is stopped".to_owned(),
-        ClusterEvent::Alarm { .. } => ALARM.to_owned(),
+        ClusterEvent::Alarm { .. } => format!("{ALARM}{words}"),
         ClusterEvent::Violated { text, .. } => beginning(text),
         _ => return None,
     })
@@ -330,5 +375,27 @@ fn wording(error: &str) -> String {
     let words: Vec<_> = words.collect();
     // The cause is usually at the end.
     let last = &words[words.len().saturating_sub(WORDS_MAX)..];
-    format!(" ({})", last.join(" "))
+    last.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_words_are_another_symptom() {
+        let end = |code: u8, words: &str| format!("{ENDS}: exit code {code}{LOGS}{words:?}");
+        for (other, is_same) in [
+            (end(1, "torn"), true),
+            (end(1, "locked"), false),
+            (end(2, "torn"), false),
+            (format!("{ENDS}: exit code 1"), true),
+            (format!("{ALARM}{LOGS}\"torn\""), true),
+            (format!("{ALARM}{LOGS}\"locked\""), false),
+            ("a lost write".to_owned(), false),
+        ] {
+            assert_eq!(is_same_symptom(&end(1, "torn"), &other), is_same, "{other}");
+            assert_eq!(is_same_symptom(&other, &end(1, "torn")), is_same, "{other}");
+        }
+    }
 }

@@ -48,8 +48,8 @@ pub mod __private {
         findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
         progress::{is_unused, try_writes},
-        trial::{LASTING_ERROR, LIKELY_LOSS, Trial},
-        writer::start_overwriting,
+        trial::{LASTING_ERROR, LIKELY_LOSS, Reach, TRIAL_COPY, TRIAL_FILE, Trial, lasting_error},
+        writer::{Overwrites, start_overwriting},
     };
     pub use crate::registry::let_rehearse;
     pub use crate::waiter::failed_wait;

@@ -195,6 +195,8 @@ impl Planner<'_> {
         if !definition.is_shipped() {
             self.plan.last_allowance = self.step_number;
             self.may_have_files = true;
+            // It may cut the power without having declared that.
+            self.plan.loses_writes = true;
             self.kinds.clear();
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);

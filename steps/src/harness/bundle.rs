@@ -194,7 +194,10 @@ impl Bundle {
     pub(super) fn write_report(&self, report: &FailureReport) -> io::Result<()> {
         let step = report.step.as_ref().map(|it| format!("{}\n\n", it.text));
         let paths = LocalPaths::new(&report.bundle);
-        let mut text = format!("# {}\n", code(&paths.shortened(&self.title(report))));
+        let mut text = format!(
+            "# {}\n",
+            code(&paths.shortened(&self.title(report, &paths)))
+        );
         let mut section = |title: &str, language: &str, content: &str| {
             if !content.is_empty() {
                 let _ = write!(text, "\n{title}\n\n{}", block(language, content));
@@ -207,6 +210,16 @@ impl Bundle {
             ),
             "text",
             &paths.shortened(&(step.unwrap_or_default() + &report.error)),
+        );
+        let logged = report
+            .log_lines
+            .iter()
+            .filter(|it| !report.error.contains(&it.text));
+        let logged = logged.map(|it| format!("{}: {}", it.node, it.text));
+        section(
+            "From the logs of the nodes:",
+            "text",
+            &paths.shortened(&joined(logged, "\n")),
         );
         let crashes = self.circumstances.describe_crashes(&report.bundle);
         let has_power_loss = crashes.lines().any(|it| it.starts_with("power loss"));
@@ -261,18 +274,23 @@ impl Bundle {
     }
 
     /// Such as `etcd: a lost write, following the kill of NODE_1`.
-    fn title(&self, report: &FailureReport) -> String {
+    fn title(&self, report: &FailureReport, paths: &LocalPaths) -> String {
         const FAILURE_BYTES_MAX: usize = 100;
         static INSTANCE_AND_TIME: LazyLock<Regex> = LazyLock::new(|| {
             Regex::new(r" \([^)]*\) ended by itself at \S+:").expect("the pattern is valid")
         });
-        let Circumstances { anomaly, fault, .. } = &self.circumstances;
+        let Circumstances {
+            anomaly,
+            own_words,
+            fault,
+            ..
+        } = &self.circumstances;
         let headline = masked_own(report.error.lines().next().unwrap_or_default());
         let headline = INSTANCE_AND_TIME.replace(&headline, " ended by itself:");
         let failure = anomaly.as_deref().unwrap_or(&headline);
-        let Some(fault) = fault else {
+        if fault.is_none() && own_words.is_none() {
             return format!("{}: {failure}", self.name);
-        };
+        }
         // What follows the first clause of a long headline are details.
         let clause = failure.split([':', ';']).next().unwrap_or_default();
         let shown = if failure.len() > FAILURE_BYTES_MAX || failure.contains("; last seen") {
@@ -280,7 +298,23 @@ impl Bundle {
         } else {
             failure
         };
-        format!("{}: {shown}, following the {fault}", self.name)
+        let words = own_words.iter().map(|it| {
+            let words = paths.shortened(&masked_own(it));
+            // The cause is usually at the end.
+            let (cut, rest) = words
+                .split_at(words.ceil_char_boundary(words.len().saturating_sub(FAILURE_BYTES_MAX)));
+            format!(
+                " ({}{})",
+                if cut.is_empty() { "" } else { ".." },
+                rest.trim()
+            )
+        });
+        let fault = fault.iter().map(|it| format!(", following the {it}"));
+        format!(
+            "{}: {shown}{}",
+            self.name,
+            words.chain(fault).collect::<String>()
+        )
     }
 }
 
@@ -307,6 +341,7 @@ fn command_lines(folder: &Path) -> Vec<(String, String)> {
     }
     lines.sort_by(|one, other| one.0.cmp(&other.0));
     lines.dedup();
+    lines.retain(|(_, line)| !line.is_empty());
     lines
 }
 
@@ -321,7 +356,7 @@ fn fence(text: &str, least: usize) -> String {
 
 fn code(text: &str) -> String {
     let text = readable::line(&masked_own(text));
-    let text = &text[..text.floor_char_boundary(200)];
+    let text = &text[..text.floor_char_boundary(400)];
     let blank = if text.contains('`') { " " } else { "" };
     format!("{0}{blank}{text}{blank}{0}", fence(text, 1))
 }

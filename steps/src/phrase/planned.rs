@@ -49,4 +49,6 @@ pub struct RandomFaults {
     pub duration: Duration,
     /// Whether the step names the nodes that they may hit.
     pub has_scope: bool,
+    /// Whether a majority of the nodes always stays without a fault.
+    pub spares_majority: bool,
 }

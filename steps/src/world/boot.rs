@@ -120,8 +120,7 @@ impl TrellisWorld {
         let mut faults = self.attempt.plan.faults.clone();
         faults.disk_bytes = std::mem::take(&mut self.draft.disk_bytes);
         faults.disks |= !faults.disk_bytes.is_empty();
-        // Elsewhere, a step in Rust may cut the power without having declared it.
-        faults.keeps_power = Trial::current().is_some() && !self.attempt.plan.loses_writes;
+        faults.keeps_power = !self.attempt.plan.loses_writes;
         let peers = &self.draft.chain.initial_peers;
         faults
             .set_outside_peers(peers)

@@ -160,9 +160,10 @@ impl Round {
         }
         // A member may be unable to start while a dependency is down, so the two faults do not overlap.
         let is_named = nodes.iter().take(2).any(|node| victims.scope.names(node));
+        let victims_max = victims.scope.victims_max(victims.nodes.len());
         // A second partition may have no packet left to drop.
         let is_possible = |it: &FaultKind| {
-            nodes.len() > 1
+            nodes.len().min(victims_max) > 1
                 && !is_named
                 && first.max(*it) > FaultKind::Partitions
                 && !first.is_alone()
@@ -184,7 +185,7 @@ impl Round {
             Planned {
                 kind: *kind,
                 nodes: nodes[if splits {
-                    0..nodes.len() / 2
+                    0..victims_max.min(nodes.len() / 2)
                 } else {
                     index..index + 1
                 }]

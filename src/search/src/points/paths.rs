@@ -1,6 +1,7 @@
 //! Measures which parts of paths are random, by comparing runs folder by folder.
 //!
 //! A name that two runs have is fixed. Names that only one run each has, and that resemble each other, are one random name.
+//! So are many names of one shape, even if each run has them: they follow from the data, as hashes do.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,6 +12,8 @@ use trellis_bootstrap::{CallCount, FilePattern};
 
 /// A folder with more kinds of random names has names of any form.
 const CLUSTERS_MAX: usize = 6;
+/// So many names of one shape in a folder were not chosen by a programmer.
+const SIBLINGS_MIN: usize = 8;
 
 /// The names in a folder, as all runs together have shown them.
 #[derive(Debug, Default)]
@@ -98,9 +101,17 @@ impl Folder {
         for seen in paths {
             by_name.entry(seen.first().pattern).or_default().push(seen);
         }
+        let shape = |group: &[Seen<'_>]| {
+            let name = group[0].first().example;
+            (name.len(), separators(name), group[0].below().is_some())
+        };
+        let mut siblings = BTreeMap::<_, usize>::new();
+        for group in by_name.values() {
+            *siblings.entry(shape(group)).or_default() += 1;
+        }
         let (mut fixed, mut lone): (Vec<Group<'a>>, Vec<Group<'a>>) = by_name
             .into_values()
-            .partition(|group| has_several_runs(group));
+            .partition(|group| has_several_runs(group) && siblings[&shape(group)] < SIBLINGS_MIN);
         let mut clusters = take_clusters(&mut lone);
         // Among many random names, some have the same letters around their numbers by chance.
         fixed.retain(|group| {
@@ -207,7 +218,18 @@ fn take_clusters<'a>(lone: &mut Vec<Group<'a>>) -> Vec<Group<'a>> {
         clusters.append(lone);
         return vec![clusters.concat()];
     }
-    clusters
+    // A path is looked up only below the first glob that matches it.
+    let mut distinct: Vec<Group<'a>> = Vec::new();
+    for cluster in clusters {
+        match distinct
+            .iter_mut()
+            .find(|it| glob_of(it) == glob_of(&cluster))
+        {
+            Some(same) => same.extend(cluster),
+            None => distinct.push(cluster),
+        }
+    }
+    distinct
 }
 
 /// Whether the name of `group` differs in each run, and fits among those of `cluster`.
@@ -354,6 +376,26 @@ mod tests {
         ] {
             assert_eq!(folder.glob_of(&call(path)).unwrap().text, expected);
         }
+    }
+
+    #[test]
+    fn hashes_that_each_run_has_are_one_name() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut hex = |digits| (0..digits).map(|_| random.digit(16)).collect::<String>();
+        let mut paths = vec!["objects/info/packs".to_owned()];
+        for _ in 0..30 {
+            paths.push(format!("objects/{}/{}", hex(2), hex(38)));
+            paths.push(format!("blocks/{}/{}/{}.zst", hex(2), hex(2), hex(60)));
+        }
+        let run: Vec<&str> = paths.iter().map(String::as_str).collect();
+        let folder = folder(&[&run, &run]);
+        let globs = run
+            .iter()
+            .map(|path| folder.glob_of(&call(path)).unwrap().text);
+        assert_eq!(
+            Vec::from_iter(globs.collect::<BTreeSet<_>>()),
+            ["blocks/*/*/*.zst", "objects/*/*", "objects/info/packs"]
+        );
     }
 
     #[test]

@@ -11,9 +11,14 @@ use crate::{
     Arguments, SearchError,
     outages::{KILL_ALL, LAG, START_VICTIM_FIRST, VICTIM},
     scenario::{Faults, RandomStep, Template},
+    subject::System,
     table::{Peers, Phase},
     trial::Trials,
 };
+
+const LIST: &str = "I list the file calls of";
+/// The background writer or the clients add as many again. Each trial pays for them.
+const MISSED_WRITES: &str = "I write 500 times, for at most 15 seconds";
 
 /// What the kinds of the random step allow.
 #[derive(Debug, Clone, Copy)]
@@ -68,19 +73,42 @@ pub(crate) struct Plan {
     /// Without any, it lists the calls for the time of `window`.
     crashes: Option<Crashes>,
     window: Duration,
-    /// The request whose calls are tried, and the node that gets it.
-    during: Option<(String, String)>,
+    aim: Option<Aim>,
     lags: bool,
     /// Whether the victim is started a second time in the end.
     restarts: bool,
     lists_recovery: bool,
 }
 
+/// Rare work of one node, whose calls are tried in place of those of the steady workload.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Aim {
+    /// By its role or its name.
+    pub(super) node: String,
+    /// The request that causes the work. Without one, the node falls behind and catches up.
+    request: Option<String>,
+}
+
+impl Aim {
+    pub(crate) fn of(system: &System, arguments: &Arguments) -> Option<Self> {
+        let node = match arguments.during {
+            Some(_) => system.victims().into_iter().next(),
+            None => system.follower().filter(|_| arguments.catches_up),
+        };
+        Some(Self {
+            node: node?,
+            request: arguments.during.clone(),
+        })
+    }
+}
+
 impl Actions {
     /// Those of the random step of `template`.
     pub(crate) fn of(template: &Template, arguments: &Arguments) -> Result<Self, SearchError> {
         let refused = |problem: &str| SearchError::new(format!("--crash-points {problem}"));
-        let RandomStep { kinds, duration } = RandomStep::of(template).map_err(|it| refused(&it))?;
+        let RandomStep {
+            kinds, duration, ..
+        } = RandomStep::of(template).map_err(|it| refused(&it))?;
         if !RandomStep::has_crash_points(&kinds) {
             return Err(refused(
                 "needs `kills`, `power losses` or `failing disks` in the random step",
@@ -92,9 +120,10 @@ impl Actions {
             failing_disks: RandomStep::fails_disks(&kinds),
             window: duration,
         };
-        if arguments.during.is_some() && actions.crashes().next().is_none() {
+        let is_aimed = arguments.during.is_some() || arguments.catches_up;
+        if is_aimed && actions.crashes().next().is_none() {
             return Err(refused(
-                "with --during needs `kills` or `power losses` in the random step",
+                "with --during or @catch-up needs `kills` or `power losses` in the random step",
             ));
         }
         Ok(actions)
@@ -225,10 +254,9 @@ impl Plan {
         crashes: Option<Crashes>,
         peers: Option<Peers>,
     ) -> Self {
-        let victim = trials.system.victims().into_iter().next();
         Self {
             lists_recovery: crashes.as_ref().is_some_and(|it| it.second.is_none()),
-            during: arguments.during.clone().zip(victim),
+            aim: Aim::of(&trials.system, arguments),
             lags: peers == Some(Peers::Lagging),
             restarts: trials.template.allows_restart(),
             crashes,
@@ -262,15 +290,47 @@ impl Plan {
 
     /// The words for the victim in its steps. A role ends with the crash, so it needs a step that remembers the node.
     fn victim(&self, crashes: &Crashes) -> String {
-        if self.lags || crashes.node.contains(' ') {
+        if self.lags || self.catches_up() || crashes.node.contains(' ') {
             return VICTIM.to_owned();
         }
         named(&crashes.node)
     }
+
+    fn catches_up(&self) -> bool {
+        self.aim.as_ref().is_some_and(|it| it.request.is_none())
+    }
+
+    fn profile_steps(&self) -> Vec<String> {
+        let around = |work: String| {
+            let list = format!("{LIST} all nodes");
+            vec![list.clone(), work, list]
+        };
+        let Some(Aim { node, request }) = &self.aim else {
+            return around(format!(
+                "the cluster runs for {} s",
+                self.window.as_secs_f64()
+            ));
+        };
+        match request {
+            Some(request) => around(format!("I send {request} to {}", named(node))),
+            None => vec![
+                choice_of(node),
+                format!("I kill {VICTIM}"),
+                MISSED_WRITES.to_owned(),
+                format!("{LIST} {VICTIM}"),
+                format!("I start {VICTIM}"),
+                "the cluster runs for 1 s".to_owned(),
+            ],
+        }
+    }
+}
+
+fn choice_of(victim: &str) -> String {
+    format!("I choose {} as the victim", named(victim))
 }
 
 /// A role as it is, and a name in quotes.
-fn named(node: &str) -> String {
+pub(crate) fn named(node: &str) -> String {
     if node.contains(' ') {
         return node.to_owned();
     }
@@ -279,30 +339,29 @@ fn named(node: &str) -> String {
 
 impl Faults for Plan {
     fn steps(&self, _: usize) -> String {
-        const LIST: &str = "I list the file calls of";
-        let seconds = self.window.as_secs_f64();
         let Some(crashes) = &self.crashes else {
-            let work = match &self.during {
-                Some((request, node)) => format!("I send {request} to {}", named(node)),
-                None => format!("the cluster runs for {seconds} s"),
-            };
-            return format!("When {LIST} all nodes\nAnd {work}\nAnd {LIST} all nodes");
+            return format!("When {}", self.profile_steps().join("\nAnd "));
         };
         let Crashes { first, second, .. } = crashes;
         let node = self.victim(crashes);
         let mut steps = Vec::new();
         if node == VICTIM {
-            steps.push(format!("I choose {} as the victim", named(&crashes.node)));
+            steps.push(choice_of(&crashes.node));
         }
         steps.extend(self.lags.then(|| LAG.to_owned()));
         // A call that came once in the window may come later in the next run.
-        let within = format!("within {} s", 2.0 * seconds);
-        match &self.during {
-            Some((request, _)) => steps.extend([
+        let within = format!("within {} s", 2.0 * self.window.as_secs_f64());
+        match self.aim.as_ref().map(|it| &it.request) {
+            Some(Some(request)) => steps.extend([
                 first.armed_words(&node),
                 format!("I begin sending {request} to {node}"),
                 format!("the crash point of {node} is reached {within}"),
                 "the request ends within 30 s".to_owned(),
+            ]),
+            Some(None) => steps.extend([
+                format!("I kill {node}"),
+                MISSED_WRITES.to_owned(),
+                format!("{} {within}", first.words(&node, true)),
             ]),
             None => steps.push(format!("{} {within}", first.words(&node, false))),
         }
@@ -334,6 +393,12 @@ impl Faults for Plan {
         Some(self.victim(crashes))
     }
 
+    /// The claims wait until the node has caught up, however long that takes.
+    fn last_step(&self) -> Option<String> {
+        let is_profile = self.crashes.is_none();
+        (is_profile && self.catches_up()).then(|| format!("When {LIST} {VICTIM}"))
+    }
+
     fn count(&self) -> usize {
         self.crashes
             .as_ref()
@@ -342,7 +407,12 @@ impl Faults for Plan {
 
     fn summary(&self) -> String {
         let Some(crashes) = &self.crashes else {
-            return "no fault".to_owned();
+            return "none, since it is enough that a node falls behind and starts again".to_owned();
+        };
+        let work = match self.aim.as_ref().map(|it| &it.request) {
+            Some(Some(request)) => format!(", during {request}"),
+            Some(None) => ", while it catches up".to_owned(),
+            None => String::new(),
         };
         let lag = if self.lags {
             ", beside a lagging peer"
@@ -354,6 +424,6 @@ impl Faults for Plan {
         } else {
             ""
         };
-        format!("{crashes}{lag}{restart}")
+        format!("{crashes}{work}{lag}{restart}")
     }
 }

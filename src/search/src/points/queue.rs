@@ -222,7 +222,10 @@ impl<'a> Queue<'a> {
             *self.ended.entry(crashes.clone()).or_default() +=
                 if has_result { RUNS_MAX } else { 1 };
         }
-        for list in &row.calls {
+        // After a crash that fails by itself, each point of the recovery would be blamed for that.
+        let is_sound = matches!(row.outcome, Outcome::Passed | Outcome::NotReached);
+        let lists = row.calls.iter();
+        for list in lists.filter(|it| is_sound || it.phase == Phase::Workload) {
             let names = self.names.learn(&self.data, list);
             match crashes.filter(|_| list.phase == Phase::Recovery) {
                 Some(crashes) => {
@@ -376,7 +379,7 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// Adds a trial whose last crash is at `name`, and returns whether `--only` and `--skip` allow it.
+    /// Adds a trial whose last crash is at `name`, and returns whether the options allow it.
     fn add(&mut self, round: Round, name: &Name, first: Crash, second: Option<Crash>) -> bool {
         let names = [&Name::of(&name.node, Phase::Workload, &first), name];
         let is_named = |choice: &super::Choice| {
@@ -385,10 +388,17 @@ impl<'a> Queue<'a> {
                 .filter_map(|name| Some((name, self.names.get(name)?)));
             known.any(|(name, facts)| choice.matches(name, facts))
         };
-        let Arguments { only, skip, .. } = self.arguments;
+        let Arguments {
+            only,
+            skip,
+            known_failures,
+            ..
+        } = self.arguments;
+        // No step can set such a fault for a later request or start.
+        let is_aimed = self.arguments.during.is_some() || self.arguments.catches_up;
         let is_chosen = (only.is_empty() || only.iter().any(is_named))
-            && !skip.iter().any(is_named)
-            && (self.arguments.during.is_none() || !first.waits());
+            && !skip.iter().chain(known_failures).any(is_named)
+            && !(is_aimed && first.waits());
         if is_chosen {
             let crashes = Crashes {
                 node: name.node.clone(),

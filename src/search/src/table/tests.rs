@@ -32,6 +32,7 @@ fn trial(seed: u64, symptom: Option<&str>) -> Entry {
         faults: 1,
         took_ms: 5,
         peers: None,
+        reach: None,
         folder: None,
         calls: Vec::new(),
     })

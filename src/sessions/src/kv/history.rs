@@ -16,6 +16,7 @@ impl KvSession {
     /// Stops the clients, and writes the history to `path` if there were any, or if it has an anomaly. If that fails, so does the scenario.
     pub async fn save_history(&self, path: PathBuf) {
         self.stop_clients().await;
+        self.store.note_reach();
         if !self.had_clients() && !self.store.recorder.has_anomaly() {
             return;
         }

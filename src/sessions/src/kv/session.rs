@@ -15,8 +15,13 @@ use trellis_domain::{Evidence, NodeHandle, NodeName, VerdictKind};
 use trellis_runtime::Cluster;
 
 use super::{
-    KvError, KvFeature, Read, ReplicaView, ReplicatedKv, WriteCounts, checkpoint::Unsettled,
-    clients::Clients, findings::too_few_successes, locked, store::Store, writer::Writer,
+    KvError, KvFeature, Read, ReplicaView, ReplicatedKv, WriteCounts,
+    checkpoint::Unsettled,
+    clients::Clients,
+    findings::too_few_successes,
+    locked,
+    store::Store,
+    writer::{Overwrites, Writer},
 };
 use crate::{Needs, StepError, StepResult};
 
@@ -219,9 +224,14 @@ impl KvSession {
     /// # Errors
     /// The answer of the node. The write may have happened anyway.
     pub async fn put(&self, key: &str, value: &str) -> Result<(), KvError> {
+        self.change(key, Some(value)).await
+    }
+
+    /// Like [`KvSession::put`]. Without a value, it deletes the key.
+    pub(super) async fn change(&self, key: &str, value: Option<&str>) -> Result<(), KvError> {
         let turn = self.state().failed_writes;
         let result = match self.store.leader_or(turn) {
-            Some(node) => self.put_through(node, key, value).await,
+            Some(node) => self.change_through(node, key, value).await,
             None => Err(KvError::Unreachable("no node is running".to_owned())),
         };
         let mut state = self.state();
@@ -269,10 +279,10 @@ impl KvSession {
     /// # Errors
     /// A writer that runs already.
     pub fn start_writing(&self) -> StepResult {
-        self.start_writer(false)
+        self.start_writer(Overwrites::Nothing)
     }
 
-    pub(super) fn start_writer(&self, overwrites: bool) -> StepResult {
+    pub(super) fn start_writer(&self, overwrites: Overwrites) -> StepResult {
         let mut state = self.state();
         if state.writer.is_some() {
             return Err(StepError::mistake("a background writer is running already"));
@@ -304,15 +314,16 @@ impl KvSession {
     }
 
     /// Returns the node that acknowledged the write.
-    async fn put_through(
+    async fn change_through(
         &self,
         node: NodeHandle,
         key: &str,
-        value: &str,
+        value: Option<&str>,
     ) -> Result<NodeName, KvError> {
-        let (result, mut answerers) =
-            with_answerers(node.name(), self.put_on(&node, key, value)).await;
-        let result = result.map(|()| answerers.pop_last().expect("there is always one"));
+        let action = || value.map_or(Action::Delete, |it| Action::Write { value: it.into() });
+        let changed = self.store.record(&node, key, action());
+        let (result, mut answerers) = with_answerers(node.name(), changed).await;
+        let result = result.map(|_| answerers.pop_last().expect("there is always one"));
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
             leader: Some(leader),
@@ -324,7 +335,7 @@ impl KvSession {
         let Ok(leader) = self.store.cluster.node(leader) else {
             return result;
         };
-        self.put_on(&leader, key, value).await?;
+        self.store.record(&leader, key, action()).await?;
         Ok(leader.name().clone())
     }
 

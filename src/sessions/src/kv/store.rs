@@ -12,6 +12,7 @@ use std::{
 use futures::future::join_all;
 use opaque::Opaque;
 use readable::__private::counted;
+use trellis_clock::sleep;
 use trellis_consistency::{Action, ClientKind, History};
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
@@ -21,8 +22,8 @@ use trellis_runtime::{
 };
 
 use super::{
-    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
-    recorder::Recorder, trial::Trial, unreadable::Attempts,
+    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, models::RETRY_AFTER,
+    port::perform, recorder::Recorder, trial::Trial, unreadable::Attempts,
 };
 use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
 
@@ -43,6 +44,8 @@ pub(super) struct Store {
     /// The reads that have given a value on each node.
     pub(super) working_reads: Mutex<Vec<(NodeName, Read)>>,
     pub(super) attempts: Mutex<Attempts>,
+    /// The error that the store has kept giving, if that has failed a step.
+    pub(super) lasting_error: Mutex<Option<String>>,
     keys_used: AtomicU64,
     values_used: AtomicU64,
 }
@@ -62,6 +65,7 @@ impl Store {
             trial: Trial::current(),
             working_reads: Mutex::default(),
             attempts: Mutex::default(),
+            lasting_error: Mutex::default(),
             keys_used: AtomicU64::default(),
             values_used: AtomicU64::default(),
         }
@@ -199,7 +203,8 @@ impl Store {
         let wait = self
             .replicas
             .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader);
-        let _ = wait.await;
+        // A poll takes no time while the nodes are down.
+        let _ = tokio::join!(wait, sleep(RETRY_AFTER));
     }
 
     pub(super) fn next_key(&self) -> String {

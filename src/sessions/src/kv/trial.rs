@@ -2,13 +2,15 @@
 //!
 //! Lists and logs need no such guess, since a later write takes the place of a lost one. A queue may deliver late by design.
 
-use std::{collections::BTreeMap, env, fmt::Display, time::Duration};
+use std::{env, fmt::Display, time::Duration};
 
+use serde::{Deserialize, Serialize};
 use trellis_clock::Instant;
-use trellis_consistency::Outcome;
+use trellis_consistency::{Operation, Outcome};
 use trellis_report::Fact;
+use trellis_runtime::{__private::faults_apart_from_joins, FaultKind};
 
-use super::store::Store;
+use super::{KvSession, locked, store::Store};
 
 /// What a search wants from a run of the command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +19,7 @@ pub enum Trial {
     Planning,
     /// No run has failed yet.
     Searching,
-    /// The system is known to be wrong, so a likely loss is enough.
+    /// The system is known to be wrong, so a failure needs no report.
     Shrinking,
     /// Writes have been late before, so claims wait as usual.
     Patient,
@@ -51,6 +53,10 @@ impl Trial {
     }
 }
 
+/// How the name of a feature begins that exists only during its trial.
+pub const TRIAL_FILE: &str = ".explore-";
+/// The name of its copy in the folder of a failure.
+pub const TRIAL_COPY: &str = "trial.feature";
 /// The kind of the fact that a trial has seen a likely loss. If it passes all the same, the writes were only late.
 pub const LIKELY_LOSS: &str = "likely_loss";
 /// The kind of the fact with the error that a store kept giving. Different bugs fail the same step, and only this tells them apart.
@@ -62,13 +68,73 @@ const UNCHANGED_FOR: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(super) struct LikelyLoss(Option<(usize, Instant)>);
 
+/// What the faults of a trial have met. It is the value of an observed event.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reach {
+    /// The writes that were sent and acknowledged while a fault was active.
+    pub writes: usize,
+    /// How often another node has become the leader.
+    pub leader_changes: usize,
+    /// Whether a step has tried to write during a fault, and nothing was acknowledged meanwhile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
+}
+
+impl Reach {
+    /// The kind of its event.
+    pub const KIND: &str = "reach";
+    /// The kind of the fact that stands for [`Reach::is_empty`].
+    pub const NO_WRITES: &str = "no_writes";
+}
+
+/// The error that the store has kept giving, if that has failed a step.
+pub fn lasting_error(kv: &KvSession) -> Option<String> {
+    locked(&kv.store.lasting_error).clone()
+}
+
 impl Store {
     pub(super) fn note_lasting_error(&self, error: &impl Display) {
+        let text = readable::masked(&error.to_string()).into_owned();
+        *locked(&self.lasting_error) = Some(text.clone());
         if self.trial.is_some() {
-            let text = readable::masked(&error.to_string()).into_owned();
             let fact = || vec![Fact::new(LASTING_ERROR, None, text)];
             self.cluster.journal().observe(fact);
         }
+    }
+
+    /// Call at the end of a scenario.
+    pub(super) fn note_reach(&self) {
+        if self.trial.is_none() {
+            return;
+        }
+        let view = self.cluster.timeline().view();
+        let faults = faults_apart_from_joins(&view);
+        let is_during_fault = |it: &Operation| {
+            let mut begun = faults.iter().filter(|fault| fault.begin_us <= it.begin_us);
+            begun.any(|fault| {
+                // A downtime begins before its node is gone, and lasts until that has passed its checks.
+                let is_victim = fault
+                    .nodes
+                    .iter()
+                    .any(|node| node.as_str() == it.answerer());
+                (fault.end_us.is_none() || it.end_us <= fault.end_us)
+                    && !(is_victim && fault.kind == FaultKind::Downtime)
+            })
+        };
+        let is_write = |it: &Operation| it.outcome == Outcome::Ok && !it.action.is_read();
+        let writes = self
+            .history()
+            .operations()
+            .filter(is_write)
+            .filter(is_during_fault)
+            .count();
+        let reach = Reach {
+            writes,
+            leader_changes: self.recorder.leader_changes(),
+            is_empty: false,
+        };
+        let fact = || vec![Fact::new(Reach::KIND, None, reach)];
+        self.cluster.journal().observe(fact);
     }
 }
 
@@ -85,21 +151,14 @@ impl LikelyLoss {
             return false;
         };
         let history = store.history();
-        let mut written_us = BTreeMap::new();
-        for it in history.operations() {
-            if it.outcome == Outcome::Ok && !it.action.is_read() {
-                written_us.insert(it.key, it.begin_us);
-            }
-        }
-        let earlier = written_us.values().filter(|it| **it < healed_us).count();
+        let is_later_write = |it: Operation| {
+            it.outcome == Outcome::Ok && !it.action.is_read() && it.begin_us >= healed_us
+        };
         let lost = history.lost_writes();
         let same = self.0.filter(|(count, _)| *count == lost.len());
         let (_, since) = self.0.insert(same.unwrap_or((lost.len(), Instant::now())));
-        // A node that lacks all of them may still be loading its files.
-        let has_loaded = lost.len() < earlier || trial != Trial::Searching;
         let is_likely = since.elapsed() >= UNCHANGED_FOR
-            && has_loaded
-            && earlier < written_us.len()
+            && history.operations().any(is_later_write)
             && lost.iter().all(|it| it.operations[0].begin_us < healed_us);
         if is_likely {
             let fact = || vec![Fact::new(LIKELY_LOSS, None, true)];

@@ -1,4 +1,6 @@
-//! The background writer: writes new keys, one after the other, until it is stopped.
+//! The background writer: writes keys, one after the other, until it is stopped.
+
+mod changes;
 
 use std::{future::pending, time::Duration};
 
@@ -6,7 +8,9 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use trellis_runtime::__private::Excuses;
 
-use super::KvSession;
+pub use self::changes::Overwrites;
+use self::changes::{Change, Changes};
+use super::{KvFeature, KvSession};
 use crate::StepResult;
 
 /// The time for one more write after a failover. An earlier one may still hang on the old leader.
@@ -29,7 +33,7 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Starts writing through `session`, until it is stopped or the cluster is released.
-    pub(super) fn start(session: &KvSession, overwrites: bool) -> Self {
+    pub(super) fn start(session: &KvSession, overwrites: Overwrites) -> Self {
         let stop = session.cluster().tasks().token().child_token();
         let (progress, counts) = watch::channel(WriteCounts::default());
         let (writer, stopped) = (session.clone(), stop.clone());
@@ -48,12 +52,12 @@ impl Writer {
     }
 }
 
-/// Like [`KvSession::start_writing`], but the writer also overwrites every second key, once.
+/// Like [`KvSession::start_writing`], for a writer that also changes keys that it has written.
 ///
 /// # Errors
 /// A writer that runs already.
-pub fn start_overwriting(kv: &KvSession) -> StepResult {
-    kv.start_writer(true)
+pub fn start_overwriting(kv: &KvSession, overwrites: Overwrites) -> StepResult {
+    kv.start_writer(overwrites)
 }
 
 impl KvSession {
@@ -115,36 +119,37 @@ impl KvSession {
         let (sender, acknowledged) = mpsc::channel(1);
         let session = self.clone();
         self.cluster().tasks().spawn("one more write", async move {
-            if session.write_new_key(false).await {
+            if session.apply(Change::of_new(session.next_key())).await {
                 let _ = sender.try_send(());
             }
         });
         acknowledged
     }
 
-    async fn write_new_key(&self, twice: bool) -> bool {
-        let key = self.next_key();
-        if twice && self.put(&key, &format!("first of {key}")).await.is_err() {
-            return false;
+    /// Returns whether all of it was acknowledged.
+    async fn apply(&self, change: Change) -> bool {
+        for value in &change.values {
+            if self.change(&change.key, value.as_deref()).await.is_err() {
+                return false;
+            }
         }
-        self.put(&key, &format!("value of {key}")).await.is_ok()
+        true
     }
 
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
-        self.keep_writing(stop, counts, false).await;
+        self.keep_writing(stop, counts, Overwrites::Nothing).await;
     }
 
     async fn keep_writing(
         &self,
         stop: &CancellationToken,
         counts: &watch::Sender<WriteCounts>,
-        overwrites: bool,
+        overwrites: Overwrites,
     ) {
-        let mut twice = false;
+        let mut changes = Changes::new(overwrites, self.has(KvFeature::Deletes));
         while !stop.is_cancelled() {
-            twice = overwrites && !twice;
-            if self.write_new_key(twice).await {
+            if self.apply(changes.next(|| self.next_key())).await {
                 counts.send_modify(|counts| counts.acknowledged += 1);
                 continue;
             }

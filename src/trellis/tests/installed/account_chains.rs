@@ -223,7 +223,9 @@ fn an_id_that_is_only_a_height_is_refused() {
             ("/blocks/{{ id }}", "/heights/{{ id | split('-') | first }}"),
             (
                 "{parent, ",
-                &format!("{{parent: ({{height: (.height - 1), id: .parent}} | if .height < 0 then null else {id} end), "),
+                &format!(
+                    "{{parent: ({{height: (.height - 1), id: .parent}} | if .height < 0 then null else {id} end), "
+                ),
             ),
             ("{\"id\": chain[-1][\"id\"], ", "{**chain[-1], "),
         ])

@@ -6,7 +6,7 @@ use std::{env, fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use test_support::{
     copy_program,
-    machine::{has, has_docker, has_etcd},
+    machine::{has, has_docker, has_etcd, is_selected},
     trellis_command::{Printed, TrellisCommand},
 };
 
@@ -211,29 +211,31 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
     // A search writes beside its feature.
     fs::create_dir(trellis.path("explore")).unwrap();
     fs::set_permissions(trellis.path("explore"), fs::Permissions::from_mode(0o777)).unwrap();
-    for (system, line) in [
-        ("etcd", ""),
-        ("nats", ""),
-        ("postgres", ""),
-        ("redis", ""),
-        ("sqlite", ":13"),
-        ("sqlite", ":14"),
-        ("zookeeper", ""),
-    ] {
+    for system in ["etcd", "nats", "postgres", "redis", "zookeeper"] {
         let feature = format!("explore/{system}.feature");
         copy(&trellis, &format!("apps/{system}.toml"));
         copy(&trellis, &feature);
         // A verdict needs 1 % of the points, of which PostgreSQL has ten times as many as the others.
         let seconds = if system == "postgres" { 60 } else { 20 };
         let time = format!("--for={}s", seconds * rounds());
-        let search = [
-            "explore",
-            &(feature + line),
-            "--crash-points",
-            "--seed=1",
-            &time,
-        ];
+        let search = ["explore", &feature, "--crash-points", "--seed=1", &time];
         call_with_own_programs(&trellis, &search).assert(0, &["no failure in"]);
+    }
+}
+
+#[test]
+fn safe_settings_of_sqlite_keep_its_promises_in_both_modes() {
+    if !is_selected() || !has(&["sqlite3", "--version"], "apt-get install sqlite3") {
+        return;
+    }
+    let trellis = trellis().without_root();
+    trellis.ok(&["init", "sqlite"]);
+    let wal = "extends = 'sqlite.toml'\nvalues = { journal_mode = 'WAL', synchronous = 'FULL' }";
+    trellis.write("apps/wal.toml", wal);
+    for app in ["--app=sqlite", "--app=wal"] {
+        let time = format!("--for={}s", 30 * rounds());
+        let printed = trellis.call(&["explore", app, "--seed=1", &time]);
+        printed.assert(0, &["no failure in 4 scenarios"]);
     }
 }
 

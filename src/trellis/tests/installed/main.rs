@@ -42,6 +42,7 @@ mod phrases;
 mod platforms;
 mod portable;
 mod processes;
+mod promises;
 mod provisioning;
 mod queues;
 mod recorded;

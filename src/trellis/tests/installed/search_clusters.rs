@@ -92,7 +92,7 @@ fn slowly_the_promises_alone_find_a_bug() {
     let found = [
         "a lost write",
         "Random faults: not searched",
-        "findings in 1 of 5 scenarios, 4 not searched; 1 trial",
+        "findings in 1 of 7 scenarios, 5 not searched; 2 trials",
     ];
     explore(&store("unsynced", promises), &options).assert(1, &found);
 }
@@ -111,13 +111,14 @@ fn slowly_a_series_is_resumed_with_its_first_seed_and_ends_with_its_coverage() {
     first.wait_for(": passed");
     first.signal("INT");
     assert_eq!(first.wait().0, Some(130));
-    let expected = ["seed 77: passed", "no failure in 2 scenarios;", "covering"];
+    let expected = ["seed 77: passed", "no failure in 3 scenarios;", "covering"];
     explore(&trellis, &format!("{options} all --resume one")).assert(0, &expected);
 }
 
 #[test]
 fn the_standard_scenarios_follow_the_promises_and_pass_the_check() {
-    let leader = "watch.s = 'run echo {{ node.data }}'\nroles.leader = 's/ = 1'";
+    let leader =
+        "requests.sync = 'run true'\nwatch.s = 'run echo {{ node.data }}'\nroles.leader = 's/ = 1'";
     let lists = "client.driver = { command = 'run cat {{ node.data }}', transactions = true, log = true, queue = true }";
     let all = "survives = ['kills', 'pauses', 'power losses']";
     for (client, promises, present, absent) in [
@@ -129,9 +130,22 @@ fn the_standard_scenarios_follow_the_promises_and_pass_the_check() {
         ),
         (
             CLIENT,
-            "largest_value_kib = 20",
-            "up to 20 KiB",
+            "largest_value_kib = 30",
+            "up to 30 KiB",
             "linearizable",
+        ),
+        (
+            CLIENT,
+            "largest_value_kib = 0",
+            "or delete earlier keys",
+            "KiB",
+        ),
+        (CLIENT, "during = ['sync']", "@during(sync)", "refuse"),
+        (
+            CLIENT,
+            "needs_majority = true",
+            "20 seconds, sparing a majority",
+            "20 seconds\n",
         ),
         (CLIENT, "write_once = true", "keep writing", "overwrite"),
         (
@@ -186,6 +200,22 @@ fn promises_that_cannot_be_searched_are_refused() {
         ("cluster = '1 node', survives = []", "is empty"),
         ("cluster = '3', survives = []", "apps/mine.toml:"),
         ("cluster = '1 node', survives = ['floods']", "unknown fault"),
+        (
+            "cluster = '1 node', survives = ['kills'], during = ['driver flush']",
+            "give it a name",
+        ),
+        (
+            "cluster = '1 node', survives = ['pauses'], during = ['run sync']",
+            "`promises.during` needs",
+        ),
+        (
+            "cluster = '1 node', survives = ['kills'], during = ['flush']",
+            "flush",
+        ),
+        (
+            "cluster = '1 node', survives = ['kills'], skip = ['renames [']",
+            "`promises.skip`",
+        ),
         (
             "cluster = '1 node', survives = ['kills'], consistency = 'good'",
             "unknown isolation",

@@ -131,6 +131,23 @@ fn a_refused_call_is_named_in_a_failure_and_in_a_pass() {
 }
 
 #[test]
+fn a_refused_call_is_let_through_if_nodes_are_only_killed() {
+    if !has(&["perl", "--version"], "apt-get install perl-base") {
+        return;
+    }
+    // These arguments are invalid, which the kernel answers with another error than ENOSYS.
+    let call = "perl -e 'syscall(206, 0, 0); exit($! == 38)' || exit 7; echo up";
+    let trellis = with_file(&WRITER.replace("echo up", call));
+    let steps = "Given a cluster of 1 node\nWhen I kill NODE_1\nAnd NODE_1 is started and killed after it next syncs \"synced\"";
+    assert_steps(
+        &trellis,
+        steps,
+        0,
+        &["it has called io_setup", "are no crash points"],
+    );
+}
+
+#[test]
 fn a_fault_without_an_effect_fails_the_scenario() {
     let trellis = with_file(SLEEPER);
     for (steps, message) in [

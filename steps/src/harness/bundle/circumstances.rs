@@ -2,12 +2,17 @@
 
 use std::{fs, path::Path};
 
+use readable::__private::joined;
 use trellis_apps::__private::releases_of;
+use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
 use trellis_runtime::{
-    __private::{CrashRecord, all_clusters, all_nodes, crash_records},
-    FaultKind,
+    __private::{
+        CrashRecord, all_clusters, all_nodes, crash_records, faults_apart_from_joins, own_words,
+    },
+    FaultKind, FaultPeriod, TimelineView,
 };
+use trellis_sessions::__private::lasting_error;
 
 use super::logs::has_secret_below;
 use crate::world::TrellisWorld;
@@ -16,7 +21,9 @@ use crate::world::TrellisWorld;
 pub(in crate::harness) struct Circumstances {
     /// The first that a checker has found, such as `a lost write`.
     pub(super) anomaly: Option<String>,
-    /// The last crash, or else the last fault.
+    /// The error that a node has logged, or that the store has kept giving.
+    pub(super) own_words: Option<String>,
+    /// The last crash, or else the last fault, with the faults that were active beside it.
     pub(super) fault: Option<String>,
     pub(super) crashes: Vec<CrashRecord>,
     /// A line for each version that nodes have reported.
@@ -38,9 +45,10 @@ impl Circumstances {
         });
         let clusters = all_clusters(cluster);
         let crashes: Vec<CrashRecord> = clusters.flat_map(crash_records).collect();
-        let view = cluster.timeline().view();
-        let last_crash = crashes.last().and_then(|it| it.text.lines().next());
-        let last_fault = view.faults().iter().rfind(|it| it.kind != FaultKind::Join);
+        let mut incidents = world.attempt.journal.incidents();
+        // An end has the cause of a stack trace, of which an alarm may have only the top.
+        incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
+        let logged = incidents.iter().find_map(own_words);
         let mut releases = Vec::new();
         for node in all_nodes(cluster) {
             let of_node = releases_of(&node).into_iter();
@@ -48,9 +56,8 @@ impl Circumstances {
         }
         Self {
             anomaly: anomalies.last(),
-            fault: last_crash
-                .map(str::to_owned)
-                .or(last_fault.map(ToString::to_string)),
+            own_words: logged.or_else(|| lasting_error(world.kv().ok()?)),
+            fault: whole_fault(&cluster.timeline().view(), &crashes),
             crashes,
             releases,
         }
@@ -86,4 +93,56 @@ impl Circumstances {
         });
         paragraphs.collect::<Vec<_>>().join("\n")
     }
+}
+
+/// Such as `power loss of all nodes`, or `kill of NODE_1 after it renames wal.tmp and the kill of NODE_2, NODE_3`.
+fn whole_fault(view: &TimelineView, crashes: &[CrashRecord]) -> Option<String> {
+    const NODE: &str = "{node}";
+    let end_us = |fault: &FaultPeriod| fault.end_us.unwrap_or(u64::MAX);
+    let is_of = |crash: &CrashRecord, fault: &FaultPeriod| {
+        fault.kind == FaultKind::Downtime
+            && fault.nodes.contains(&crash.node)
+            && (fault.begin_us..=end_us(fault)).contains(&crash.at_us)
+    };
+    let mut faults = faults_apart_from_joins(view);
+    let crashed = crashes
+        .last()
+        .and_then(|crash| faults.iter().find(|it| is_of(crash, it)));
+    let last = *crashed.or(faults.last())?;
+    faults.retain(|it| it.begin_us <= end_us(last) && last.begin_us <= end_us(it));
+    faults.sort_by_key(|it| !crashes.iter().any(|crash| is_of(crash, it)));
+
+    // Each text with the nodes to which it applies.
+    let mut groups: Vec<(String, Vec<&NodeName>)> = Vec::new();
+    for fault in faults {
+        let own = crashes.iter().filter(|it| is_of(it, fault));
+        let mut texts: Vec<String> = own
+            .filter_map(|it| it.text.lines().next())
+            .map(str::to_owned)
+            .collect();
+        texts.extend(texts.is_empty().then(|| fault.to_string()));
+        for text in texts {
+            let [node] = &fault.nodes[..] else {
+                groups.push((text, Vec::new()));
+                continue;
+            };
+            let text = text.replacen(&format!(" of {node}"), &format!(" of {NODE}"), 1);
+            match groups
+                .iter_mut()
+                .find(|(known, nodes)| *known == text && !nodes.contains(&node))
+            {
+                Some((_, nodes)) => nodes.push(node),
+                None => groups.push((text, vec![node])),
+            }
+        }
+    }
+    let members: Vec<&NodeName> = view.members().map(|it| &it.name).collect();
+    let texts = groups.into_iter().map(|(text, mut nodes)| {
+        nodes.sort();
+        if nodes.len() > 1 && members.iter().all(|it| nodes.contains(it)) {
+            return text.replacen(NODE, "all nodes", 1);
+        }
+        text.replacen(NODE, &joined(nodes, ", "), 1)
+    });
+    Some(joined(texts, " and the "))
 }

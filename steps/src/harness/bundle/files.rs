@@ -10,6 +10,7 @@ use std::{
 
 use readable::__private::masked_source;
 use regex::Regex;
+use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE};
 
 const FILES_MAX: usize = 200;
 const BYTES_MAX: u64 = 16 << 20;
@@ -42,7 +43,7 @@ impl Project {
         let given = [feature]
             .into_iter()
             .chain(sources.iter().map(AsRef::as_ref));
-        let given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
+        let mut given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
         let app = given[given.len() - 1].with_file_name("");
         let usual_mode = given[0].metadata().map_or(0, |it| it.mode());
         let mut open = VecDeque::from(given.clone());
@@ -85,6 +86,13 @@ impl Project {
                     left_out.push(format!("{}: {reason}", relative(&path, &current).display()));
                 }
             }
+        }
+        let name = feature.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with(TRIAL_FILE) {
+            let renamed = given[0].with_file_name(TRIAL_COPY);
+            let text = files.remove(&given[0]);
+            files.extend(text.map(|it| (renamed.clone(), it)));
+            given[0] = renamed;
         }
         let root = current
             .ancestors()

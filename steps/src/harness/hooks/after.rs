@@ -241,6 +241,19 @@ impl<'a> LastLook<'a> {
         let mut incidents = without_repeats(incidents);
         incidents.retain(|(kind, event)| !is_explained(*kind, event, self.finished));
         let mut incidents = events(&incidents);
+        for incident in &mut incidents {
+            // The error of a failed start has the same lines.
+            if let (
+                ClusterEvent::NodeEnded { log_lines, .. },
+                ScenarioFinished::StepFailed(.., error),
+            ) = (incident, self.finished)
+                && log_lines
+                    .first()
+                    .is_some_and(|it| error_text(error).contains(it))
+            {
+                log_lines.clear();
+            }
+        }
         // An end has the cause of a stack trace, of which an alarm has only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
         let of_start = self.start_error.iter().map(ToString::to_string);

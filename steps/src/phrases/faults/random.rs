@@ -78,7 +78,8 @@ fn injects(
     let faults = RandomFaults {
         kinds,
         duration: *duration,
-        has_scope: !matches!(scope, Scope::Members),
+        has_scope: !matches!(scope, Scope::Members | Scope::Minority),
+        spares_majority: *scope == Scope::Minority,
     };
     Ok((effects, OwnEffect::InjectsRandom(faults)))
 }
@@ -98,6 +99,23 @@ fn injects(
 #[when(expr = "I inject random {faults} for {duration}")]
 async fn inject(world: &mut TrellisWorld, kinds: FaultKinds, duration: Within) -> StepResult {
     inject_in(world, Scope::Members, kinds, duration).await
+}
+
+/// Injects random faults, but always leaves a majority of the nodes without a fault.
+/// With three or four nodes, that means one fault at a time.
+/// A node that has refused to start with damaged files counts as faulty.
+///
+/// ```gherkin
+/// When I inject random kills for 30 seconds, sparing a majority
+/// ```
+#[phrase(ends_windows, effect = injects(kinds, duration, &Scope::Minority)?)]
+#[when(expr = "I inject random {faults} for {duration}(,) sparing a majority")]
+async fn inject_sparing(
+    world: &mut TrellisWorld,
+    kinds: FaultKinds,
+    duration: Within,
+) -> StepResult {
+    inject_in(world, Scope::Minority, kinds, duration).await
 }
 
 /// Injects random faults into the managed nodes, and also into these [dependencies](../how-to/dependencies.md#random-faults).

@@ -5,8 +5,9 @@ use std::{ops::RangeInclusive, time::Duration};
 use cucumber::{given, when};
 use trellis_apps::__private::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
+use trellis_report::Fact;
 use trellis_sessions::{
-    __private::{is_unused, start_overwriting, try_writes},
+    __private::{Overwrites, Reach, Trial, is_unused, start_overwriting, try_writes},
     StepError, StepResult,
     kv::KvFeature,
 };
@@ -75,6 +76,21 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
     })
 }
 
+/// Like `I keep writing`, but about two in five operations change a key that the writer has written before, however old it is.
+/// Half of these are deletes if the application has `client.delete`, and the others are overwrites.
+/// A compaction then has old versions to drop, which is its riskiest work.
+///
+/// ```gherkin
+/// When I keep writing, and overwrite or delete earlier keys
+/// And I kill the leader
+/// Then no acknowledged write is lost
+/// ```
+#[phrase(counts_as(&[LOAD]))]
+#[when(expr = "I keep writing, and overwrite or delete earlier keys")]
+fn keep_changing(world: &mut TrellisWorld) -> StepResult {
+    start_overwriting(world.kv()?, Overwrites::Earlier(world.seed()))
+}
+
 /// Like `I keep writing`, but every second key gets another value right after its first one.
 /// No later write touches that key, so a store that falls back to the first value has lost a write.
 ///
@@ -86,7 +102,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
 #[phrase(counts_as(&[LOAD]))]
 #[when(expr = "I keep writing, and overwrite every second key")]
 fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
-    start_overwriting(world.kv()?)
+    start_overwriting(world.kv()?, Overwrites::EverySecond)
 }
 
 /// Writes until this many writes are acknowledged, or the time is over, and prints how many were.
@@ -102,7 +118,15 @@ fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
 #[phrase(needs_kv(&[KvFeature::Clients]), role(StepRole::Writes))]
 #[when(expr = "I write {count} time(s), for at most {duration}")]
 async fn write_for(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
-    let acknowledged = try_writes(world.kv()?, *count, *within).await?;
+    let kv = world.kv()?;
+    let of_writer = kv.acknowledgements();
+    let acknowledged = try_writes(kv, *count, *within).await?;
+    let has_fault = kv.cluster().timeline().view().open().next().is_some();
+    let is_in_vain = acknowledged == 0 && kv.acknowledgements() == of_writer;
+    if has_fault && is_in_vain && Trial::current().is_some() {
+        let fact = Fact::new(Reach::NO_WRITES, None, true);
+        world.attempt.journal.observe(|| vec![fact]);
+    }
     world.report(&format!(
         "{acknowledged} of {count} writes were acknowledged"
     ));

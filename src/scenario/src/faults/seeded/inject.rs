@@ -133,7 +133,11 @@ impl Round {
         let has_refused = |it: &NodeName| !available.contains(it) && !cluster.is_removed(it);
         let lacks_quorum =
             self.faults[0].kind == FaultKind::MemberChanges && nodes.iter().any(has_refused);
-        let Some(mut round) = self.among(&available).filter(|_| !lacks_quorum) else {
+        let down = nodes.iter().filter(|it| has_refused(it)).count();
+        let victims: BTreeSet<_> = self.faults.iter().flat_map(|it| &it.nodes).collect();
+        let is_possible =
+            !lacks_quorum && down + victims.len() <= self.scope.victims_max(nodes.len());
+        let Some(mut round) = self.among(&available).filter(|_| is_possible) else {
             let text = format!("{goal} is left out: a node that it needs has refused to start");
             cluster.journal().note(text);
             return Ok(true);

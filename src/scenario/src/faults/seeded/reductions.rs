@@ -6,7 +6,7 @@ use super::{Round, Schedule};
 const WAIT_MS_MIN: u64 = 500;
 
 impl Schedule {
-    /// The rounds that explain a violation at `at_us` best: the one nearest to it, the second nearest, and both. `begun_us` has the time of the first fault of each round.
+    /// The rounds that explain a violation at `at_us` best: the one nearest to it, the second nearest, and both. Then each fault alone. `begun_us` has the time of the first fault of each round.
     #[doc(hidden)]
     pub fn suspects(&self, begun_us: &[u64], at_us: u64) -> Vec<Self> {
         let distance_us = |index: &usize| {
@@ -23,7 +23,16 @@ impl Schedule {
         let suspects = choices.into_iter().map(|indices| Self {
             rounds: indices.iter().map(|it| self.rounds[*it].clone()).collect(),
         });
+        let suspects = suspects.chain(self.each_alone());
         suspects.filter(|it| it.faults() < self.faults()).collect()
+    }
+
+    /// A schedule for each of its faults, with that fault alone.
+    fn each_alone(&self) -> impl Iterator<Item = Self> {
+        let rounds = self.rounds.iter().flat_map(Round::each_alone);
+        rounds.map(|round| Self {
+            rounds: vec![round],
+        })
     }
 
     /// Schedules with fewer faults, the most promising first: none at all, the last round alone, and then without ever smaller parts.
@@ -41,10 +50,8 @@ impl Schedule {
             length /= 2;
         }
         for (index, round) in self.rounds.iter().enumerate() {
-            for kept in round.faults.iter().filter(|_| round.faults.len() > 1) {
-                let mut alone = kept.clone();
-                alone.lasting_ms = round.duration_ms() - round.quiet_ms;
-                simpler.push(self.changed(index, |round| round.faults = vec![alone]));
+            for alone in round.each_alone().filter(|_| round.faults.len() > 1) {
+                simpler.push(self.changed(index, |round| *round = alone));
             }
         }
         simpler.retain(|it| it.faults() < self.faults());
@@ -70,5 +77,19 @@ impl Schedule {
         let mut changed = self.clone();
         change(&mut changed.rounds[index]);
         changed
+    }
+}
+
+impl Round {
+    /// A round for each of its faults, which then lasts as long as all did.
+    fn each_alone(&self) -> impl Iterator<Item = Self> {
+        self.faults.iter().map(|fault| {
+            let mut alone = fault.clone();
+            alone.lasting_ms = self.duration_ms() - self.quiet_ms;
+            Self {
+                faults: vec![alone],
+                ..self.clone()
+            }
+        })
     }
 }

@@ -16,7 +16,9 @@ pub enum Scope {
     /// The managed members.
     #[default]
     Members,
-    /// Those, and these dependencies.
+    /// Those, but never so many at once that no majority is left.
+    Minority,
+    /// All managed members, and these dependencies.
     Including(Vec<NodeName>),
     /// These members and dependencies.
     Only(Vec<NodeName>),
@@ -82,7 +84,7 @@ impl Scope {
 
     pub(super) fn named(&self) -> &[NodeName] {
         match self {
-            Self::Members => &[],
+            Self::Members | Self::Minority => &[],
             Self::Including(nodes) | Self::Only(nodes) => nodes,
         }
     }
@@ -93,6 +95,14 @@ impl Scope {
 
     pub(super) fn is_default(&self) -> bool {
         *self == Self::Members
+    }
+
+    /// How many of these `members` may be under a fault at once.
+    pub(super) fn victims_max(&self, members: usize) -> usize {
+        match self {
+            Self::Minority => (members.saturating_sub(1) / 2).max(1),
+            _ => usize::MAX,
+        }
     }
 
     /// The nodes that a fault can hit now.

@@ -221,3 +221,37 @@ fn only_a_cut_of_an_idle_link_moves() {
         assert_eq!(round == drawn, is_busy(&drawn), "{drawn}");
     }
 }
+
+#[test]
+fn a_schedule_can_spare_a_majority() {
+    for (nodes, most) in [(3, 1), (4, 1), (5, 2), (6, 2), (7, 3)] {
+        let victims = Victims {
+            nodes: (1..=nodes)
+                .map(|it| format!("N{it}").parse().unwrap())
+                .collect(),
+            scope: Scope::Minority,
+            ..Victims::default()
+        };
+        let random = fastrand::Rng::with_seed(1);
+        let drawn = Schedule::expand(random, 0, &ALL, Duration::from_hours(1), &victims);
+        let victims_of = |round: &Round| {
+            let all = round.faults.iter().flat_map(|it| &it.nodes);
+            all.collect::<std::collections::BTreeSet<_>>().len()
+        };
+        assert_eq!(drawn.rounds.iter().map(victims_of).max(), Some(most));
+    }
+}
+
+#[test]
+fn each_fault_alone_is_a_suspect() {
+    let drawn = schedule(3, 5, 60);
+    let begun_us: Vec<u64> = (0..drawn.rounds.len() as u64).collect();
+    let suspects = drawn.suspects(&begun_us, u64::MAX);
+    for fault in drawn.rounds.iter().flat_map(|it| &it.faults) {
+        let is_alone = |it: &Schedule| {
+            let first = &it.rounds[0].faults[0];
+            it.faults() == 1 && (first.kind, &first.nodes) == (fault.kind, &fault.nodes)
+        };
+        assert!(suspects.iter().any(is_alone), "{fault:?}");
+    }
+}

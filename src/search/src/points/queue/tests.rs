@@ -35,6 +35,7 @@ fn row(trial: Trial, outcome: Outcome, calls: Vec<Calls>) -> Row {
         faults: 0,
         took_ms: 1,
         peers: None,
+        reach: None,
         folder: None,
         calls,
     }
@@ -81,10 +82,8 @@ fn a_shard_borrows_points_only_until_it_has_seen_a_recovery() {
         let mut rows = profiles();
         let mut queue = Queue::of(&rows, KILLS, &arguments);
         while let Some(crashes) = queue.next(&HashSet::new()) {
-            let failed = Outcome::Failed {
-                symptom: String::new(),
-            };
-            rows.push(row(Trial::Crashes(crashes.clone()), failed, calls.clone()));
+            let trial = Trial::Crashes(crashes.clone());
+            rows.push(row(trial, Outcome::Passed, calls.clone()));
             queue.learn(&rows);
         }
         queue.points().count()
@@ -98,4 +97,42 @@ fn a_shard_borrows_points_only_until_it_has_seen_a_recovery() {
 
     assert_eq!(points_after(vec![recovery]), CALLS.len());
     assert_eq!(points_after(Vec::new()), 2 * CALLS.len());
+}
+
+#[test]
+fn a_recovery_is_tried_only_after_a_crash_that_passes_by_itself() {
+    let arguments = arguments("1/1");
+    let recovery = Calls {
+        node: "A".to_owned(),
+        kind: None,
+        phase: Phase::Recovery,
+        counts: vec![CallCount::new(
+            FileCall::Resizes,
+            "log".into(),
+            "log".into(),
+            1,
+        )],
+    };
+    let failed = Outcome::Failed {
+        symptom: String::new(),
+    };
+    let mut rows = profiles();
+    let mut queue = Queue::of(&rows, KILLS, &arguments);
+    for outcome in [failed, Outcome::Passed] {
+        assert!(queue.due().all(|it| it.crashes.second.is_none()));
+        let crashes = queue.next(&HashSet::new()).unwrap().clone();
+        rows.push(row(
+            Trial::Crashes(crashes),
+            outcome,
+            vec![recovery.clone()],
+        ));
+        queue.learn(&rows);
+    }
+
+    let Trial::Crashes(passed) = &rows[3].trial else {
+        unreachable!()
+    };
+    let recoveries = queue.due().filter(|it| it.crashes.second.is_some());
+    let firsts: Vec<_> = recoveries.map(|it| &it.crashes.first).collect();
+    assert_eq!(firsts, [&passed.first; 2]);
 }
