@@ -72,3 +72,17 @@ fn entries(trellis: &TrellisCommand, folder: &str) -> Vec<Value> {
     let text = read(&trellis.path(folder).join("trials.ndjson"));
     text.lines().skip(1).map(parse).collect()
 }
+
+#[test]
+fn a_search_of_the_standard_scenarios_keeps_its_scenarios_and_its_results() {
+    let trellis = trellis_of(V0_1_3, "trials");
+    let parts = [
+        "the scenarios that it began with",
+        "no failure in 2 scenarios; 2 trials",
+    ];
+    for folders in ["--resume standard", "--resume merged --resume standard"] {
+        let line = format!("explore --app promising --for 0s {folders}");
+        let printed = trellis.call(&line.split(' ').collect::<Vec<_>>());
+        printed.assert(0, &parts);
+    }
+}

@@ -306,7 +306,7 @@ impl Template {
         text
     }
 
-    /// The steps that restart `node` in the end, and repeat the claims about data.
+    /// The steps that kill and start `node` in the end, and repeat the claims about data.
     fn second_start(&self, node: &str) -> String {
         let claims = self.repeated_claims();
         let needs_clients = claims
@@ -316,7 +316,8 @@ impl Template {
         let clients = planned.rfind(|it| it.role == Some(StepRole::StartsClients));
         let clients = clients.filter(|_| needs_clients);
         let mut steps = Vec::from_iter(clients.map(|it| format!("Given {}", it.text)));
-        steps.push(format!("When I restart {node}"));
+        // An orderly stop would let the store flush what its recovery has left wrong on the disk.
+        steps.push(format!("When I kill {node}\nAnd I start {node}"));
         // Only after a new write can a trial tell a loss from a node that is still loading.
         steps
             .extend(needs_clients.then(|| "And I write 1 time, for at most 30 seconds".to_owned()));
@@ -500,7 +501,7 @@ Feature: F
 
         assert_eq!(
             steps,
-            "Given clients\nWhen I restart A\nAnd I write 1 time, for at most 30 seconds\nThen no loss"
+            "Given clients\nWhen I kill A\nAnd I start A\nAnd I write 1 time, for at most 30 seconds\nThen no loss"
         );
         assert!(template.has_step("no loss"));
     }

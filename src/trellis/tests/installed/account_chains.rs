@@ -219,7 +219,7 @@ fn an_id_that_is_only_a_height_is_refused() {
     let by_height = |id: &str| {
         coin(&[
             ("/head | .id", &format!("/head | {id}")),
-            ("}} | .id", &format!("}} | {id}")),
+            ("}} | .id", &format!("}}}} | {id}")),
             ("/blocks/{{ id }}", "/heights/{{ id | split('-') | first }}"),
             (
                 "{parent, ",

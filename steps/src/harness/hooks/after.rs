@@ -241,6 +241,17 @@ impl<'a> LastLook<'a> {
         let mut incidents = without_repeats(incidents);
         incidents.retain(|(kind, event)| !is_explained(*kind, event, self.finished));
         let mut incidents = events(&incidents);
+        let ends = incidents.iter().filter_map(|it| match it {
+            ClusterEvent::NodeEnded { log_lines, .. } => Some(log_lines.clone()),
+            _ => None,
+        });
+        let shown: Vec<String> = ends.flatten().collect();
+        incidents.retain(|it| match it {
+            ClusterEvent::Alarm { lines, .. } => {
+                lines.len() <= 2 || !lines.iter().all(|it| shown.contains(it))
+            }
+            _ => true,
+        });
         for incident in &mut incidents {
             // The error of a failed start has the same lines.
             if let (

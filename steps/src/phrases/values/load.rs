@@ -72,7 +72,8 @@ impl Extension for Load {
 impl Load {
     /// Runs a workload until the scenario ends. Its error fails the scenario.
     fn spawn(&self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
-        let (cluster, reported) = (self.context.cluster.clone(), self.reported.clone());
+        let cluster = self.context.cluster.clone();
+        let reported = self.reported.clone();
         let shown = name.clone();
         let work = async move {
             if let Some(Err(error)) = reported.run_until_cancelled(work).await {
@@ -358,7 +359,8 @@ impl Sending<'_> {
             });
         }
         let goal = format!("a success for {requests}");
-        let (shared, workload) = (Arc::clone(context), requests.clone());
+        let shared = Arc::clone(context);
+        let workload = requests.clone();
         let work = async move { workload.run_in_background(&shared).await };
         load.spawn(requests.to_string(), work);
         let latencies = context.latencies();
