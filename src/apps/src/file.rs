@@ -453,6 +453,11 @@ impl AppFile {
     }
 }
 
+/// Whether the nodes of `file` consist of their clients.
+pub fn is_serverless(file: &AppFile) -> bool {
+    file.is_serverless
+}
+
 /// The kind as which the entry `name` in the `needs` of `file` starts.
 pub fn needed_kind<'a>(file: &'a AppFile, name: &str) -> Option<&'a KindName> {
     file.needed_kinds.get(name)

@@ -58,9 +58,9 @@ pub mod __private {
     pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
     pub use crate::file::kinds::runs_alike;
     pub use crate::file::lookup::{check_beside, copied_from, read_beside};
-    pub use crate::file::needed_kind;
     pub use crate::file::phrases::{as_shipped, with_phrases_of};
     pub use crate::file::promises::{Promises, promises_of};
+    pub use crate::file::{is_serverless, needed_kind};
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
@@ -88,6 +88,7 @@ pub mod __private {
         starts::{has_release, releases_of},
     };
     pub use crate::request::{
+        answer::response_in,
         condition::{advice_for, condition_with_values, denies, existence_of},
         cookies::CookieJar,
         parts::{

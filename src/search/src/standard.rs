@@ -93,18 +93,23 @@ pub(crate) async fn explore(
         );
         return search(&earlier).await;
     }
-    let ending = search(&text).await;
-    let may_be_too_large = ending
-        .as_ref()
-        .is_err_and(|it| it.extent == Extent::Clients)
-        && promises.largest_value_kib.is_none()
-        && Workload::of(&system, &promises).is_ok_and(|it| it.size.is_some());
-    if !may_be_too_large || has_trials(folder) {
-        return ending;
-    }
-    (surroundings.progress)(
-        "the first writes or reads have failed, so trying again with small values; `promises.largest_value_kib` sets their size",
-    );
+    let workload = Workload::of(&system, &promises);
+    let size = workload.ok().and_then(|it| it.size);
+    let Some(size) = size.filter(|_| promises.largest_value_kib.is_none()) else {
+        return search(&text).await;
+    };
+    (surroundings.progress)(&format!(
+        "{size}; `promises.largest_value_kib` changes that, as for a store with little room"
+    ));
+    let error = match search(&text).await {
+        Err(error) if error.extent == Extent::Clients && !has_trials(folder) => error.to_string(),
+        ending => return ending,
+    };
+    let cause = error.lines().find_map(|it| it.strip_prefix("  | "));
+    (surroundings.progress)(&format!(
+        "trying again with small values, after this failure: {}",
+        readable::line(cause.unwrap_or_default())
+    ));
     let first = folder_of(1, folder);
     fs::remove_dir_all(&first).map_err(cannot_write(&first))?;
     promises.largest_value_kib = Some(0);

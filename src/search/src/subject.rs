@@ -15,12 +15,15 @@ use crate::{
 
 /// The line of JSON that the dry run of a trial prints.
 #[derive(Default, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct System {
     pub(crate) application: String,
     pub(crate) files: Vec<PathBuf>,
     /// The managed nodes of the scenario.
     pub(crate) nodes: Vec<String>,
     pub(crate) has_leader: bool,
+    pub(crate) has_deletes: bool,
+    pub(crate) is_serverless: bool,
     /// Whether its file says how to ask for its version.
     pub(crate) has_release: bool,
     /// What its clients can share: `keys`, `lists`, `logs` or `queues`.

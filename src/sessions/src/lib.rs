@@ -47,7 +47,7 @@ pub mod __private {
         checkpoint::settle,
         findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
-        progress::{is_unused, try_writes},
+        progress::{delete_until_acknowledged, is_unused, try_writes},
         trial::{LASTING_ERROR, LIKELY_LOSS, Reach, TRIAL_COPY, TRIAL_FILE, Trial, lasting_error},
         writer::{Overwrites, start_overwriting},
     };

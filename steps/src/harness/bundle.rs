@@ -16,7 +16,7 @@ use std::{
 use readable::{__private::joined, __private::masked_own};
 use regex::Regex;
 use trellis_report::{Fact, FailureReport};
-use trellis_sessions::__private::Trial;
+use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE, Trial};
 use trellis_settings::Dialect;
 
 pub(super) use self::circumstances::Circumstances;
@@ -28,6 +28,12 @@ const COMMAND: &str = "trellis test";
 const POWER_LOSSES: &str = "## Crashes\n\nPower losses are simulated: the node is killed, and its writes that no sync had made durable are undone, as far as Linux may lose them.";
 /// Trackers limit the size of a report.
 const BLOCK_BYTES_MAX: usize = 8_000;
+
+/// The feature of a trial, at the beginning of the title of its scenario.
+static TRIAL_PATH: LazyLock<Regex> = LazyLock::new(|| {
+    let name = regex::escape(TRIAL_FILE);
+    Regex::new(&format!("^(?:[^:]*/)?{name}[^:/]*")).expect("the pattern is valid")
+});
 
 /// What all bundles of a run have in common.
 #[derive(Clone, Default)]
@@ -206,15 +212,16 @@ impl Bundle {
         section(
             &format!(
                 "The scenario {} failed:",
-                code(&paths.shortened(&report.title))
+                code(&paths.shortened(&TRIAL_PATH.replace(&report.title, TRIAL_COPY)))
             ),
             "text",
             &paths.shortened(&(step.unwrap_or_default() + &report.error)),
         );
-        let logged = report
-            .log_lines
-            .iter()
-            .filter(|it| !report.error.contains(&it.text));
+        let logged = report.log_lines.iter().filter(|it| {
+            // The two may have cut a long line in different places.
+            let beginning = &it.text[..it.text.floor_char_boundary(100)];
+            !report.error.contains(beginning)
+        });
         let logged = logged.map(|it| format!("{}: {}", it.node, it.text));
         section(
             "From the logs of the nodes:",
@@ -233,7 +240,7 @@ impl Bundle {
             section("## Random faults", "gherkin", schedule);
         }
         section(
-            "## To reproduce\n\nRun this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.",
+            "## To reproduce\n\nTrellis is the test harness that has started the nodes and injected the faults. Run this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.",
             "sh",
             &self.command,
         );
@@ -300,14 +307,14 @@ impl Bundle {
         };
         let words = own_words.iter().map(|it| {
             let words = paths.shortened(&masked_own(it));
-            // The cause is usually at the end.
-            let (cut, rest) = words
-                .split_at(words.ceil_char_boundary(words.len().saturating_sub(FAILURE_BYTES_MAX)));
-            format!(
-                " ({}{})",
-                if cut.is_empty() { "" } else { ".." },
-                rest.trim()
-            )
+            if words.len() <= FAILURE_BYTES_MAX {
+                return format!(" ({})", words.trim());
+            }
+            // The kind of an error is at its beginning, and the cause at its end.
+            let half = FAILURE_BYTES_MAX / 2;
+            let first = &words[..words.floor_char_boundary(half)];
+            let last = &words[words.ceil_char_boundary(words.len() - half)..];
+            format!(" ({first} .. {})", last.trim_end())
         });
         let fault = fault.iter().map(|it| format!(", following the {it}"));
         format!(

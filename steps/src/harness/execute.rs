@@ -9,7 +9,7 @@ use std::{
 
 use readable::__private::counted;
 use serde_json::json;
-use trellis_apps::__private::{has_release, promises_of};
+use trellis_apps::__private::{has_release, is_serverless, promises_of};
 use trellis_domain::AppName;
 use trellis_scenario::Publishing;
 use trellis_sessions::{
@@ -155,7 +155,9 @@ impl Harness {
             screen.line(json!({
                 "nodes": plan.nodes,
                 "has_leader": has(KvFeature::Leader),
-            "has_release": file.as_deref().is_some_and(has_release),
+                "has_deletes": has(KvFeature::Deletes),
+                "is_serverless": file.as_deref().is_some_and(is_serverless),
+                "has_release": file.as_deref().is_some_and(has_release),
                 "clients": clients.map(|kind| words_of(kind).1).collect::<Vec<_>>(),
                 "promises": file.as_deref().and_then(promises_of),
                 "application": app.map_or("", |app| app.name().as_str()),

@@ -34,6 +34,14 @@ const RPC_CHARS_MAX: usize = 200;
 const ERROR_ADVICE: &str =
     " (taken for an error; `error` in the application file defines what counts as one)";
 
+/// What the node has said in the `error` of an operation, without the request and without advice.
+pub fn response_in(error: &str) -> &str {
+    let response = error
+        .split_once(" returned ")
+        .map_or(error, |(_, rest)| rest);
+    response.split(ERROR_ADVICE).next().unwrap_or_default()
+}
+
 /// The response of a node, or the output of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {

@@ -20,6 +20,7 @@ use crate::{
 const WRITE: &str = "I write 10 times, for at most 30 seconds";
 /// Enough for a snapshot in most systems that are set up for tests.
 const FALL_BEHIND: &str = "I write 1000 times, for at most 15 seconds";
+const DELETED_KEY: &str = "trellis-deleted";
 /// Without some data, a flush or a compaction has little to do.
 const GATHER_DATA: &str = "the cluster runs for 2 seconds";
 
@@ -100,7 +101,12 @@ impl Writer<'_> {
         } = &self.workload;
         let mut given = Vec::from_iter(size.clone());
         if self.workload.has_keys {
-            given.extend(["I write 1 key", NOTHING_LOST].map(str::to_owned));
+            given.push("I write 1 key".to_owned());
+            if self.system.has_deletes && !self.promises.write_once {
+                given.push(format!("I write \"gone\" to key {DELETED_KEY:?}"));
+                given.push(format!("I delete key {DELETED_KEY:?}"));
+            }
+            given.push(NOTHING_LOST.to_owned());
         }
         given.extend(work.iter().cloned());
         given.push(WRITE.to_owned());
@@ -121,9 +127,12 @@ impl Writer<'_> {
         for request in &self.promises.during {
             let request = readable::line(request);
             let mut faults = self.random(crashes, 5);
-            faults.steps = faults
-                .steps
-                .replacen("When", &format!("When {GATHER_DATA}\nAnd"), 1);
+            let mut steps = format!("When {GATHER_DATA}\nAnd");
+            // Operations take turns, so a write cannot overlap the request. It could only reach the point first.
+            if self.system.is_serverless && self.workload.has_keys {
+                steps += " I stop writing\nAnd";
+            }
+            faults.steps = faults.steps.replacen("When", &steps, 1);
             let tags = format!("{CRASH_POINTS} {}", tags::during(&request));
             self.scenario(
                 &self.spared(&tags),

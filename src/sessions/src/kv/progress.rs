@@ -37,6 +37,11 @@ pub async fn try_writes(kv: &KvSession, count: usize, within: Duration) -> StepR
     Ok(acknowledged)
 }
 
+/// Deletes a key until a node acknowledges that. The caller sets the deadline.
+pub async fn delete_until_acknowledged(kv: &KvSession, key: &str) {
+    kv.change_until_acknowledged(key, None).await;
+}
+
 /// Whether no step and no client has sent an operation so far.
 pub fn is_unused(kv: &KvSession) -> bool {
     kv.store.history().is_empty()

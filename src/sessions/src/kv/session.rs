@@ -263,7 +263,11 @@ impl KvSession {
 
     /// Writes a key until a node acknowledges it. The caller sets the deadline.
     pub async fn put_until_acknowledged(&self, key: &str, value: &str) {
-        while self.put(key, value).await.is_err() {
+        self.change_until_acknowledged(key, Some(value)).await;
+    }
+
+    pub(super) async fn change_until_acknowledged(&self, key: &str, value: Option<&str>) {
+        while self.change(key, value).await.is_err() {
             self.store.await_leader().await;
         }
     }

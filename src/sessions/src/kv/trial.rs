@@ -5,6 +5,7 @@
 use std::{env, fmt::Display, time::Duration};
 
 use serde::{Deserialize, Serialize};
+use trellis_apps::__private::response_in;
 use trellis_clock::Instant;
 use trellis_consistency::{Operation, Outcome};
 use trellis_report::Fact;
@@ -94,7 +95,7 @@ pub fn lasting_error(kv: &KvSession) -> Option<String> {
 
 impl Store {
     pub(super) fn note_lasting_error(&self, error: &impl Display) {
-        let text = readable::masked(&error.to_string()).into_owned();
+        let text = readable::masked(response_in(&error.to_string())).into_owned();
         *locked(&self.lasting_error) = Some(text.clone());
         if self.trial.is_some() {
             let fact = || vec![Fact::new(LASTING_ERROR, None, text)];

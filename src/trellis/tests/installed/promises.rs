@@ -79,6 +79,16 @@ fn a_wrong_file_ends_the_search_with_one_message() {
             "reads nothing",
         ),
         (
+            &[("DELETE /", "PATCH /")],
+            "largest_value_kib = 0",
+            "a delete of key",
+        ),
+        (
+            &[("DELETE /", "GET /")],
+            "largest_value_kib = 0",
+            "although it was deleted",
+        ),
+        (
             &[],
             "during = ['PATCH /compact']\nlargest_value_kib = 0",
             "501",
@@ -101,11 +111,11 @@ fn an_anomaly_without_a_fault_is_reported_as_that() {
     if !is_runnable() {
         return;
     }
-    let keeps_deleted = (
+    let keeps_old_value = (
         "        store(entry)\n        copies",
-        "        entry[2] and store(entry)\n        copies",
+        "        entry[2] and entry[1] in latest or store(entry)\n        copies",
     );
-    let trellis = changed_survivor("none", KILLS, &[keeps_deleted]);
+    let trellis = changed_survivor("none", KILLS, &[keeps_old_value]);
     let found = ["a lost write", "It needs no fault", "2 not searched"];
     explore(&trellis, "--app mine").assert(1, &found);
 }
@@ -119,7 +129,7 @@ fn a_store_that_cuts_large_values_gets_small_ones_unless_it_promises_more() {
     let cuts = [("self.body() if", "self.body()[:255] if")];
     let trellis = changed_survivor("none", pauses, &cuts);
     explore(&trellis, "--app mine --for 0s")
-        .assert(0, &["`promises.largest_value_kib`", "no failure in 2"]);
+        .assert(0, &["trying again with small values", "no failure in 2"]);
     let trellis = changed_survivor("none", &format!("{pauses}\nlargest_value_kib = 1"), &cuts);
     explore(&trellis, "--app mine").assert(2, &["damaged: its 255 bytes"]);
 }
@@ -241,4 +251,49 @@ fn a_title_names_the_whole_fault() {
     trellis.call(&["test"]).assert(1, &["a lost write"]);
     let title = "a lost write, following the power loss of all nodes`";
     assert!(texts_below(&trellis.path("")).contains(title));
+}
+
+#[test]
+fn a_finding_that_does_not_repeat_has_a_report_without_a_hidden_file() {
+    if !is_runnable() {
+        return;
+    }
+    let fails_once = (
+        "recover()\nsignal",
+        "once = Path(sys.argv[0] + '.once')\nif path.stat().st_size and not once.exists():\n    once.touch()\n    sys.exit('fatal: once')\nrecover()\nsignal",
+    );
+    let trellis = changed_survivor("none", KILLS, &[fails_once]);
+    let printed = explore(&trellis, "--app mine");
+    printed.assert(1, &["Hit rate: 0 of 1", "its report: "]);
+    let all = printed.out + &printed.err;
+    let path = all.lines().find_map(|it| it.strip_prefix("its report: "));
+    let report = std::fs::read_to_string(trellis.path(path.unwrap())).unwrap();
+    assert!(
+        report.contains("## `trial.feature`") || report.contains("/trial.feature`"),
+        "{report}"
+    );
+    assert!(
+        !report.contains(".explore-") && !all.contains(".explore-"),
+        "{report}\n{all}"
+    );
+    assert_eq!(report.matches("| fatal: once").count(), 1, "{report}");
+}
+
+#[test]
+fn a_request_of_a_tool_that_touches_no_file_has_no_crash_point() {
+    if !is_selected() {
+        return;
+    }
+    let trellis = with_file(&format!(
+        "client.write = \"run sh -c 'echo $1 >$0' {{{{ node.data }}}}/{{{{ key }}}} {{{{ value }}}}\"
+        client.read = 'run cat {{{{ node.data }}}}/{{{{ key }}}}'
+        requests.idle = 'run sleep 0.2'
+        [promises]\n{KILLS}\nduring = ['idle']"
+    ));
+    trellis.write(
+        "a.feature",
+        &only_scenarios(&trellis, &["Crash points during idle"]),
+    );
+    explore(&trellis, "a.feature --all")
+        .assert(2, &["no call in its data folder before it answered idle"]);
 }

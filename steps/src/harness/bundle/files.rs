@@ -43,7 +43,7 @@ impl Project {
         let given = [feature]
             .into_iter()
             .chain(sources.iter().map(AsRef::as_ref));
-        let mut given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
+        let given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
         let app = given[given.len() - 1].with_file_name("");
         let usual_mode = given[0].metadata().map_or(0, |it| it.mode());
         let mut open = VecDeque::from(given.clone());
@@ -87,13 +87,6 @@ impl Project {
                 }
             }
         }
-        let name = feature.file_name().unwrap_or_default().to_string_lossy();
-        if name.starts_with(TRIAL_FILE) {
-            let renamed = given[0].with_file_name(TRIAL_COPY);
-            let text = files.remove(&given[0]);
-            files.extend(text.map(|it| (renamed.clone(), it)));
-            given[0] = renamed;
-        }
         let root = current
             .ancestors()
             .find(|root| files.keys().all(|it| it.starts_with(root)))
@@ -104,9 +97,16 @@ impl Project {
         for (path, bytes) in &files {
             write(path, bytes, &target.join(place(path)))?;
         }
+        let mut copies: Vec<PathBuf> = given.iter().map(|it| relative(it, &current)).collect();
+        let name = feature.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with(TRIAL_FILE) {
+            let copy = target.join(place(&given[0]));
+            fs::rename(&copy, copy.with_file_name(TRIAL_COPY))?;
+            copies[0].set_file_name(TRIAL_COPY);
+        }
         Ok(Self {
             current: place(&current),
-            given: given.iter().map(|it| relative(it, &current)).collect(),
+            given: copies,
             others: files
                 .keys()
                 .filter(|it| !given.contains(it))

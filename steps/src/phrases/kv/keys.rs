@@ -9,7 +9,7 @@ use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
-    __private::wrong_read,
+    __private::{delete_until_acknowledged, wrong_read},
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
@@ -101,6 +101,26 @@ async fn write_key_on(
     written.map_err(|error| {
         StepError::from(error).within(format!("{node} did not acknowledge the write"))
     })
+}
+
+/// Deletes a key, and retries for up to 30 seconds until a node acknowledges the delete.
+///
+/// ```gherkin
+/// When I write "blue" to key "colour"
+/// And I delete key "colour"
+/// ```
+#[phrase(
+    needs_kv(&[KvFeature::Keys, KvFeature::Deletes]),
+    effect = Template::plain(key),
+    effect = Denies(true)
+)]
+#[when(expr = "I delete key {string}")]
+async fn delete_key(world: &mut TrellisWorld, key: String) -> StepResult {
+    let key = fill(world, &key)?;
+    let kv = world.kv()?;
+    let goal = format!("a delete of key {key:?} to be acknowledged");
+    kv.complete_within(&goal, WRITE_WITHIN, delete_until_acknowledged(kv, &key))
+        .await
 }
 
 /// Deletes a key through this node, without retrying.
