@@ -24,6 +24,8 @@ const FAULT: &str = "fault";
 const ALARM: &str = "a node logs an alarm";
 /// Comes before the words that a node has logged with either.
 const LOGS: &str = ", saying ";
+/// Ends a long line of a log. Where it is cut depends on the paths in it, which differ between runs.
+const CUT: &str = " ..";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -140,10 +142,12 @@ pub(crate) fn is_same_symptom(one: &str, other: &str) -> bool {
         return one == other;
     };
     let is_same_event = event == other_event || event == ALARM || other_event == ALARM;
-    is_same_event
-        && words
-            .zip(other_words)
-            .is_none_or(|(one, other)| one == other)
+    let begins = |one: &str, other: &str| {
+        let kept = one.trim_end_matches('"').strip_suffix(CUT);
+        kept.is_some_and(|it| other.starts_with(it))
+    };
+    let agree = |(one, other)| one == other || begins(one, other) || begins(other, one);
+    is_same_event && words.zip(other_words).is_none_or(agree)
 }
 
 impl Failed {
@@ -341,9 +345,12 @@ fn schedule_until(rounds: &[(u64, Value)], until_us: u64) -> serde_json::Result<
 
 /// The symptom of an event that fails a scenario by itself.
 fn incident(event: &ClusterEvent) -> Option<String> {
-    let words = own_words(event)
-        .map(|it| wording(&it))
-        .filter(|it| !it.is_empty());
+    let words = own_words(event).map(|it| match it.strip_suffix(CUT) {
+        // Its last word may be a part of one.
+        Some(kept) => wording(kept.rsplit_once(' ').map_or("", |it| it.0)) + CUT,
+        None => wording(&it),
+    });
+    let words = words.filter(|it| !it.is_empty());
     let words = words
         .map(|it| format!("{LOGS}\"{it}\""))
         .unwrap_or_default();
@@ -388,6 +395,8 @@ mod tests {
         for (other, is_same) in [
             (end(1, "torn"), true),
             (end(1, "locked"), false),
+            (end(1, "to .."), true),
+            (end(1, "to"), false),
             (end(2, "torn"), false),
             (format!("{ENDS}: exit code 1"), true),
             (format!("{ALARM}{LOGS}\"torn\""), true),
