@@ -139,6 +139,7 @@ fn steps_do_not_sleep_or_poll() {
         "steps/src/harness",
         "src/sessions/src/kv/client.rs",
         "src/sessions/src/kv/models/queues/drain.rs",
+        "src/sessions/src/kv/retry.rs",
         "src/sessions/src/kv/unreadable.rs",
     ];
     for file in

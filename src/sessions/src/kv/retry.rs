@@ -1,10 +1,15 @@
-//! For how long the failed operations on one node are repeated.
+//! When and for how long the failed operations on one node are repeated.
 
 use std::time::Duration;
 
-use trellis_clock::Instant;
+use trellis_clock::{Instant, sleep};
 
-use super::{KvError, final_reads::Purpose, store::Store};
+use super::{
+    KvError, KvFeature, ReplicaView,
+    final_reads::Purpose,
+    models::RETRY_AFTER,
+    store::{A_LEADER, LEADER_WITHIN, Store},
+};
 
 /// After the deadline, failed reads are still repeated until none has succeeded for this long. Otherwise one refusal would decide the last pass.
 const STALLED_AFTER: Duration = Duration::from_secs(2);
@@ -66,5 +71,17 @@ impl Retry {
         self.count_failure(error)?;
         store.await_leader().await;
         Ok(())
+    }
+}
+
+impl Store {
+    /// Waits briefly for a leader before a retry; for the next poll if the application has no leaders. A timeout is not an error.
+    pub(super) async fn await_leader(&self) {
+        let has_leader = |view: &ReplicaView| view.leader.is_some() || !self.has(KvFeature::Leader);
+        let wait = self
+            .replicas
+            .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader);
+        // A poll takes no time while the nodes are down.
+        let _ = tokio::join!(wait, sleep(RETRY_AFTER));
     }
 }

@@ -12,7 +12,6 @@ use std::{
 use futures::future::join_all;
 use opaque::Opaque;
 use readable::__private::counted;
-use trellis_clock::sleep;
 use trellis_consistency::{Action, ClientKind, History};
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
@@ -22,15 +21,15 @@ use trellis_runtime::{
 };
 
 use super::{
-    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, models::RETRY_AFTER,
-    port::perform, recorder::Recorder, trial::Trial, unreadable::Attempts,
+    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
+    recorder::Recorder, trial::Trial, unreadable::Attempts,
 };
 use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
 
 /// How long a failed write waits for a leader before it is tried again.
-const LEADER_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const LEADER_WITHIN: Duration = Duration::from_secs(2);
 /// The goal of waits for a leader.
-const A_LEADER: &str = "a leader that a quorum agrees on";
+pub(super) const A_LEADER: &str = "a leader that a quorum agrees on";
 
 pub(super) struct Store {
     pub(super) port: Arc<dyn ReplicatedKv>,
@@ -195,16 +194,6 @@ impl Store {
             .get(leader)
             .map(|it| it.voters.iter().cloned().collect());
         Ok((self.cluster.node(leader)?, voters.unwrap_or_default()))
-    }
-
-    /// Waits briefly for a leader before a retry; for the next poll if the application has no leaders. A timeout is not an error.
-    pub(super) async fn await_leader(&self) {
-        let has_leader = |view: &ReplicaView| view.leader.is_some() || !self.has(KvFeature::Leader);
-        let wait = self
-            .replicas
-            .wait_from_now(A_LEADER, LEADER_WITHIN, has_leader);
-        // A poll takes no time while the nodes are down.
-        let _ = tokio::join!(wait, sleep(RETRY_AFTER));
     }
 
     pub(super) fn next_key(&self) -> String {

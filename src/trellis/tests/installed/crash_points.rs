@@ -9,7 +9,6 @@ use test_support::{
     machine::{has, is_selected},
     trellis_command::{TrellisCommand, is_alive},
 };
-use trellis_sessions::__private::Trial;
 
 use super::{SLEEPER, assert_steps, eventually, number, trellis};
 
@@ -209,54 +208,30 @@ fn an_interrupted_search_keeps_its_coverage() {
 }
 
 #[test]
-fn a_trial_waits_for_a_node_that_serves_before_it_has_loaded_its_keys() {
-    let trellis = super::with_file(
-        r#"program = "sh"
-        args = ["-c", "cd {{ node.data }}; mkdir -p new old; mv new/* old; echo up; sleep 6; mv -n old/* new; sleep 1000"]
-        ready = ["log up"]
-        client.write = "run sh -c 'echo $1 >$0' {{ node.data }}/new/{{ key }} {{ value }}"
-        client.read = "run sh -c 'cat $0 || true' {{ node.data }}/new/{{ key }}""#,
-    );
-    trellis.write_scenario(
-        "Given a cluster of 1 node
-        And I write 3 keys
-        When I kill NODE_1
-        And I start NODE_1
-        And I write 3 keys
-        Then no acknowledged write is lost",
-    );
-    let mut trial = trellis.command(&["test"]);
-    let output = trial
-        .env(Trial::VARIABLE, Trial::Searching.name())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
-}
-
-#[test]
 fn writes_that_a_node_loads_late_are_no_finding() {
     if !is_selected() {
         return;
     }
-    let trellis = super::with_file(
-        r#"program = "sh"
-        args = ["-c", """cd {{ node.data }}; mkdir -p new old; set -- new/*; mv $1 old; (sleep 9; mv old/* new) &
+    // One key is late, or all of them are.
+    for late in ["$1", "$@"] {
+        let trellis = super::with_file(&r#"program = "sh"
+        args = ["-c", """cd {{ node.data }}; mkdir -p new old; set -- new/*; mv LATE old; (sleep 9; mv old/* new) &
         echo up; while :; do echo x >>log; sleep 0.1; done"""]
         ready = ["log up"]
         client.write = "run sh -c 'echo $1 >$0' {{ node.data }}/new/{{ key }} {{ value }}"
-        client.read = "run sh -c 'cat $0 || true' {{ node.data }}/new/{{ key }}""#,
-    );
-    trellis.write_scenario(
-        "Given a cluster of 1 node
+        client.read = "run sh -c 'cat $0 || true' {{ node.data }}/new/{{ key }}""#.replace("LATE", late));
+        trellis.write_scenario(
+            "Given a cluster of 1 node
         And I write 3 keys
         When I inject random kills for 2 seconds
         And I write 3 keys
         Then no acknowledged write is lost",
-    );
-    let limits = ["--for=1s", "--shrink-for=1s", "--confirm=1"];
-    let printed = trellis.call(&[&SEARCH[..], &limits].concat());
-    printed.assert(0, &["late, not lost", "no failure in"]);
-    assert!(!trellis.path("features/a-shrunk.feature").exists());
+        );
+        let limits = ["--for=1s", "--shrink-for=1s", "--confirm=1"];
+        let printed = trellis.call(&[&SEARCH[..], &limits].concat());
+        printed.assert(0, &["late, not lost", "no failure in"]);
+        assert!(!trellis.path("features/a-shrunk.feature").exists());
+    }
 }
 
 #[test]
