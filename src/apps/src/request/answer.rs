@@ -39,7 +39,9 @@ pub fn response_in(error: &str) -> &str {
     let response = error
         .split_once(" returned ")
         .map_or(error, |(_, rest)| rest);
-    response.split(ERROR_ADVICE).next().unwrap_or_default()
+    let response = response.split(ERROR_ADVICE).next().unwrap_or_default();
+    // The exit code of a command that only prints its error says nothing.
+    response.strip_prefix("0: ").unwrap_or(response)
 }
 
 /// The response of a node, or the output of a command.

@@ -52,7 +52,7 @@ fn a_store_without_leaders_is_not_said_to_lack_one() {
     ));
     let folder = bundle(&trellis, &trellis.call(&["test"]));
     let report = texts_below(&folder.join("report.md"));
-    let title = "# `mine: writes keep failing, following the ";
+    let title = "# `mine: writes keep failing (sealed by ticket 42), following the ";
     assert!(
         report.starts_with(title) && !report.contains("leader"),
         "{report}"

@@ -10,7 +10,7 @@ use trellis_bootstrap::in_one_line;
 use trellis_domain::VerdictKind;
 use trellis_report::{__private::ReportText, ClusterEvent, Fact};
 use trellis_runtime::{
-    __private::{collect_data, report_logs},
+    __private::{collect_data, own_words, report_logs},
     Cluster,
 };
 use trellis_sessions::StepError;
@@ -253,7 +253,8 @@ impl<'a> LastLook<'a> {
             _ => true,
         });
         for incident in &mut incidents {
-            // The error of a failed start has the same lines.
+            let cause = own_words(incident);
+            // The error of a failed start has the same lines, so the headline needs only their cause.
             if let (
                 ClusterEvent::NodeEnded { log_lines, .. },
                 ScenarioFinished::StepFailed(.., error),
@@ -262,7 +263,7 @@ impl<'a> LastLook<'a> {
                     .first()
                     .is_some_and(|it| error_text(error).contains(it))
             {
-                log_lines.clear();
+                *log_lines = cause.into_iter().collect();
             }
         }
         // An end has the cause of a stack trace, of which an alarm has only the top.
