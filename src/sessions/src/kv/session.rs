@@ -7,7 +7,7 @@ use std::{
 };
 
 use opaque::Opaque;
-use tokio::sync::watch;
+use tokio::sync::{OwnedRwLockReadGuard, watch};
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
@@ -309,6 +309,10 @@ impl KvSession {
 
     pub(super) fn may_keep_failing(&self) -> bool {
         self.state().may_keep_failing
+    }
+
+    pub(super) fn hold_writer(&self) -> Option<OwnedRwLockReadGuard<()>> {
+        self.state().writer.as_ref()?.hold()
     }
 
     /// The counts of the background writer; `None` if there is none.

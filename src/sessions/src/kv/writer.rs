@@ -2,9 +2,9 @@
 
 mod changes;
 
-use std::{future::pending, time::Duration};
+use std::{future::pending, sync::Arc, time::Duration};
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use trellis_runtime::__private::Excuses;
 
@@ -29,6 +29,8 @@ pub struct WriteCounts {
 pub(super) struct Writer {
     stop: CancellationToken,
     pub(super) counts: watch::Receiver<WriteCounts>,
+    /// Held for reading by each write that runs beside the task.
+    beside: Arc<RwLock<()>>,
 }
 
 impl Writer {
@@ -40,14 +42,24 @@ impl Writer {
         session.cluster().tasks().spawn("writer", async move {
             writer.keep_writing(&stopped, &progress, overwrites).await;
         });
-        Self { stop, counts }
+        Self {
+            stop,
+            counts,
+            beside: Arc::default(),
+        }
     }
 
-    /// Stops after the current write.
+    /// Keeps [`Self::stop`] waiting until the result is dropped.
+    pub(super) fn hold(&self) -> Option<OwnedRwLockReadGuard<()>> {
+        Arc::clone(&self.beside).try_read_owned().ok()
+    }
+
+    /// Stops after the current writes.
     pub(super) async fn stop(mut self) -> WriteCounts {
         self.stop.cancel();
         // The sender is dropped when the task has ended.
         while self.counts.changed().await.is_ok() {}
+        drop(self.beside.write().await);
         *self.counts.borrow()
     }
 }
@@ -118,7 +130,9 @@ impl KvSession {
     fn write_beside(&self) -> mpsc::Receiver<()> {
         let (sender, acknowledged) = mpsc::channel(1);
         let session = self.clone();
+        let hold = self.hold_writer();
         self.cluster().tasks().spawn("one more write", async move {
+            let _hold = hold;
             if session.apply(Change::of_new(session.next_key())).await {
                 let _ = sender.try_send(());
             }

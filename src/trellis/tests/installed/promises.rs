@@ -260,7 +260,7 @@ fn a_finding_that_does_not_repeat_has_a_report_without_a_hidden_file() {
     }
     let fails_once = (
         "recover()\nsignal",
-        "once = Path(sys.argv[0] + '.once')\nif path.stat().st_size and not once.exists():\n    once.touch()\n    sys.exit('fatal: once')\nrecover()\nsignal",
+        "once = Path(sys.argv[0] + '.once')\nif path.stat().st_size and not once.exists():\n    once.touch()\n    sys.exit('opening\\nfatal: once')\nrecover()\nsignal",
     );
     let trellis = changed_survivor("none", KILLS, &[fails_once]);
     let printed = explore(&trellis, "--app mine");
@@ -276,7 +276,7 @@ fn a_finding_that_does_not_repeat_has_a_report_without_a_hidden_file() {
         !report.contains(".explore-") && !all.contains(".explore-"),
         "{report}\n{all}"
     );
-    assert_eq!(report.matches("| fatal: once").count(), 1, "{report}");
+    assert_eq!(report.matches("| opening").count(), 1, "{report}");
 }
 
 #[test]
