@@ -1,7 +1,7 @@
 //! An HTTP server whose responses come from a shell script: `script-node ADDRESS SCRIPT [ARGUMENT]..`.
 //!
 //! The script gets the method, the path and the body of a request as further arguments.
-//! It prints the status, any headers, an empty line and the body.
+//! It prints the status, any headers, an empty line and the body. A stream of events stays open until its client leaves.
 
 use std::{
     env,
@@ -37,12 +37,22 @@ fn serve(mut stream: &TcpStream) -> io::Result<()> {
         .args(request.split(' ').take(2))
         .arg(body)
         .output()?;
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let (head, body) = printed.split_once("\n\n").unwrap_or(("500", ""));
-    let response = format!(
-        "HTTP/1.1 {}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
-        head.replace('\n', "\r\n"),
-        body.len()
-    );
-    stream.write_all(response.as_bytes())
+    let printed = output.stdout;
+    let (head, body) = match printed.windows(2).position(|it| it == b"\n\n") {
+        Some(end) => (&printed[..end], &printed[end + 2..]),
+        None => (&b"500"[..], &b""[..]),
+    };
+    let head = String::from_utf8_lossy(head).replace('\n', "\r\n");
+    let is_stream = head.contains("text/event-stream");
+    let length = if is_stream {
+        String::new()
+    } else {
+        format!("Content-Length: {}\r\n", body.len())
+    };
+    let head = format!("HTTP/1.1 {head}\r\nConnection: close\r\n{length}\r\n");
+    stream.write_all(&[head.as_bytes(), body].concat())?;
+    if is_stream {
+        io::copy(&mut stream, &mut io::sink())?;
+    }
+    Ok(())
 }

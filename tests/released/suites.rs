@@ -1,11 +1,14 @@
 //! Suites that a release rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
 
+use test_support::trellis_command::TrellisCommand;
+
 use crate::{V0_1_1, V0_1_2, V0_1_3, read, trellis_of};
 
 /// A file of the sample, a text in it, and the replacement.
 type Edit<'a> = (&'a str, &'a str, &'a str);
 
 const SERVER: &str = "apps/server.sh";
+const FEED: &str = "apps/feed.sh";
 const REPLICA: &str = "apps/replica.sh";
 
 #[test]
@@ -357,16 +360,53 @@ fn a_recorded_token_is_its_text_and_a_cell_reads_its_variable() {
     assert_run(V0_1_3, "texts", &edits, 1, &["2 passed, 2 failed"]);
 }
 
-#[track_caller]
-fn assert_run(release: &str, feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
+#[test]
+fn a_late_stream_is_no_answer_and_a_stated_charset_proves_an_absence() {
+    assert_run(V0_1_3, "bodies", &[], 0, &["2 passed, 0 failed"]);
+}
+
+#[test]
+fn a_stream_that_has_begun_is_an_answer_and_undecoded_text_proves_nothing() {
+    let edits = [
+        (FEED, "sleep 60; ", ""),
+        ("features/bodies.feature", "for 3", "for 30"),
+        (FEED, r"; charset=iso-8859-1\n\nth", r"\n\ncaf"),
+    ];
+    let parts = [
+        "0 passed, 2 failed",
+        "kind: violation",
+        "kind: inconclusive",
+    ];
+    assert_run(V0_1_3, "bodies", &edits, 1, &parts);
+}
+
+#[test]
+fn only_an_alarm_fails_a_scenario_on_a_kept_cluster() {
+    for (line, code, part) in [("order placed", 0, "1 passed"), ("order lost", 1, "alarm")] {
+        let trellis = edited(V0_1_3, &[(FEED, "order placed", line)]);
+        let up = trellis.up(&["feed", "--nodes", "1"]);
+        trellis
+            .call(&["test", "--against", "up:feed", "features/kept.feature"])
+            .assert(code, &[part]);
+        trellis.ok(&["down"]);
+        up.wait();
+    }
+}
+
+fn edited(release: &str, edits: &[Edit]) -> TrellisCommand {
     let trellis = trellis_of(release, "suites");
     for (file, old, new) in edits {
         let text = read(&trellis.path(file));
         assert!(text.contains(old), "{file} lacks {old}");
         trellis.write(file, &text.replace(old, new));
     }
-    let feature = format!("features/{feature}.feature");
     trellis
+}
+
+#[track_caller]
+fn assert_run(release: &str, feature: &str, edits: &[Edit], code: i32, parts: &[&str]) {
+    let feature = format!("features/{feature}.feature");
+    edited(release, edits)
         .call(&["test", "--concurrency=10", &feature])
         .assert(code, parts);
 }

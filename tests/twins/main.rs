@@ -58,6 +58,7 @@ fn runs() -> PathBuf {
 }
 
 fn main() -> ExitCode {
+    trellis::systems::serve_as_node();
     let arguments: Vec<String> = env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments[..] {

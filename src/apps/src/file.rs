@@ -17,6 +17,7 @@ pub(crate) mod replica;
 mod sample;
 mod source;
 mod spanned;
+pub(crate) mod stub;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tls;
@@ -102,6 +103,10 @@ pub struct AppFile {
     /// The position of `setup` in the file.
     pub(crate) setup_origin: Option<usize>,
     pub(crate) after_start: Vec<Request>,
+    pub(crate) reset: Vec<Request>,
+    /// The position of `reset` in the file.
+    pub(crate) reset_origin: Option<usize>,
+    ready_within: Option<Duration>,
     pub(crate) checks: Vec<(String, Ready)>,
     pub(crate) release: Option<Request>,
     promises: Option<promises::Promises>,
@@ -215,7 +220,7 @@ impl AppFile {
     /// # Errors
     /// The first error in the file, with its line.
     pub fn load(file: &Path) -> Result<Self, TomlError> {
-        Self::parse(file, &read_text(file)?)
+        Self::parse(file, &stub::text_of(file)?)
     }
 
     /// Checks `text` as the content of `file`.
@@ -381,6 +386,11 @@ impl AppFile {
         self.written.mentions("first_start")
     }
 
+    pub(crate) fn uses_shared_folder(&self) -> bool {
+        self.written.mentions("node.shared")
+            && self.ports.iter().all(|it| it.endpoint.as_str() != "shared")
+    }
+
     /// The binding that it selects: code for the steps that a file cannot describe.
     pub fn binding(&self) -> Option<&BindingKey> {
         self.binding.as_ref()
@@ -456,6 +466,20 @@ impl AppFile {
 /// Whether the nodes of `file` consist of their clients.
 pub fn is_serverless(file: &AppFile) -> bool {
     file.is_serverless
+}
+
+/// The longest `answer_within` of `file` and its kinds.
+pub fn stated_answer_within(file: &AppFile) -> Option<Duration> {
+    file.with_kinds()
+        .filter_map(|(_, it)| it.answer_within)
+        .max()
+}
+
+/// The same for `ready_within`.
+pub fn stated_ready_within(file: &AppFile) -> Option<Duration> {
+    file.with_kinds()
+        .filter_map(|(_, it)| it.ready_within)
+        .max()
 }
 
 /// The kind as which the entry `name` in the `needs` of `file` starts.

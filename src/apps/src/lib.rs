@@ -48,7 +48,10 @@ pub mod __private {
     pub use crate::data::{
         difference::{OtherFields, first_difference, json_with_values},
         json::written_number,
-        placeholders::digits::{has_untyped_in_filter, with_fitting_digits},
+        placeholders::{
+            digits::{has_untyped_in_filter, with_fitting_digits},
+            with_resolved_link,
+        },
         recorded::{Form, Tag, Text, is_name},
         template::{SEQUENCE, check_functions},
         text::fields_of,
@@ -60,7 +63,9 @@ pub mod __private {
     pub use crate::file::lookup::{check_beside, copied_from, read_beside};
     pub use crate::file::phrases::{as_shipped, with_phrases_of};
     pub use crate::file::promises::{Promises, promises_of};
-    pub use crate::file::{is_serverless, needed_kind};
+    pub use crate::file::{
+        is_serverless, needed_kind, stated_answer_within, stated_ready_within, stub::is_stub,
+    };
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},
         chain::{
@@ -72,10 +77,13 @@ pub mod __private {
             transfers_of,
         },
         client::{
-            Transport, failure_of_load,
+            Transport,
+            call::{Call, Ending},
+            failure_of_load,
             judge::{is_only_denial, is_unknown, looks_like_error, took_error_for_data},
             misspelling_of_load, read_with_value,
-            response::{Part, Response, Section, is_command},
+            response::{Part, Response, Section},
+            shown::Sent,
         },
         keys::{
             answerers::with_answerers,
@@ -98,8 +106,8 @@ pub mod __private {
     };
     pub use crate::watch::{
         awaited::Awaited,
-        claim::claim_of_responses,
-        expectation::Expectation,
+        claim::{claim_of_responses, keep_responses},
+        expectation::{Expectation, Polled},
         guard::look_before_action,
         logs::count::{MatchingLines, matching_lines},
         logs::{merged_marks, watch_count},

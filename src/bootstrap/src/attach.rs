@@ -10,7 +10,7 @@ use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::{AppName, CapabilitySet, Credential, Endpoint, KindName, NodeName};
 
-use crate::{DynError, NodeOperations, Probe};
+use crate::{DynError, NodeOperations, Probe, lease::Lender};
 
 /// Finds the nodes of running clusters.
 #[async_trait]
@@ -54,6 +54,7 @@ pub struct ClusterLayout {
     pub nodes: BTreeMap<NodeName, Option<KindName>>,
     /// The running nodes of its dependencies. The provider finds each as the cluster `CLUSTER/NODE`.
     pub dependencies: BTreeSet<NodeName>,
+    pub(crate) lender: Option<Arc<dyn Lender>>,
 }
 
 impl ClusterLayout {
@@ -63,6 +64,7 @@ impl ClusterLayout {
             app,
             nodes,
             dependencies: BTreeSet::new(),
+            lender: None,
         }
     }
 }

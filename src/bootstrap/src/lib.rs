@@ -21,6 +21,7 @@ mod fleet;
 mod identity;
 mod init;
 mod join;
+mod lease;
 mod ledger;
 mod legacy;
 mod node_files;
@@ -99,14 +100,15 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::backend::log_files::{
-        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, named_logs,
-        naming_advice, unnamed_logs, unread_reason,
+        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
+        named_logs, naming_advice, unnamed_logs, unread_reason,
     };
     pub use crate::backend::node_log::telling::error_line;
     pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};
     pub use crate::blind_spots::{
         incomplete_files, refused_calls, unseen_calls, with_refused_calls,
     };
+    pub use crate::lease::{Lease, Lender, LentNode, Terms, lender_of, with_lender};
     pub use crate::patch::{
         copy::{in_order, with_needed_copies},
         document::Document,
@@ -115,6 +117,11 @@ pub mod __private {
 
     /// The variable that makes a copy of this program the process of a node without a server.
     pub const SERVERLESS: &str = "__TRELLIS_SERVERLESS";
+
+    /// The folder that all local nodes of a cluster share. It lies beside the folder of the node that has this `data`.
+    pub fn shared_folder(data: &std::path::Path) -> std::path::PathBuf {
+        data.parent().unwrap_or(data).with_file_name(".shared")
+    }
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.
     pub fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {

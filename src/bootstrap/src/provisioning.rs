@@ -1,6 +1,6 @@
 //! The port to applications whose nodes need more than a command and files: kinds, initialisation, and the setup of the cluster.
 
-use std::time::Duration;
+use std::{sync::atomic::AtomicU64, time::Duration};
 
 use quick_async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
@@ -135,6 +135,36 @@ pub trait Provisioning: Send + Sync + 'static {
     ) -> Result<(), DynError> {
         let _ = (request, node, others);
         Err("its application has no such request".into())
+    }
+
+    /// Prepares the running `nodes` of a cluster that stays up for another scenario. Their data may be changed only if that `may_change` them.
+    ///
+    /// # Errors
+    /// A request that failed, or took longer than `within`.
+    async fn reset(
+        &self,
+        nodes: &[NodeHandle],
+        may_change: bool,
+        within: Duration,
+    ) -> Result<(), DynError> {
+        let _ = (nodes, may_change, within);
+        Ok(())
+    }
+
+    /// What that scenario needs for its requests to `node`, such as the results of the setup. It may have secrets.
+    fn lend(&self, node: &NodeName) -> serde_json::Value {
+        let _ = node;
+        serde_json::Value::Null
+    }
+
+    /// Takes over the result of [`Provisioning::lend`] in the process of that scenario.
+    fn take_over(&self, node: &NodeName, state: &serde_json::Value) {
+        let _ = (node, state);
+    }
+
+    /// The counter from which its requests take unique numbers.
+    fn sequence(&self) -> Option<&AtomicU64> {
+        None
     }
 
     /// What a user needs to know to reach the nodes, such as the folder with the client certificate.

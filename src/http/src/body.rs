@@ -1,17 +1,20 @@
 //! Reads response bodies, with a size limit.
 
-use std::io::Read as _;
+use std::io::{self, Read as _};
 
-use flate2::read::GzDecoder;
+use flate2::read::MultiGzDecoder;
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use hyper::{
+    body::{Body as _, Incoming},
+    http::response::Parts,
+};
 use reqwest::{
-    Response,
+    Response, StatusCode,
     header::{CONTENT_ENCODING, HeaderMap},
 };
 use thiserror::Error;
 
-use crate::HttpError;
+use crate::{HttpError, events::Listener};
 
 /// A body that cannot be read.
 #[derive(Debug, Error)]
@@ -35,59 +38,92 @@ pub enum BodyError {
 
 /// Reads and decompresses the body of `response`, up to `bytes_max` bytes.
 pub async fn body(mut response: Response, bytes_max: usize) -> Result<Vec<u8>, BodyError> {
-    // The client removes the header after decompression.
-    refuse_compression(response.headers())?;
-    // The announced length may be wrong, so the limit is checked again while reading.
-    limit(response.content_length().unwrap_or_default(), bytes_max)?;
-    let mut read = Vec::new();
+    let announced = response.content_length().unwrap_or_default();
+    let mut reader = Reader::new(response.status(), response.headers(), announced, bytes_max)?;
     let broken = |error: reqwest::Error| BodyError::Broken(error.into());
     while let Some(chunk) = response.chunk().await.map_err(broken)? {
-        limit((read.len() + chunk.len()) as u64, bytes_max)?;
-        read.extend_from_slice(&chunk);
+        reader.push(&chunk)?;
     }
-    Ok(read)
+    reader.finish()
 }
 
 /// Like [`body`], for a response on one of the [`Connections`](crate::Connections).
 pub(crate) async fn incoming(
-    headers: &HeaderMap,
+    head: &Parts,
     mut body: Incoming,
     bytes_max: usize,
 ) -> Result<Vec<u8>, BodyError> {
-    let is_gzip = headers.get(CONTENT_ENCODING).is_some_and(|it| it == "gzip");
-    if !is_gzip {
-        refuse_compression(headers)?;
-    }
-    limit(body.size_hint().lower(), bytes_max)?;
-    let mut read = Vec::new();
+    let announced = body.size_hint().lower();
+    let mut reader = Reader::new(head.status, &head.headers, announced, bytes_max)?;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
-        let chunk = frame.into_data().unwrap_or_default();
-        limit((read.len() + chunk.len()) as u64, bytes_max)?;
-        read.extend_from_slice(&chunk);
+        reader.push(&frame.into_data().unwrap_or_default())?;
     }
-    // The answer to `HEAD` has the header, but no body.
-    if is_gzip && !read.is_empty() {
-        return decompress(&read, bytes_max);
-    }
-    Ok(read)
+    reader.finish()
 }
 
-fn decompress(gzip: &[u8], bytes_max: usize) -> Result<Vec<u8>, BodyError> {
+/// Collects a body, on either transport.
+struct Reader {
+    read: Vec<u8>,
+    is_gzip: bool,
+    bytes_max: usize,
+    listener: Option<Listener>,
+}
+
+impl Reader {
+    fn new(
+        status: StatusCode,
+        headers: &HeaderMap,
+        announced: u64,
+        bytes_max: usize,
+    ) -> Result<Self, BodyError> {
+        let is_gzip = is_gzip(headers)?;
+        // The announced length may be wrong, so the limit is checked again while reading.
+        limit(announced, bytes_max)?;
+        Ok(Self {
+            read: Vec::new(),
+            is_gzip,
+            bytes_max,
+            listener: Listener::of(status, headers),
+        })
+    }
+
+    fn push(&mut self, chunk: &[u8]) -> Result<(), BodyError> {
+        limit((self.read.len() + chunk.len()) as u64, self.bytes_max)?;
+        self.read.extend_from_slice(chunk);
+        if let Some(listener) = &self.listener {
+            listener.push(chunk);
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Result<Vec<u8>, BodyError> {
+        // The answer to `HEAD` has the header, but no body.
+        if !self.is_gzip || self.read.is_empty() {
+            return Ok(self.read);
+        }
+        let (plain, decoded) = decompress(&self.read, self.bytes_max);
+        decoded.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
+        limit(plain.len() as u64, self.bytes_max)?;
+        Ok(plain)
+    }
+}
+
+/// What can be decompressed, up to one byte beyond the limit, and the error that has ended it.
+pub(crate) fn decompress(gzip: &[u8], bytes_max: usize) -> (Vec<u8>, io::Result<usize>) {
     let mut plain = Vec::new();
-    let mut decoder = GzDecoder::new(gzip).take((bytes_max as u64).saturating_add(1));
+    let mut decoder = MultiGzDecoder::new(gzip).take((bytes_max as u64).saturating_add(1));
     let decoded = decoder.read_to_end(&mut plain);
-    decoded.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
-    limit(plain.len() as u64, bytes_max)?;
-    Ok(plain)
+    (plain, decoded)
 }
 
-fn refuse_compression(headers: &HeaderMap) -> Result<(), BodyError> {
+pub(crate) fn is_gzip(headers: &HeaderMap) -> Result<bool, BodyError> {
     match headers.get(CONTENT_ENCODING) {
+        Some(encoding) if encoding == "gzip" => Ok(true),
         Some(encoding) if encoding != "identity" => Err(BodyError::Compressed {
             encoding: String::from_utf8_lossy(encoding.as_bytes()).into_owned(),
         }),
-        _ => Ok(()),
+        _ => Ok(false),
     }
 }
 

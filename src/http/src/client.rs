@@ -4,7 +4,7 @@ use std::{path::Path, sync::OnceLock, time::Duration};
 
 use reqwest::{
     Client, ClientBuilder, StatusCode, Url,
-    header::{HeaderMap, LOCATION},
+    header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, LOCATION, RANGE},
     redirect::{Action, Attempt, Policy},
 };
 
@@ -27,6 +27,20 @@ tokio::task_local! {
 /// A client without a deadline for responses.
 pub fn client() -> Client {
     builder().build().expect("the TLS configuration is valid")
+}
+
+/// The same, but it leaves a compressed response and its headers as they are, for [`body`](crate::body).
+pub fn verbatim_client() -> Client {
+    let built = builder().no_gzip().build();
+    built.expect("the TLS configuration is valid")
+}
+
+/// Asks for compression, unless the request says otherwise. A part of a compressed body could not be read.
+pub fn accept_gzip(headers: &mut HeaderMap) {
+    if !headers.contains_key(RANGE) {
+        let gzip = const { HeaderValue::from_static("gzip") };
+        headers.entry(ACCEPT_ENCODING).or_insert(gzip);
+    }
 }
 
 /// A client for the server at a Unix socket.

@@ -4,6 +4,7 @@
 //! Here the future of the request drives the connection itself, which takes half the CPU time.
 //! Only plain HTTP to the local network goes this way; TLS, proxies and host names need the client.
 
+mod socket;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +24,7 @@ use http_body_util::Full;
 use hyper::{
     Response,
     client::conn::http1::{self, SendRequest},
-    header::{ACCEPT, ACCEPT_ENCODING, HOST, HeaderValue, RANGE, USER_AGENT},
+    header::{ACCEPT, HOST, HeaderValue, USER_AGENT},
 };
 use hyper_util::rt::TokioIo;
 use reqwest::{Request, Url};
@@ -31,9 +32,10 @@ use thiserror::Error;
 use tokio::{net::TcpStream, task::yield_now, time::timeout};
 use url::{Host, Position};
 
+use self::socket::Socket;
 use crate::{
     BodyError, HttpError, body,
-    client::CONNECTED_WITHIN,
+    client::{CONNECTED_WITHIN, accept_gzip},
     departure::{Departure, content_of},
 };
 
@@ -65,7 +67,7 @@ pub enum SendError {
 struct Connection {
     sender: SendRequest<Full<Bytes>>,
     /// Reads and writes the socket; `None` when that is closed.
-    driver: Option<http1::Connection<TokioIo<TcpStream>, Full<Bytes>>>,
+    driver: Option<http1::Connection<TokioIo<Socket>, Full<Bytes>>>,
     /// Whether the node had closed the socket before the last bytes arrived. A reset alone may be how it sheds load.
     was_closed_first: bool,
     used: Instant,
@@ -118,7 +120,7 @@ impl Connections {
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }
             };
-            let body = body::incoming(&head.headers, body, bytes_max);
+            let body = body::incoming(&head, body, bytes_max);
             let body = connection.drive(body).await?;
             self.keep(address, connection);
             return Ok(Response::from_parts(head, body));
@@ -173,7 +175,7 @@ impl Connection {
         };
         let stream = connected.await;
         let stream = stream.map_err(|error| HttpError::of_connection(ConnectError(error)))?;
-        let parts = http1::handshake(TokioIo::new(stream)).await;
+        let parts = http1::handshake(TokioIo::new(Socket(stream))).await;
         let (sender, driver) = parts.map_err(HttpError::of_connection)?;
         Ok(Box::new(Self {
             sender,
@@ -197,7 +199,7 @@ impl Connection {
     fn poll(&mut self, context: &mut Context<'_>) {
         let ended = (self.driver).take_if(|driver| Pin::new(driver).poll(context).is_ready());
         if let Some(driver) = ended {
-            let error = driver.into_parts().io.inner().take_error();
+            let error = driver.into_parts().io.inner().0.take_error();
             // Linux reports a reset that follows a close as a broken pipe.
             self.was_closed_first =
                 matches!(error, Ok(Some(it)) if it.kind() == ErrorKind::BrokenPipe);
@@ -228,9 +230,6 @@ fn wire_form(
     headers.entry(ACCEPT).or_insert(any);
     let agent = const { HeaderValue::from_static(crate::client::AGENT) };
     headers.entry(USER_AGENT).or_insert(agent);
-    if !headers.contains_key(RANGE) {
-        let gzip = const { HeaderValue::from_static("gzip") };
-        headers.entry(ACCEPT_ENCODING).or_insert(gzip);
-    }
+    accept_gzip(headers);
     Ok(wire)
 }

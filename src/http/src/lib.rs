@@ -17,6 +17,7 @@ mod client;
 mod connections;
 mod departure;
 mod error;
+mod events;
 mod gateway;
 mod private_tls;
 mod proxy;
@@ -36,7 +37,10 @@ pub use rate_limit::RateLimit;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::client::{client_instead_of, needs_new_connection, on_a_new_connection};
+    pub use crate::client::{
+        accept_gzip, client_instead_of, needs_new_connection, on_a_new_connection, verbatim_client,
+    };
     pub use crate::departure::{Departure, for_client};
+    pub use crate::events::{EventStream, with_events};
     pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 }

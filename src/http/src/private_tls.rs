@@ -1,6 +1,6 @@
 //! TLS with an authority and a client certificate of a cluster's own.
 
-use std::sync::Arc;
+use std::{fmt::Display, sync::Arc};
 
 use reqwest::Client;
 use rustls::{
@@ -16,7 +16,7 @@ use crate::tls::{PROVIDER, Verifier};
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct PrivateTls<'a> {
-    /// The only authorities that it trusts.
+    /// The only authorities that it trusts. A server may also present one of these certificates itself.
     pub authorities: &'a str,
     /// Its certificate chain and its private key.
     pub identity: Option<(&'a str, &'a str)>,
@@ -44,20 +44,11 @@ impl<'a> PrivateTls<'a> {
     /// # Errors
     /// A text that is not PEM, or a key that does not belong to its certificate.
     pub fn client(self) -> Result<Client, TlsError> {
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates(self.authorities, "the authority")? {
-            let added = roots.add(certificate);
-            added.map_err(|error| TlsError(format!("invalid authority: {error}")))?;
-        }
         let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
             .with_safe_default_protocol_versions()
-            .expect("ring supports TLS 1.2 and 1.3");
-        let config = match self.server_name {
-            None => config.with_root_certificates(roots),
-            Some(name) => config
-                .dangerous()
-                .with_custom_certificate_verifier(expecting(name, roots)?),
-        };
+            .expect("ring supports TLS 1.2 and 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(self.verifier()?);
         let config = match self.identity {
             None => config.with_no_client_auth(),
             Some((chain, key)) => {
@@ -70,21 +61,33 @@ impl<'a> PrivateTls<'a> {
             }
         };
         let builder = crate::builder().tls_backend_preconfigured(config);
-        builder.build().map_err(|error| TlsError(error.to_string()))
+        let built = builder.no_gzip().build();
+        built.map_err(|error| TlsError(error.to_string()))
     }
-}
 
-fn expecting(name: &str, roots: RootCertStore) -> Result<Arc<Verifier>, TlsError> {
-    let name = ServerName::try_from(name.to_owned()).map_err(|_| {
-        TlsError(format!(
-            "the server name {name:?} is not a host name such as node.example"
-        ))
-    })?;
-    let verifier =
-        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&PROVIDER))
-            .build()
-            .map_err(|error| TlsError(format!("invalid authority: {error}")))?;
-    Ok(Arc::new(Verifier::FixedName(verifier, name)))
+    fn verifier(self) -> Result<Arc<Verifier>, TlsError> {
+        let invalid = |error: &dyn Display| TlsError(format!("invalid authority: {error}"));
+        let trusted = certificates(self.authorities, "the authority")?;
+        let mut roots = RootCertStore::empty();
+        for certificate in &trusted {
+            let added = roots.add(certificate.clone());
+            added.map_err(|error| invalid(&error))?;
+        }
+        let chains =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&PROVIDER));
+        let name = self.server_name.map(|name| {
+            ServerName::try_from(name.to_owned()).map_err(|_| {
+                TlsError(format!(
+                    "the server name {name:?} is not a host name such as node.example"
+                ))
+            })
+        });
+        Ok(Arc::new(Verifier::Private {
+            chains: chains.build().map_err(|error| invalid(&error))?,
+            trusted,
+            name: name.transpose()?,
+        }))
+    }
 }
 
 fn certificates(pem: &str, subject: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {

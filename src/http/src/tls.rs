@@ -1,15 +1,21 @@
 //! Verifies the certificates of servers, by default with the authorities of the system.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    io,
+    sync::{Arc, LazyLock},
+};
 
 use rustls::{
-    ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore,
+    SignatureScheme,
     client::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_name,
     },
     crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime},
+    server::ParsedCertificate,
 };
 
 /// Trusts the system's certificate authorities. They are read at the first `https` request: most nodes use `http`, some machines have no certificates, and reading them is slow.
@@ -40,8 +46,13 @@ static VERIFIER: LazyLock<Option<Arc<WebPkiServerVerifier>>> = LazyLock::new(|| 
 pub(crate) enum Verifier {
     /// Verifies with [`VERIFIER`], which is created at the first use.
     SystemRoots,
-    /// Expects this name, whatever the address of the server.
-    FixedName(Arc<WebPkiServerVerifier>, ServerName<'static>),
+    /// Trusts only the certificates of a user or a cluster.
+    Private {
+        chains: Arc<WebPkiServerVerifier>,
+        trusted: Vec<CertificateDer<'static>>,
+        /// Replaces the address of the server.
+        name: Option<ServerName<'static>>,
+    },
 }
 
 impl ServerCertVerifier for Verifier {
@@ -53,20 +64,31 @@ impl ServerCertVerifier for Verifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if let Self::FixedName(verifier, name) = self {
-            return verifier.verify_server_cert(
-                end_entity,
-                intermediates,
-                name,
-                ocsp_response,
-                now,
-            );
-        }
-        let Some(verifier) = &*VERIFIER else {
-            let none = "this system has no CA certificates; install ca-certificates";
-            return Err(Error::General(none.to_owned()));
+        let (chains, trusted, name) = match (self, &VERIFIER) {
+            (
+                Self::Private {
+                    chains,
+                    trusted,
+                    name,
+                },
+                _,
+            ) => (chains, &trusted[..], name.as_ref()),
+            (Self::SystemRoots, system) => (system.as_ref().ok_or_else(no_roots)?, &[][..], None),
         };
-        verifier.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+        let name = name.unwrap_or(server_name);
+        match chains.verify_server_cert(end_entity, intermediates, name, ocsp_response, now) {
+            // OpenSSL marks a self-signed certificate as an authority, which no chain may end in. Its dates have been checked by then.
+            Err(Error::InvalidCertificate(CertificateError::Other(_)))
+                if trusted.iter().any(|it| it == end_entity) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            Err(Error::InvalidCertificate(
+                cause @ (CertificateError::Other(_) | CertificateError::UnknownIssuer),
+            )) => Err(untrusted(&cause)),
+            verified => verified,
+        }
     }
 
     fn verify_tls12_signature(
@@ -94,4 +116,15 @@ impl ServerCertVerifier for Verifier {
             .signature_verification_algorithms
             .supported_schemes()
     }
+}
+
+fn no_roots() -> Error {
+    Error::General("this system has no CA certificates; install ca-certificates".to_owned())
+}
+
+fn untrusted(cause: &CertificateError) -> Error {
+    let text = format!(
+        "the certificate of the server is not trusted ({cause:?}); in an application file, `tls.ca` names that certificate or its authority"
+    );
+    Error::Other(OtherError(Arc::new(io::Error::other(text))))
 }

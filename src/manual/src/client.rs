@@ -8,8 +8,8 @@ use std::{
 };
 
 use node_http::HttpError;
-use reqwest::RequestBuilder;
-use serde::de::DeserializeOwned;
+use reqwest::{RequestBuilder, Response};
+use serde::{Serialize, de::DeserializeOwned};
 use trellis_bootstrap::{LogTail, Probe};
 use trellis_domain::{ClusterName, NodeName};
 
@@ -154,17 +154,48 @@ impl ClusterClient {
         self.send(self.http.post("http://supervisor/down")).await
     }
 
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
+        self.send(self.http.get(format!("http://supervisor/{path}")))
+            .await
+    }
+
+    pub(crate) async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
+        let response = self.open(path, body).await?;
+        response.json().await.map_err(|error| self.failed(error))
+    }
+
+    /// Like [`ClusterClient::post`], but leaves the body of the response to the caller.
+    pub(crate) async fn open(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<Response, ClientError> {
+        let request = self.http.post(format!("http://supervisor/{path}"));
+        self.accepted(request.json(body)).await
+    }
+
     async fn send<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, ClientError> {
-        let failed = |error| ClientError::Unreachable {
+        let response = self.accepted(request).await?;
+        response.json().await.map_err(|error| self.failed(error))
+    }
+
+    async fn accepted(&self, request: RequestBuilder) -> Result<Response, ClientError> {
+        let response = request.send().await.map_err(|error| self.failed(error))?;
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let reason = response.text().await.map_err(|error| self.failed(error))?;
+        Err(ClientError::Refused { reason })
+    }
+
+    fn failed(&self, error: reqwest::Error) -> ClientError {
+        ClientError::Unreachable {
             name: self.name.clone(),
             source: HttpError::from(error).into(),
-        };
-        let response = request.send().await.map_err(failed)?;
-        if response.status().is_success() {
-            response.json().await.map_err(failed)
-        } else {
-            let reason = response.text().await.map_err(failed)?;
-            Err(ClientError::Refused { reason })
         }
     }
 }

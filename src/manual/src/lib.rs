@@ -5,6 +5,8 @@
 mod client;
 mod error;
 mod events;
+mod lease;
+mod lending;
 mod messages;
 mod paused;
 mod provider;
@@ -26,5 +28,5 @@ pub use supervisor::{UpOptions, UpRequest, up, up_with};
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::paused::share;
+    pub use crate::{paused::share, spec::or_ready_within};
 }

@@ -1,4 +1,4 @@
-//! The JSON messages between a supervisor and its clients. They contain no credentials; a client reads those from the same place as the supervisor.
+//! The JSON messages between a supervisor and its clients. They contain no credentials of borrowed nodes; a client reads those from the same place as the supervisor.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -41,6 +41,7 @@ pub fn share(
         released: watch::Sender::new(None),
         end,
         progress: Arc::clone(cluster.progress()),
+        lending: Arc::default(),
     });
     let stop_serving = CancellationToken::new();
     let serving =

@@ -1,17 +1,20 @@
 //! Attach provider `up`: attaches features to clusters of `trellis up`. The supervisor executes the operations that a feature allows.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use tokio::time::timeout;
 use trellis_bootstrap::{
-    AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, DynError, Instance,
-    LogTail, MissingNode, NodeAction, NodeOperations, Probe, ProviderError, StopReport,
-    in_one_line,
+    __private::with_lender, Address, AttachError, AttachProvider, ClusterLayout, DiscoveredNode,
+    Discovery, DynError, Instance, LogTail, MissingNode, NodeAction, NodeOperations, Probe,
+    ProviderError, StopReport, in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 
-use crate::{Action, ActionReport, ClientError, ClusterClient, ClusterPart, NodeStatus, Phase};
+use crate::{
+    Action, ActionReport, ClientError, ClusterClient, ClusterPart, NodeStatus, Phase,
+    lease::UpLender,
+};
 
 /// The deadline for a supervisor, whose process may be suspended.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
@@ -146,7 +149,20 @@ impl AttachProvider for UpClusters {
         let needed =
             needed.filter(|node| node.is_running && !layout.nodes.contains_key(&node.name));
         layout.dependencies = needed.map(|node| node.name.clone()).collect();
-        Ok(Some(layout))
+        Ok(Some(match client.get("lease").await {
+            Ok(has_network) => {
+                let lender = UpLender {
+                    state: self.state.clone(),
+                    name: client.name().clone(),
+                    client: self.client.clone(),
+                    has_network,
+                };
+                with_lender(layout, Arc::new(lender))
+            }
+            // That of an earlier release has no such route.
+            Err(ClientError::Refused { .. }) => layout,
+            Err(error) => return Err(inaccessible(cluster, error)),
+        }))
     }
 
     async fn probe(&self, cluster: &str, node: &NodeName) -> Result<Probe, DynError> {
@@ -174,9 +190,23 @@ fn failed(node: &NodeName, operation: Operation, error: &ClientError) -> Provide
 impl NodeOperations for UpOperations {
     async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
         let done = self.act(permit, Action::Start).await?;
+        // A published port may be another one after each start.
+        let parts = self.0.parts().await;
+        let parts = parts.map_err(|error| failed(permit.name(), permit.operation(), &error))?;
+        let mut nodes = parts.iter().flat_map(|it| &it.nodes);
+        let node = nodes.find(|it| it.name == *permit.name());
+        let endpoints = node.into_iter().flat_map(|it| &it.endpoints);
+        let addresses = endpoints.map(|it| {
+            let address = Address {
+                host: it.address().host().to_owned(),
+                port: it.address().port(),
+                scheme: it.url().expose().scheme().to_owned().into(),
+            };
+            (it.name().clone(), address)
+        });
         Ok(Instance {
             label: done.instance.unwrap_or_default(),
-            addresses: BTreeMap::new(),
+            addresses: addresses.collect(),
         })
     }
 

@@ -23,6 +23,7 @@ use trellis_runtime::{
 
 use crate::{
     Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
+    lending::{self, Lending},
 };
 
 /// The number of shown log lines of a node that ended by itself.
@@ -44,11 +45,12 @@ pub(crate) struct Supervisor {
     /// Ends the cluster.
     pub(crate) end: CancellationToken,
     pub(crate) progress: Arc<dyn Progress>,
+    pub(crate) lending: Arc<Lending>,
 }
 
-type Shared = State<Arc<Supervisor>>;
+pub(crate) type Shared = State<Arc<Supervisor>>;
 /// A response, or the reason for a refusal.
-type ApiResult<T> = Result<Json<T>, (StatusCode, String)>;
+pub(crate) type ApiResult<T> = Result<Json<T>, (StatusCode, String)>;
 
 pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
     Router::new()
@@ -59,16 +61,17 @@ pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
         .route("/parts", get(parts))
         .route("/network", post(network))
         .route("/down", post(down))
+        .merge(lending::router())
         .with_state(supervisor)
 }
 
-fn refuse(reason: impl Into<String>) -> (StatusCode, String) {
+pub(crate) fn refuse(reason: impl Into<String>) -> (StatusCode, String) {
     (StatusCode::CONFLICT, reason.into())
 }
 
 impl Supervisor {
     /// The cluster, while it can be used.
-    fn cluster(&self) -> Result<Cluster, (StatusCode, String)> {
+    pub(crate) fn cluster(&self) -> Result<Cluster, (StatusCode, String)> {
         match &*self.stage.borrow() {
             _ if self.end.is_cancelled() => Err(refuse(format!("{} is being ended", self.name))),
             (Phase::Running, Some(cluster)) => Ok(cluster.clone()),
@@ -91,7 +94,7 @@ impl Supervisor {
     }
 
     /// Reports a request with the client that sent it.
-    fn note_request(&self, headers: &HeaderMap, request: &str) {
+    pub(crate) fn note_request(&self, headers: &HeaderMap, request: &str) {
         let client = headers.get(USER_AGENT);
         let client = client.and_then(|client| client.to_str().ok());
         let client = client.unwrap_or("unknown client");
@@ -252,8 +255,12 @@ where
     F: Future<Output = Result<T, OperationError>> + Send + 'static,
 {
     let ((sender, result), work) = (oneshot::channel(), work(cluster.clone()));
-    // The client may be gone.
-    let task = async move { drop(sender.send(work.await)) };
+    let lending = Arc::clone(&supervisor.lending);
+    let task = async move {
+        let _operation = lending.operations.read().await;
+        // The client may be gone.
+        drop(sender.send(work.await));
+    };
     cluster.tasks().spawn(name, task);
     match result.await {
         Ok(Ok(done)) => Ok(Json(done)),

@@ -327,6 +327,12 @@ impl UpSpec {
     }
 }
 
+/// `spec` with the `ready_within` of its application, unless it has its own.
+pub fn or_ready_within(mut spec: UpSpec, within: Option<Duration>) -> UpSpec {
+    spec.ready_within = spec.ready_within.or(within);
+    spec
+}
+
 #[cfg(test)]
 mod tests {
     use std::fs;

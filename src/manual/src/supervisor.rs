@@ -102,6 +102,7 @@ pub async fn up_with(request: UpRequest, options: UpOptions) -> Result<Option<Re
         released: watch::Sender::new(None),
         end: request.end.clone(),
         progress: Arc::clone(&request.progress),
+        lending: Arc::default(),
     });
     let stop_serving = CancellationToken::new();
     let serving = serve(&folder, &supervisor, stop_serving.clone()).map_err(unusable)?;

@@ -44,4 +44,10 @@ pub fn kernel() -> String {
 #[doc(hidden)]
 pub mod __private {
     pub use crate::orphans::{adopt_orphans, children, reap};
+
+    /// Whether a read of its terminal would stop this process, as it does behind `timeout`.
+    pub fn is_in_background() -> bool {
+        rustix::termios::tcgetpgrp(std::io::stdin())
+            .is_ok_and(|foreground| foreground != rustix::process::getpgrp())
+    }
 }

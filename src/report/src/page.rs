@@ -108,6 +108,7 @@ enum Verdict {
     Interrupted,
     NotRun,
     Flaky,
+    Known,
     Skipped,
     Passed,
 }
@@ -201,7 +202,10 @@ impl PageScenario {
         mut attempts: Vec<PageAttempt>,
     ) -> Self {
         attempts.sort_by_key(PageAttempt::number);
-        let status = Verdict::from(result.status());
+        let status = match result.deciding() {
+            Some(attempt) if attempt.is_known_failure() => Verdict::Known,
+            _ => Verdict::from(result.status()),
+        };
         let explaining = match status {
             Verdict::Flaky => result.earlier().last().map(|(_, attempt)| attempt),
             _ => result.deciding(),

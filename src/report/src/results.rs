@@ -23,7 +23,7 @@ pub(crate) enum ScenarioStatus {
     Flaky,
     /// Its last attempt failed, or one of its repetitions.
     Failed,
-    /// This machine cannot run it.
+    /// This machine cannot run it, or it has failed as expected.
     Skipped,
     /// The run was stopped during it.
     Interrupted,
@@ -38,7 +38,7 @@ pub struct Totals {
     pub flaky: usize,
     /// Failed at the last attempt.
     pub failed: usize,
-    /// Not possible on this machine.
+    /// Not possible on this machine, or failed as expected.
     pub skipped: usize,
     /// Stopped during the scenario.
     pub interrupted: usize,
@@ -171,7 +171,7 @@ impl RunResults {
                 },
                 Some(attempt),
             ) => {
-                let result = AttemptResult {
+                let mut result = AttemptResult {
                     status: Some(status),
                     number: attempt.attempt,
                     ended_us: recorded.at_us,
@@ -179,6 +179,7 @@ impl RunResults {
                     reason: reason.unwrap_or_default(),
                     ..self.running.remove(&attempt).unwrap_or_default()
                 };
+                result.excuse_known_failure();
                 if let Some((feature, scenario)) = self.positions.get(&attempt.scenario) {
                     let scenario = &mut self.features[*feature].scenarios[*scenario];
                     scenario.attempts.push(result);
@@ -253,7 +254,14 @@ impl ScenarioResult {
     fn deciding_index(&self) -> Option<usize> {
         let failed = self.attempts.iter().rposition(AttemptResult::has_failed);
         let last = self.attempts.len().checked_sub(1);
-        failed.filter(|_| self.repetitions.is_some()).or(last)
+        let known = self
+            .attempts
+            .iter()
+            .rposition(AttemptResult::is_known_failure);
+        failed
+            .or(known)
+            .filter(|_| self.repetitions.is_some())
+            .or(last)
     }
 
     /// The failed attempts before the deciding one, with their indexes.
@@ -300,6 +308,25 @@ impl AttemptResult {
     pub(crate) fn has_failed_as_a_whole(&self) -> bool {
         let mut steps = self.steps.iter();
         self.has_failed() && self.hooks.is_empty() && !steps.any(|it| it.status == Status::Failed)
+    }
+
+    /// Whether it has failed as the settings expect. Such an attempt is recorded as skipped, with the kind of its failure.
+    pub(crate) fn is_known_failure(&self) -> bool {
+        self.status == Some(Status::Skipped) && self.kind.is_some()
+    }
+
+    /// Other tools take a scenario for failed if one of its steps or hooks has failed.
+    fn excuse_known_failure(&mut self) {
+        if self.is_known_failure() {
+            self.hooks.clear();
+            for step in self
+                .steps
+                .iter_mut()
+                .filter(|it| it.status == Status::Failed)
+            {
+                step.status = Status::Skipped;
+            }
+        }
     }
 
     pub(crate) fn has_failed(&self) -> bool {

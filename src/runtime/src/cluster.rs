@@ -25,6 +25,7 @@ use trellis_report::ClusterEvent;
 use crate::{
     Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline,
     faults::{Damaged, IncompleteLoss, Links},
+    kept::Kept,
     logs::NodeLogs,
     monitor::{has_run, watch_exits},
     recording::NodeRecord,
@@ -46,6 +47,8 @@ pub(crate) struct Inner {
     pub(crate) spec: ScenarioSpec,
     pub(crate) app: Arc<dyn Application>,
     pub(crate) fleet: Option<Arc<Fleet>>,
+    /// Set if its nodes are lent by another process.
+    pub(crate) kept: Option<Arc<Kept>>,
     pub(crate) inventory: SharedInventory,
     pub(crate) operations: Option<Arc<dyn NodeOperations>>,
     pub(crate) missing: Vec<MissingNode>,
@@ -79,13 +82,14 @@ impl Cluster {
     /// See [`bootstrap`](trellis_bootstrap::bootstrap). A failed start is cleaned up.
     pub async fn boot(request: BootstrapRequest, journal: Journal) -> Result<Self, BootstrapError> {
         let timeline = Timeline::new(&journal);
-        Self::boot_with_kinds(request, &NodeKinds::new(), None, journal, timeline).await
+        Self::boot_with_kinds(request, &NodeKinds::new(), None, None, journal, timeline).await
     }
 
     pub(crate) async fn boot_with_kinds(
         mut request: BootstrapRequest,
         kinds: &NodeKinds,
         data: Option<SavedData>,
+        kept: Option<Arc<Kept>>,
         journal: Journal,
         timeline: Timeline,
     ) -> Result<Self, BootstrapError> {
@@ -96,6 +100,9 @@ impl Cluster {
         }
         for (node, kind) in kinds {
             assign_kind(&*request.app, node, kind)?;
+        }
+        if let Some(kept) = &kept {
+            kept.hand_over(&*request.app);
         }
         let id = request.cluster.network.clone();
         let spec = request.spec.clone();
@@ -110,7 +117,7 @@ impl Cluster {
         let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
         let logs = logs.with_kinds(app.provisioning());
         let tasks = Tasks::child_of(&request.cancel);
-        if !spec.sources.managed().is_empty() {
+        if !spec.sources.managed().is_empty() || kept.is_some() {
             journal.set_output(request.cluster.logs.clone());
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
@@ -132,6 +139,7 @@ impl Cluster {
         }
         let fleet = bootstrapped.fleet.as_ref();
         let network = fleet.and_then(|fleet| fleet.control().network());
+        let network = network.or_else(|| kept.as_ref()?.lease.network());
         let links = network.map(|network| Links::new(network, journal.clone(), timeline.clone()));
         let cluster = Self {
             inner: Opaque::new(Inner {
@@ -139,6 +147,7 @@ impl Cluster {
                 spec,
                 app,
                 fleet: bootstrapped.fleet,
+                kept,
                 inventory: bootstrapped.inventory,
                 operations: bootstrapped.operations,
                 missing: bootstrapped.missing,
@@ -166,6 +175,13 @@ impl Cluster {
         cluster.tasks().spawn("node states", states);
         for node in cluster.inventory().snapshot().nodes() {
             cluster.monitor(node.name());
+        }
+        if let Some(kept) = &cluster.inner.kept {
+            let record = NodeRecord::of(&cluster);
+            kept.look(&record, false).await;
+            cluster
+                .tasks()
+                .spawn("kept nodes", Arc::clone(kept).follow(record));
         }
         Ok(cluster)
     }
@@ -327,6 +343,9 @@ impl Cluster {
         }
         end(&self.inner.tasks).await;
         self.record_nodes();
+        if self.inner.kept.is_some() {
+            self.inner.logs.report(&self.inner.journal).await;
+        }
         let Some(fleet) = &self.inner.fleet else {
             return;
         };

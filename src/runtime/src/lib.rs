@@ -14,6 +14,7 @@ mod hooks;
 mod inspection;
 mod join;
 mod journal;
+mod kept;
 mod kinds;
 mod logs;
 mod membership;
@@ -52,9 +53,10 @@ pub mod __private {
         excuses::{Excuses, Symptom},
         faults::file_calls::BLIND_SPOT,
         journal::operations_on,
+        kept::{is_ours, network_to_lend},
         operations::require_all,
         own_words::own_words,
-        run::dependency_as,
+        run::{dependency_as, on_lease},
         timeline::view::faults_apart_from_joins,
     };
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::{__private::with_refused_calls, NodeControl};
+use trellis_bootstrap::{__private::with_refused_calls, ExitReport, NodeControl};
 use trellis_domain::{NodeHandle, NodeInventory, NodeName, NodeState};
 
 use crate::{Cluster, recording::NodeRecord};
@@ -23,7 +23,7 @@ pub(crate) fn has_run(node: &NodeHandle) -> bool {
 
 /// Watches a node over all its starts, until the task is cancelled or the node leaves the inventory.
 pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, record: NodeRecord) {
-    let (inventory, journal) = (&record.inventory, &record.journal);
+    let inventory = &record.inventory;
     let mut changes = inventory.watch();
     loop {
         let Ok(handle) = inventory.node(&node) else {
@@ -43,18 +43,26 @@ pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, r
         };
         let is_disrupted = control.is_disrupted(&node);
         let report = with_refused_calls(&*control, &handle, report).await;
-        let marked = inventory.update(|nodes| {
-            let now = nodes.node(&node)?;
-            if now.incarnation == incarnation && now.state != NodeState::Stopped {
-                nodes.set_state(&node, NodeState::Exited(report.status.clone()))?;
+        record.note_end(&handle, &report, is_disrupted);
+        if changes.wait_for(started_again).await.is_err() {
+            return;
+        }
+    }
+}
+
+impl NodeRecord {
+    /// Records that `node`, in the start that this handle is of, has ended by itself.
+    pub(crate) fn note_end(&self, node: &NodeHandle, report: &ExitReport, is_disrupted: bool) {
+        // The node may have left the inventory.
+        let _ = self.inventory.update(|nodes| {
+            let now = nodes.node(node.name())?;
+            if now.incarnation == node.incarnation && now.state != NodeState::Stopped {
+                nodes.set_state(node.name(), NodeState::Exited(report.status.clone()))?;
             }
             Ok::<_, trellis_domain::UnknownNode>(())
         });
-        record.update();
+        self.update();
         // After the state, which a step may read once the journal reports the end.
-        journal.node_ended(&handle, &report, is_disrupted);
-        if marked.is_err() || changes.wait_for(started_again).await.is_err() {
-            return;
-        }
+        self.journal.node_ended(node, report, is_disrupted);
     }
 }

@@ -91,6 +91,7 @@ impl Cluster {
     /// # Errors
     /// A refusal, or a node that ends or is not ready before the scenario's deadline. The error contains its log.
     pub async fn start(&self, name: &NodeName) -> Result<NodeHandle, OperationError> {
+        self.await_armed_crash(name).await?;
         let permit = self.permit(name, Operation::Start)?;
         self.start_again(&permit).await
     }
@@ -100,6 +101,7 @@ impl Cluster {
     /// # Errors
     /// See [`Cluster::start`]; also invalid peers.
     pub async fn start_as(&self, node: &ManagedNode) -> Result<NodeHandle, OperationError> {
+        self.await_armed_crash(&node.name).await?;
         let permit = self.permit(&node.name, Operation::Start)?;
         if permit.node().is_managed() {
             let reconnected = self.fleet(&permit)?.reconnect(node).await;
@@ -224,7 +226,7 @@ impl Cluster {
 
     pub(crate) fn record_opt_in(&self, permit: &Permit) {
         let (node, operation) = (permit.node(), permit.operation());
-        if permit.is_opted_in() {
+        if permit.is_opted_in() && !self.inner.kept.as_ref().is_some_and(|it| it.may_change()) {
             let origins = node.shown_origins();
             warn!(%node, %operation, %origins, "the feature allows an operation on a borrowed node");
             self.inner.journal.note(format!(

@@ -69,6 +69,8 @@ impl Deployment {
             app,
             folder.path(),
         );
+        let stated = trellis_sessions::__private::ready_within_of(&scenario.app);
+        plan.spec.ready_within = stated.unwrap_or(plan.spec.ready_within);
         plan.dependencies = dependencies;
         plan.kinds.clone_from(&scenario.kinds);
         plan.operations.clone_from(&scenario.plan.operations);

@@ -89,12 +89,14 @@ pub use workloads::{
 pub mod __private {
     pub use crate::{
         faults::Scope,
-        observations::checkpoint_for,
+        observations::{checkpoint_for, without_keys},
         undeclared_faults::UndeclaredFaults,
         values::values_of_node,
         workloads::{
             aim::Aim,
-            requests::{failure_without_success, naming_transactions, with_prepared},
+            requests::{
+                counts_of, failure_without_success, naming_transactions, stopped_by, with_prepared,
+            },
             thread::keep_load_on_this_thread,
         },
     };

@@ -39,6 +39,15 @@ impl Observable {
     }
 }
 
+/// `parts` for a user that has no steps about keys. The replicas of a file without a leader are observed by reads of `[client]`, which would show nothing.
+pub fn without_keys(mut parts: Observable) -> Observable {
+    let file = parts.file.as_ref().map(FileApp::file);
+    if file.is_some_and(|it| it.has_client() && !it.has_leader()) {
+        parts.kv = None;
+    }
+    parts
+}
+
 /// The handles of everything that watches one cluster. Cheap to clone; clones share the observers.
 ///
 /// The observers are tasks of the cluster, so they run until it ends, whether or not this is kept.

@@ -206,7 +206,11 @@ impl Trials {
         let record = record.ok_or_else(|| {
             let printed = fs::read_to_string(&log).unwrap_or_default();
             let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
-            SearchError::new(format!("{text}\n{}", printed.trim_end()))
+            let printed = match printed.trim_end() {
+                "" => format!("{} is empty, so the disk may be full", log.display()),
+                printed => printed.to_owned(),
+            };
+            SearchError::new(format!("{text}\n{printed}"))
         })?;
         if record.has_likely_loss && record.verdict == Verdict::Passed {
             self.has_late_writes.set(true);

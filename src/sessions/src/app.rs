@@ -5,9 +5,13 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     env,
     sync::Arc,
+    time::Duration,
 };
 
-use trellis_apps::{__private::needed_kind, AppFile, FileApp};
+use trellis_apps::{
+    __private::{needed_kind, stated_ready_within},
+    AppFile, FileApp,
+};
 use trellis_bootstrap::{Application, Deployer};
 use trellis_domain::{AppName, KindName, NodeName};
 use trellis_runtime::{__private::dependency_as, Dependency};
@@ -149,10 +153,16 @@ impl ScenarioApp {
             Ok(dependency_as(
                 dependency,
                 self.kind_of_needed(name, app).cloned(),
+                ready_within_of(app),
             ))
         };
         self.needed.iter().flatten().map(dependency).collect()
     }
+}
+
+/// The time that the file of `app` gives its nodes to become ready.
+pub fn ready_within_of(app: &ScenarioApp) -> Option<Duration> {
+    stated_ready_within(app.file.as_ref()?.file())
 }
 
 /// The nodes that `app` needs, directly or not, each with its application.

@@ -33,7 +33,7 @@ pub mod __private {
         CLIENT_KINDS, Claim, Found, Judgement, anomalies, judge, words_of,
     };
 
-    pub use crate::app::needed_nodes;
+    pub use crate::app::{needed_nodes, ready_within_of};
     pub use crate::chain::driver::{
         Absent, Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,
         SigningAudit, Unsigned, driver_lacks,

@@ -32,6 +32,9 @@ pub struct Settings {
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, NodeSettings>")]
     nodes: BTreeMap<NodeName, NodeSettings>,
+    /// The tags of scenarios that are expected to fail, each with its reason, such as the link to a bug.
+    #[serde(default)]
+    known_failures: BTreeMap<String, String>,
     #[serde(rename = "version")]
     _version: Option<FileVersion>,
     #[serde(skip)]
@@ -118,10 +121,17 @@ impl Settings {
             chain: ChainSettings::default(),
             clusters: BTreeMap::new(),
             nodes: BTreeMap::new(),
+            known_failures: BTreeMap::new(),
             _version: None,
             file: PathBuf::new(),
             variables,
         }
+    }
+
+    /// The entries of `[known_failures]`: each tag without its `@`, and its reason.
+    pub fn known_failures(&self) -> impl Iterator<Item = (&str, &str)> {
+        let entries = self.known_failures.iter();
+        entries.map(|(tag, reason)| (tag.trim_start_matches('@'), reason.as_str()))
     }
 
     /// `dialect` of `[chain]`.

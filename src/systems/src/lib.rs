@@ -10,6 +10,7 @@ mod node_program;
 pub mod openraft;
 mod registry;
 mod starter;
+mod stub;
 
 pub use node_program::serve_as_node;
 pub use registry::applications;

@@ -1,4 +1,4 @@
-//! The nodes of devchain and openraft-kv are a part of every program that contains Trellis, so they need no installation.
+//! The nodes of devchain, openraft-kv and the stub are a part of every program that contains Trellis, so they need no installation.
 
 use std::{
     env,
@@ -24,6 +24,7 @@ pub fn serve_as_node() {
         Ok("devchain") => devchain::node::main(),
         Ok("openraft-kv") => openraft_kv::node::main(),
         Ok("rough-store") => openraft_kv::node::rough_main(),
+        Ok("stub") => crate::stub::main(),
         _ => {
             OWN.get_or_init(|| env::current_exe().ok());
             return;

@@ -9,9 +9,9 @@ use trellis_sessions::{
     __private::let_rehearse, AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult,
 };
 
-use crate::{bitcoin, devchain, logos, openraft, starter};
+use crate::{bitcoin, devchain, logos, openraft, starter, stub};
 
-/// The applications `devchain`, `litecoin`, `logos`, `openraft-kv`, `ethereum`, `cometbft` and `substrate`, and the bindings `bitcoin`, `devchain` and `logos`.
+/// The applications `devchain`, `litecoin`, `logos`, `openraft-kv`, `ethereum`, `cometbft`, `substrate` and `stub`, and the bindings `bitcoin`, `devchain` and `logos`.
 pub fn applications() -> AppRegistry {
     type Bind = fn(ScenarioApp, &FileApp) -> StepResult<ScenarioApp>;
     let bindings: [(_, Bind); 3] = [
@@ -30,6 +30,10 @@ pub fn applications() -> AppRegistry {
             check_ports(file).and_then(|()| bind(app, file))
         });
     }
+    apps.add_binding("stub", |_, file| Ok(stub::bind(file)));
+    apps.add_with(Shipped, "stub", || {
+        Ok(FileApp::load("stub".as_ref())?.into())
+    });
     add_file(&mut apps, "devchain", devchain::FILE);
     add_file(&mut apps, "litecoin", bitcoin::LITECOIN);
     apps.add_with(Shipped, "logos", logos::from_environment);

@@ -36,7 +36,7 @@ fn main() {
         let ratio = cost / plain;
         println!("CPU with {key}: {cost:.0} us, without {plain:.0} us, ratio {ratio:.2}");
     }
-    for rate in [5_000, 10_000] {
+    for rate in [3_000, 5_000, 10_000] {
         let [constant, varying, hey] = medians(|| {
             [
                 bench.trellis(CONSTANT, rate, ""),

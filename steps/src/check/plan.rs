@@ -42,7 +42,7 @@ use crate::{
     phrase::{
         Effect, Meaning, NodeRef, OwnEffect, PlannedStep, SnapshotEffect, StepArguments, StepRole,
     },
-    phrases::cluster::already_in_cluster,
+    phrases::{cluster::already_in_cluster, values::stubs::lacks_stub},
     world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
 
@@ -55,6 +55,8 @@ struct Planner<'a> {
     app: Option<AppName>,
     managed: BTreeSet<NodeName>,
     borrowed: Borrowed,
+    /// The cluster of `--against`, once a step has borrowed it.
+    kept: Option<against::Against>,
     /// The cluster, if a file describes it.
     described: Option<DescribedCluster>,
     /// Nodes that steps stopped or killed last.
@@ -109,6 +111,7 @@ pub(crate) fn plan(
         app: None,
         managed: BTreeSet::new(),
         borrowed: Borrowed::default(),
+        kept: None,
         described: None,
         down: BTreeSet::new(),
         configured: Vec::new(),
@@ -195,6 +198,7 @@ impl Planner<'_> {
         if !definition.is_shipped() {
             self.plan.last_allowance = self.step_number;
             self.may_have_files = true;
+            self.plan.uses_keys = true;
             // It may cut the power without having declared that.
             self.plan.loses_writes = true;
             self.kinds.clear();
@@ -248,7 +252,11 @@ impl Planner<'_> {
             OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
             OwnEffect::AllowsAlarms => self.plan.last_allowance = self.step_number,
             OwnEffect::Isolates => self.has_isolated = true,
-            OwnEffect::ChoosesVictim => self.has_victim = true,
+            OwnEffect::ChoosesVictim => {
+                self.has_victim = true;
+                self.plan.uses_keys = true;
+            }
+            OwnEffect::NeedsStub => self.check_app(|app| lacks_stub(&app.file()), step),
             OwnEffect::Partitions => self.check_partition(step),
             OwnEffect::OnPort(port, effect) => {
                 self.check_port(&port, step);
@@ -428,6 +436,10 @@ impl Planner<'_> {
             self.problems.add(at(message).with_help(help));
         }
         self.plan.missing = self.missing();
+        if self.kept.is_some() {
+            // Its owner has prepared for them.
+            self.plan.faults = trellis_bootstrap::FaultSupport::default();
+        }
         if self.plan.nodes_max > self.facts.budget {
             let message = format!(
                 "the scenario has {} nodes, and at most {} may run at one time",

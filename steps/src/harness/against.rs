@@ -1,6 +1,6 @@
 //! Finds the cluster of `--against`, so that the check can compare the scenarios with it.
 
-use trellis_bootstrap::in_one_line;
+use trellis_bootstrap::{__private::lender_of, in_one_line};
 use trellis_settings::Settings;
 
 use super::{Harness, HarnessError, options::HarnessOptions};
@@ -40,7 +40,15 @@ impl Harness {
         if !options.is_app_given {
             options.run.app = Some(layout.app.to_string());
         }
-        self.against = Some(Against { name, layout });
+        if options.allow_changes && lender_of(&layout).is_none() {
+            return Err(unusable());
+        }
+        let may_change = options.allow_changes;
+        self.against = Some(Against {
+            name,
+            layout,
+            may_change,
+        });
         Ok(())
     }
 }

@@ -277,7 +277,8 @@ impl Harness {
             screen.error_line(StepError::from(error));
         }
         summary::missing(&context.suite.plans, screen);
-        let is_vacuous = outcome.totals.skipped == outcome.totals.all() && !allows_empty;
+        let has_run = outcome.totals.skipped < outcome.totals.all() || outcome.known_failures() > 0;
+        let is_vacuous = !has_run && !allows_empty;
         if is_vacuous {
             screen.error_line(
                 "error: no scenario ran, because all were skipped; provide what they need, or use --allow-empty",

@@ -6,13 +6,14 @@ use std::{
     collections::HashMap,
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 
 use trellis_domain::VerdictKind;
 use trellis_report::{__private::mask_quoted, Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
+use trellis_sessions::__private::Trial;
 
 use super::{
     board::Board,
@@ -56,6 +57,8 @@ pub(crate) struct Context {
     pub(super) bundler: Bundler,
     /// How often each scenario runs, in a repeated run.
     pub(crate) repeat: Option<usize>,
+    /// With `--fail-fast` and known failures: set at the first other failure. Cucumber would stop at any.
+    pub(super) gives_up: Option<OnceLock<()>>,
     begun: Mutex<HashMap<ScenarioKey, usize>>,
     evidence: Mutex<HashMap<AttemptKey, Evidence>>,
     /// Held while the folder of an attempt is created, or its parents are removed, which other attempts share.
@@ -91,6 +94,7 @@ impl Context {
             look: Look::default(),
             bundler: Bundler::default(),
             repeat: None,
+            gives_up: None,
             begun: Mutex::default(),
             evidence: Mutex::default(),
             parents: tokio::sync::Mutex::default(),
@@ -142,6 +146,26 @@ impl Context {
         report
     }
 
+    /// Words for the entry of `[known_failures]` that applies to a scenario. A search looks for failures, so it knows none.
+    pub(super) fn known_failure(&self, target: ScenarioRef<'_>) -> Option<String> {
+        let mut known = self.suite.settings.known_failures();
+        let (tag, reason) = known.find(|(tag, _)| target.tags().any(|it| it == *tag))?;
+        let reason = Some(format!(", {reason}")).filter(|_| !reason.is_empty());
+        let words = format!("known failure (@{tag}{})", reason.unwrap_or_default());
+        Trial::current().is_none().then_some(words)
+    }
+
+    pub(super) fn note_failure(&self) {
+        if let Some(gives_up) = &self.gives_up {
+            gives_up.get_or_init(|| ());
+        }
+    }
+
+    /// Whether no more scenarios begin.
+    pub(super) fn has_given_up(&self) -> bool {
+        self.gives_up.as_ref().is_some_and(|it| it.get().is_some())
+    }
+
     /// How long an attempt was paused after its failure, if it was.
     pub(super) fn paused(&self, key: &AttemptKey) -> Option<Duration> {
         self.pauser.as_ref()?.length(key)
@@ -191,6 +215,7 @@ impl Context {
         if let Err(error) = self.board.queued(turn).await {
             panic!("{error}");
         }
+        assert!(!self.has_given_up(), "not run, since a scenario has failed");
         // The times of the attempt count from here.
         self.suite
             .run

@@ -18,6 +18,7 @@ use clap::{
     parser::ValueSource,
 };
 use regex::Regex;
+use trellis_os::__private::is_in_background;
 use trellis_settings::{ColorChoice, RunSettings, Settings, TomlError, ignore_empty_variables};
 
 use self::filters::{TAGS_VARIABLE, Written};
@@ -159,6 +160,9 @@ pub(crate) struct HarnessOptions {
     #[arg(long, help_heading = "Debugging", value_name = "up:NAME")]
     #[arg(conflicts_with_all = ["inside", "keep_data", "pause_on_failure"])]
     pub(crate) against: Option<String>,
+    /// With --against: runs the application's `reset` before each scenario, and allows stops, kills, pauses and network faults, which are undone after it
+    #[arg(long, help_heading = "Debugging", requires = "against")]
+    pub(crate) allow_changes: bool,
     #[command(flatten)]
     pub(crate) run: RunSettings,
     /// Whether the application was chosen by `--app`, and not by the settings file.
@@ -305,7 +309,11 @@ impl HarnessOptions {
     /// Whether a failure pauses the run. Some CI jobs have a terminal, but none has a user who presses Enter.
     pub(crate) fn pauses(&self) -> bool {
         let is_seen = io::stdout().is_terminal() || io::stderr().is_terminal();
-        self.pause_on_failure && io::stdin().is_terminal() && is_seen && !is_ci()
+        self.pause_on_failure
+            && io::stdin().is_terminal()
+            && is_seen
+            && !is_ci()
+            && !is_in_background()
     }
 
     /// How many scenarios may run at the same time.

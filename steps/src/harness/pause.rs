@@ -57,7 +57,7 @@ impl Pauser {
     ) -> Option<Self> {
         if !options.pauses() {
             if options.pause_on_failure {
-                screen.error_line("warning: --pause-on-failure has no effect without a terminal, or if CI is set; --keep-data keeps the data of a failure");
+                screen.error_line("warning: --pause-on-failure has no effect without a terminal, in the background, or if CI is set; --keep-data keeps the data of a failure");
             }
             return None;
         }

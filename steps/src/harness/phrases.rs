@@ -57,8 +57,10 @@ pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(
         0 => String::new(),
         count => format!("; {count} more for other applications, which --app NAME lists"),
     };
+    let advice = advice_for(words);
     if usable.is_empty() {
-        let text = format!("no phrase for {names} is about {words:?}{others}");
+        let advice = advice.map(|it| format!("\n{it}")).unwrap_or_default();
+        let text = format!("no phrase for {names} is about {words:?}{others}{advice}");
         return Err(HarnessError::NoPhrase(text));
     }
     let mut text = String::new();
@@ -74,12 +76,36 @@ pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(
         }
         text.push('\n');
     }
+    text.extend(advice.map(|it| format!("{it}\n")));
     let count = counted(usable.len(), "phrase");
     screen.totals(format_args!(
         "{}{count} for {names}{others}",
         readable::text(&text)
     ));
     Ok(())
+}
+
+/// What to use for something that has no phrase of its own.
+fn advice_for(words: &str) -> Option<&'static str> {
+    let word = words.to_lowercase().replace([' ', '-'], "");
+    Some(match word.trim_end_matches('s') {
+        "mock" | "stub" | "webhook" | "fake" | "callback" => {
+            "for an outside service, add needs.NAME = \"stub\" to the application file"
+        }
+        "grpc" => {
+            "for gRPC, name a request that runs a client: requests.health = \"run grpcurl -plaintext {{ node.grpc.address }} grpc.health.v1.Health/Check\""
+        }
+        "websocket" => {
+            "for a WebSocket, run a client such as websocat with `I run`, or write a driver"
+        }
+        "browser" | "selenium" | "playwright" => {
+            "Trellis has no browser; start one with `I run`, and pass it {{ node.http.url }}"
+        }
+        "cleanup" | "reset" | "teardown" => {
+            "each scenario gets a new cluster; for one that stays up, set `reset` in the application file"
+        }
+        _ => return None,
+    })
 }
 
 /// The phrases in the order of their topics. A variant of another one is there only if `words` are its beginning.

@@ -267,8 +267,8 @@ impl Harness {
             options.concurrency(),
             suite.budget
         ));
-        if let Some(cluster) = &options.against {
-            screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail; its logs are not checked for alarms"));
+        if let Some(cluster) = options.against.as_ref().filter(|_| !options.allow_changes) {
+            screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail; --allow-changes runs `reset` before each"));
         }
         if let Some(variant) = default.filter(|it| it.sources().len() > 1)
             && options.run.app.is_none()
@@ -286,6 +286,9 @@ impl Harness {
         context.bundler = Bundler::new(self.command, self.features.with_file_name(""), options);
         context.keeps_data = options.keep_data;
         context.pauser = Pauser::of(options, self.share_paused, screen);
+        let has_known = context.suite.settings.known_failures().next().is_some();
+        context.gives_up =
+            (has_known && options.run.fail_fast == Some(true)).then(Default::default);
         context.repeat = options.repeat.map(usize::from);
         Ok(Arc::new(context))
     }
@@ -310,6 +313,9 @@ pub(super) fn rerun_command(command: &str, options: &HarnessOptions) -> String {
             .iter()
             .map(|it| format!(" --against {}", quoted(it))),
     );
+    if options.allow_changes {
+        command.push_str(" --allow-changes");
+    }
     let snapshots = options.snapshots.iter();
     command.extend(snapshots.map(|it| format!(" --snapshots {}", quoted(&it.to_string_lossy()))));
     if run.build_images == Some(true) {

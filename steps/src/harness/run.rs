@@ -92,7 +92,7 @@ async fn listen(context: &Context, mut events: Events, tracker: &mut Tracker) {
 fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions) -> Events {
     let cli = runner::basic::Cli {
         concurrency: Some(options.concurrency()),
-        fail_fast: options.run.fail_fast.unwrap_or_default(),
+        fail_fast: options.run.fail_fast.unwrap_or_default() && context.gives_up.is_none(),
         retry: options.run.retry,
         // Alone it would cause retries.
         retry_after: options.run.retry.and(options.run.retry_after),

@@ -146,6 +146,9 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
             report.bundle.display()
         ));
     }
+    for expected in outcome.expected.values() {
+        screen.line(readable::line(&expected.line));
+    }
     for FailureRate { title, failed, all } in &outcome.rates {
         // Rounded up, so that a rare failure is not 0 %.
         let (percent, title) = ((failed * 100).div_ceil(*all), readable::line(title));
@@ -169,8 +172,12 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
         0 => String::new(),
         flaky => format!(" ({flaky} flaky)"),
     };
+    let known = match outcome.known_failures() {
+        0 => String::new(),
+        count => format!(" ({})", counted(count, "known failure")),
+    };
     screen.totals(format_args!(
-        "{} passed{flaky}, {} failed, {} skipped",
+        "{} passed{flaky}, {} failed, {} skipped{known}",
         totals.passed + totals.flaky,
         totals.failed,
         totals.without_result()

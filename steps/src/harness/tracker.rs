@@ -13,6 +13,7 @@ use cucumber::{
     gherkin::Step,
 };
 use readable::__private::panic_text;
+use trellis_domain::VerdictKind;
 use trellis_report::{
     __private::ReportText, Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status,
     Totals,
@@ -39,8 +40,23 @@ pub(crate) struct Outcome {
     pub(crate) remarks: BTreeMap<ScenarioKey, Vec<String>>,
     /// The scenarios that passed at a later attempt, each with the report of the attempt before.
     pub(crate) flaky: Vec<FailureReport>,
+    /// A line for each scenario with a tag of `[known_failures]` that has failed as expected, or has passed.
+    pub(crate) expected: BTreeMap<ScenarioKey, Expected>,
     /// In a repeated run, the attempts of each scenario.
     pub(crate) rates: Vec<FailureRate>,
+}
+
+impl Outcome {
+    pub(crate) fn known_failures(&self) -> usize {
+        self.expected.values().filter(|it| it.has_failed).count()
+    }
+}
+
+/// The result of a scenario that is expected to fail.
+#[derive(Debug)]
+pub(crate) struct Expected {
+    pub(crate) has_failed: bool,
+    pub(crate) line: String,
 }
 
 /// The attempts of a scenario that passed or failed.
@@ -61,6 +77,7 @@ pub(crate) struct Tracker {
     remarks: BTreeMap<ScenarioKey, Vec<String>>,
     flaky: Vec<FailureReport>,
     rates: BTreeMap<ScenarioKey, FailureRate>,
+    expected: BTreeMap<ScenarioKey, Expected>,
     /// Attempts that began after an interrupt.
     late: HashSet<AttemptKey>,
     /// In a repeated run, how often all scenarios have run.
@@ -103,6 +120,7 @@ impl Tracker {
             remarks: BTreeMap::new(),
             flaky: Vec::new(),
             rates: BTreeMap::new(),
+            expected: BTreeMap::new(),
             late: HashSet::new(),
             repetitions: 0,
         }
@@ -133,6 +151,7 @@ impl Tracker {
             failed: std::mem::take(&mut self.failed).into_iter().collect(),
             remarks: std::mem::take(&mut self.remarks),
             flaky: std::mem::take(&mut self.flaky),
+            expected: std::mem::take(&mut self.expected),
             rates: std::mem::take(&mut self.rates).into_values().collect(),
         }
     }
@@ -149,12 +168,18 @@ impl Tracker {
             _ if self.late.contains(&key) => {}
             // It was still queued.
             ScenarioEvent::Hook(HookType::Before, Hook::Failed(..))
-                if self.context.suite.cancel.is_cancelled() =>
+                if self.context.suite.cancel.is_cancelled() || self.context.has_given_up() =>
             {
                 self.late.insert(key);
             }
             ScenarioEvent::Hook(HookType::Before, Hook::Passed) => _ = self.running(&key),
-            ScenarioEvent::Finished => self.end_attempt(&key, target),
+            ScenarioEvent::Finished => {
+                self.end_attempt(&key, target);
+                let is_last = event.retries.is_none_or(|it| it.left == 0);
+                if is_last && self.failed.contains_key(&key.scenario) {
+                    self.context.note_failure();
+                }
+            }
             ScenarioEvent::Background(step, event) => self.step(&key, true, step, event),
             ScenarioEvent::Step(step, event) => self.step(&key, false, step, event),
             ScenarioEvent::Hook(hook, Hook::Failed(_, info)) => {
@@ -235,7 +260,19 @@ impl Tracker {
         let running = self.running.remove(key).unwrap_or_else(Running::new);
         let paused = self.context.paused(key).unwrap_or_default();
         let duration_us = micros(running.began.elapsed().saturating_sub(paused));
+        let known = self.context.known_failure(target);
         let (status, reason) = if running.errors.is_empty() {
+            if let Some(known) = known {
+                let title = target.full_name();
+                let line = format!(
+                    "passed, although it is a {known}: {title}; if the bug is fixed, remove the tag"
+                );
+                let passed = Expected {
+                    has_failed: false,
+                    line,
+                };
+                self.expected.entry(key.scenario.clone()).or_insert(passed);
+            }
             if self.context.repeat.is_none() {
                 self.flaky.extend(self.failed.remove(&key.scenario));
             }
@@ -247,7 +284,7 @@ impl Tracker {
                 self.recording.add(Some(key), step);
             }
             let title = target.full_name();
-            let (status, reason) = self.fail(key, title, running);
+            let (status, reason) = self.fail(key, title, running, known);
             (status, Some(reason))
         };
         self.context.board.end(key, status == Status::Failed);
@@ -255,7 +292,7 @@ impl Tracker {
             let rate = self.rates.entry(key.scenario.clone()).or_default();
             rate.title = target.full_name();
             rate.all += 1;
-            rate.failed += usize::from(status == Status::Failed);
+            rate.failed += usize::from(status != Status::Passed);
         }
         let finished = Event::AttemptFinished {
             status,
@@ -265,7 +302,13 @@ impl Tracker {
         self.recording.add(Some(key), finished);
     }
 
-    fn fail(&mut self, key: &AttemptKey, title: String, running: Running) -> (Status, Reason) {
+    fn fail(
+        &mut self,
+        key: &AttemptKey,
+        title: String,
+        running: Running,
+        known: Option<String>,
+    ) -> (Status, Reason) {
         let error = running.errors.join("\n");
         let (mut report, kind, evidence) =
             self.context.report(key, title, running.failed_step, error);
@@ -288,7 +331,7 @@ impl Tracker {
             self.recording
                 .report_error(trellis_sessions::StepError::from(error).within(context));
         }
-        let reason = Reason {
+        let mut reason = Reason {
             message,
             details: format!("{text:#}"),
         };
@@ -303,6 +346,24 @@ impl Tracker {
             }
             return (Status::Interrupted, reason);
         }
+        // Any other kind says nothing about the bug.
+        if let Some(known) = known.filter(|_| kind == Some(VerdictKind::Violation)) {
+            let cause = reason.message.lines().next().unwrap_or_default();
+            let line = format!("{known}: {}: {cause}", report.title);
+            self.expected.insert(
+                key.scenario.clone(),
+                Expected {
+                    has_failed: true,
+                    line,
+                },
+            );
+            if self.context.repeat.is_none() {
+                self.failed.remove(&key.scenario);
+            }
+            reason.message = format!("{known}: {}", reason.message);
+            return (Status::Skipped, reason);
+        }
+        self.expected.remove(&key.scenario);
         self.remarks.insert(key.scenario.clone(), evidence.remarks);
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason)

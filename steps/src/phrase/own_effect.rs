@@ -29,6 +29,8 @@ pub(crate) enum OwnEffect {
     Claims(EffectClaim),
     /// Allows alarms, also those before it.
     AllowsAlarms,
+    /// Works only on a stub.
+    NeedsStub,
     /// Replaces the last answer.
     GetsAnswer,
     /// Records this value of the last answer as a secret.

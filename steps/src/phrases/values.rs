@@ -27,6 +27,7 @@ mod monitoring;
 pub(super) mod outgoing;
 mod recording;
 mod requests;
+pub(crate) mod stubs;
 mod waits;
 mod watched;
 

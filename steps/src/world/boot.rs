@@ -4,9 +4,15 @@ use std::sync::Arc;
 
 use trellis_bootstrap::{BootstrapError, FaultSupport};
 use trellis_domain::NodeName;
-use trellis_runtime::{__private::keep_crash_data, ClusterPlan};
-use trellis_scenario::Observable;
-use trellis_sessions::{__private::Trial, StepError, StepResult};
+use trellis_runtime::{
+    __private::{keep_crash_data, on_lease},
+    ClusterPlan,
+};
+use trellis_scenario::{__private::without_keys, Observable};
+use trellis_sessions::{
+    __private::{Trial, ready_within_of},
+    StepError, StepResult,
+};
 
 use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
 
@@ -62,18 +68,27 @@ impl TrellisWorld {
             parts.chain = Some((deployment, options));
         }
         let ports = app.ports();
+        let is_planned = !self.attempt.plan.steps.is_empty();
+        if !self.attempt.plan.uses_keys && is_planned && ports.is_empty() {
+            parts = without_keys(parts);
+        }
         for port in &ports {
             if let Some(configured) = port.application(self).await? {
                 application = configured;
             }
         }
-        let spec = self.draft.spec(application.name().clone(), names.clone())?;
+        let mut spec = self.draft.spec(application.name().clone(), names.clone())?;
+        let stated = self.draft.ready_within.or(ready_within_of(&app.inner));
+        spec.ready_within = stated.unwrap_or(spec.ready_within);
 
         let id = format!("{}-{}", self.attempt.ledger.run(), self.suite.next_number());
         let mut plan = ClusterPlan::new(id, spec, application, &self.attempt.folder);
         plan.dependencies = app.inner.dependencies()?;
         plan.kinds.clone_from(&self.draft.kinds);
         plan.data = data;
+        if self.attempt.plan.against.is_some() {
+            on_lease(&mut plan, self.attempt.plan.may_change);
+        }
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.attempt.plan.operations);
         plan.faults = self.fault_support()?;
@@ -182,6 +197,6 @@ fn with_advice(error: BootstrapError) -> StepError {
         return error;
     }
     error.with_text(format!(
-        "{error}\nif the nodes only need more time, write `nodes must be ready within 2 minutes` before this step"
+        "{error}\nif the nodes only need more time, set `ready_within` in the application file, or write `nodes must be ready within 2 minutes` before this step"
     ))
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use trellis_apps::{
     __private::{
         CookieJar, Form, SEQUENCE, Text, condition_with_values, has_untyped_in_filter,
-        json_with_values, with_fitting_digits,
+        json_with_values, with_fitting_digits, with_resolved_link,
     },
     Condition, ValueRef, data,
 };
@@ -31,6 +31,8 @@ pub(crate) struct ValueState {
     pub(crate) cookies: Option<Arc<CookieJar>>,
     /// Recorded values, by name.
     pub(crate) recorded: BTreeMap<String, Value>,
+    /// The request that each value of a response came from, in case it is a relative link.
+    bases: BTreeMap<String, String>,
     /// The names among those that only a transaction has.
     transactions: BTreeSet<String>,
 }
@@ -82,7 +84,23 @@ pub(crate) fn condition_of(
 impl ValueState {
     pub(crate) fn record(&mut self, name: String, value: Value) {
         self.transactions.remove(&name);
+        self.bases.remove(&name);
         self.recorded.insert(name, value);
+    }
+
+    /// Records a value of the response to a request for `target`.
+    pub(crate) fn record_from(&mut self, name: String, value: Value, target: Option<&str>) {
+        self.record(name.clone(), value);
+        self.bases.extend(target.map(|it| (name, it.to_owned())));
+    }
+
+    /// The template for a request, whose path may be a recorded link.
+    pub(crate) fn request(&self, text: &Text) -> StepResult<String> {
+        let template = self.template(text)?;
+        let name = text.tags().first().and_then(|tag| tag.names.first());
+        let base = name.and_then(|name| self.bases.get(name));
+        let resolved = base.and_then(|base| with_resolved_link(&template, base));
+        Ok(resolved.unwrap_or(template))
     }
 
     /// Records the id of a transaction, unless a step has recorded a value of its own under that name.
@@ -99,6 +117,11 @@ impl ValueState {
     /// An unknown name.
     pub(crate) fn fill(&self, text: &Text) -> StepResult<String> {
         Ok(data::fill_text(&self.with_placeholders(text, false)?))
+    }
+
+    /// The same for JSON.
+    pub(crate) fn fill_json(&self, text: &Text) -> StepResult<String> {
+        Ok(data::fill_json(&self.with_placeholders(text, false)?))
     }
 
     /// The same for a reference to a value.

@@ -3,7 +3,7 @@
 use trellis_apps::{__private::merged_marks, LogMarks};
 use trellis_domain::{NodeName, NodeState};
 use trellis_runtime::{
-    __private::{Dependencies as _, all_nodes},
+    __private::{Dependencies as _, all_nodes, is_ours},
     Cluster,
 };
 use trellis_sessions::StepResult;
@@ -41,12 +41,12 @@ impl TrellisWorld {
     }
 }
 
-/// The managed nodes whose state matches, by name.
+/// The managed nodes whose state matches, by name. Those of a kept cluster count too.
 pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let inventory = cluster.inventory().snapshot();
     let managed = inventory
         .nodes()
-        .filter(|node| node.is_managed() && wanted(&node.state));
+        .filter(|node| is_ours(cluster, node) && wanted(&node.state));
     managed.map(|node| node.name().clone()).collect()
 }
 

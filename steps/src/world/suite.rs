@@ -31,6 +31,10 @@ pub(crate) struct ScenarioPlan {
     pub(crate) app: Option<AppName>,
     /// The cluster that it borrows in place of the nodes that it would start.
     pub(crate) against: Option<String>,
+    /// Whether it may change the nodes of that cluster.
+    pub(crate) may_change: bool,
+    /// Whether a step may need the key-value side of its cluster.
+    pub(crate) uses_keys: bool,
     /// The maximum number of concurrent nodes.
     pub(crate) nodes_max: usize,
     /// The managed nodes that its steps name.

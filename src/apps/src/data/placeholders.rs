@@ -247,6 +247,22 @@ fn with_link(text: &str) -> Option<String> {
     ))
 }
 
+/// `request` with the link that its path begins with resolved against `base`, the path and query of the request that gave the link.
+pub fn with_resolved_link(request: &str, base: &str) -> Option<String> {
+    let (before, rest) = request.split_once(MARK)?;
+    let (code, after) = rest.split_once(MARK)?;
+    let is_link =
+        !before.contains('/') && before.ends_with([' ', ':']) && !before.starts_with("rpc");
+    let link = Inserted::decode(code).filter(|_| is_link)?.text;
+    let url = Url::parse(&format!("http://node{base}"))
+        .ok()?
+        .join(&link)
+        .ok()?;
+    let is_relative = !link.starts_with('/') && Url::parse(&link).is_err();
+    let target = placeholder(&url[Position::BeforePath..Position::AfterQuery].into());
+    is_relative.then(|| format!("{before}{target}{after}"))
+}
+
 /// Inserts the values into a body: a form, JSON, XML or a plain text.
 pub(crate) fn fill_body(text: String, headers: &BTreeMap<String, String>) -> String {
     if !text.contains(MARK) {

@@ -2,6 +2,7 @@
 //!
 //! Unknown names are errors. Nothing is escaped here; see `escape`.
 
+pub(crate) mod changing;
 mod encodings;
 pub(crate) mod limits;
 
@@ -33,6 +34,7 @@ pub(crate) fn engine() -> Environment<'static> {
         to_json(value).map(Value::from_safe_string)
     });
     engine.add_function("env", environment_variable);
+    changing::add_functions(&mut engine);
     engine
 }
 
@@ -101,7 +103,7 @@ pub(crate) fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> 
     let globals: Vec<&str> = ENGINE.globals().map(|(name, _)| name).collect();
     let mut names: Vec<String> = names
         .into_iter()
-        .filter(|name| !globals.contains(&name.as_str()))
+        .filter(|name| !globals.contains(&name.as_str()) || changing::is_variable(name, text))
         .collect();
     names.sort();
     Ok(names)
@@ -128,7 +130,7 @@ pub fn check_functions(text: &str) -> Result<(), String> {
         .find(|it| !it.contains('.') && is_called(it))
     {
         Some(name) => Err(format!(
-            "unknown function `{name}`; for a value that differs in each request, write {{{{ {SEQUENCE} }}}}"
+            "unknown function `{name}`; for a value that differs in each request, write {{{{ {SEQUENCE} }}}}, {{{{ uuid() }}}}, {{{{ now() }}}} or {{{{ unix_time() }}}}"
         )),
         None => Ok(()),
     }
@@ -161,8 +163,9 @@ mod tests {
         for (text, is_valid) in [
             ("{{ place | replace('a', 'b') }}", true),
             ("{{ round | round(1) }}", true),
-            ("{{uuid()}}", false),
-            ("{{ 1 if now () else 2 }}", false),
+            ("{{uuid()}}", true),
+            ("{{guid()}}", false),
+            ("{{ 1 if today () else 2 }}", false),
         ] {
             assert_eq!(check_functions(text).is_ok(), is_valid, "{text}");
         }

@@ -179,7 +179,10 @@ impl<'a> Checker<'a> {
             migrate: self.migrate(raw)?,
             secret_outputs: self.secret_outputs.clone(),
             setup: later.setup(raw)?,
-            after_start: later.after_start(raw)?,
+            after_start: later.all_confirmed(&raw.after_start)?,
+            reset: later.all_confirmed(&raw.reset)?,
+            reset_origin: raw.reset.first().map(|first| first.span().start),
+            ready_within: raw.ready_within,
             checks: later.checks(raw)?,
             release: raw
                 .release

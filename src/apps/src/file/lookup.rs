@@ -4,12 +4,13 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use trellis_bootstrap::Transport;
 use trellis_settings::suggest;
 
-use super::{AppFile, SECRET_OUTPUT_REFUSED, vocabulary::Scope};
+use super::{AppFile, SECRET_OUTPUT_REFUSED, stated_answer_within, vocabulary::Scope};
 use crate::{
     data::{self, template, value::ValueRef},
     request::{METRICS, Request},
@@ -60,6 +61,9 @@ fn check_body(path: &Path) -> Result<(), String> {
     }
     Ok(())
 }
+
+/// The usual time limit of the request of a step.
+const STEP_WITHIN: Duration = Duration::from_secs(10);
 
 impl AppFile {
     /// The request that returns `value`: a watch, or the metrics of the node.
@@ -114,7 +118,10 @@ impl AppFile {
     /// An unknown name, with the nearest known one.
     pub fn request(&self, text: &str) -> Result<Request, String> {
         if text.contains(' ') {
-            return Request::parse(text);
+            let mut request = Request::parse(text)?;
+            // A short limit is meant for probes, and must not cut off the request of a step.
+            request.answer_within = stated_answer_within(self).filter(|it| *it > STEP_WITHIN);
+            return Ok(request);
         }
         let name = format!("the request {text:?}");
         let found = self.request_by_kind(&name, |file| file.requests.get(text).cloned());

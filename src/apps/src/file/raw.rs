@@ -60,6 +60,8 @@ pub(super) struct RawFile {
     pub(super) migrate: Vec<Spanned<RawMigration>>,
     /// Requests and commands that run once when all nodes are ready.
     pub(super) setup: Vec<Spanned<RawSetup>>,
+    /// Requests and commands that remove the data of earlier scenarios from a cluster that stays up. They run once before each scenario of `--against` with `--allow-changes`.
+    pub(super) reset: Vec<Spanned<RawRequest>>,
     /// Requests and commands that are repeated after each start of a node until they succeed, such as an unlock. The node is not ready before.
     pub(super) after_start: Vec<Spanned<RawRequest>>,
     /// Named requests and commands that must hold after each recovery of a node, written like the entries of `ready`.
@@ -80,6 +82,10 @@ pub(super) struct RawFile {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) answer_within: Option<Duration>,
+    /// The time that nodes may take to become ready, such as "2m".
+    #[serde(deserialize_with = "deserialize_duration")]
+    #[schemars(with = "Option<String>")]
+    pub(super) ready_within: Option<Duration>,
     /// The interval between two polls of a watch on one node, such as "1s".
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
@@ -92,7 +98,7 @@ pub(super) struct RawFile {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub(super) redelivery_within: Option<Duration>,
-    /// The files of applications of which one node starts first.
+    /// The files of applications of which one node starts first, or "stub" for a stand-in for an outside service.
     pub(super) needs: BTreeMap<String, Spanned<RawNeed>>,
     /// Names for requests.
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,

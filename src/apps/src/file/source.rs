@@ -30,7 +30,7 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn load(file: &Path) -> Result<Self, TomlError> {
-        Self::parse(file, &read_text(file)?)
+        Self::parse(file, &super::stub::text_of(file)?)
     }
 
     pub(super) fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use minijinja::Value;
-use trellis_bootstrap::{Address, NodePlan, PeerPlan};
+use trellis_bootstrap::{__private::shared_folder, Address, NodePlan, PeerPlan};
 use trellis_domain::{Endpoint, HostPort, KindName, NodeHandle};
 
 use crate::{data::template::Variables, file::tls};
@@ -21,7 +21,8 @@ pub(crate) const PORT_MEMBERS: [&str; 7] = [
 /// The members of a node that no port can be called.
 pub(crate) const NODE_MEMBERS: [&str; 4] = ["name", "index", "data", "files"];
 /// Its members that a port of the same name hides.
-pub(crate) const HIDABLE_MEMBERS: [&str; 5] = ["kind", "init", "tls", "joins", "first_start"];
+pub(crate) const HIDABLE_MEMBERS: [&str; 6] =
+    ["kind", "init", "tls", "joins", "first_start", "shared"];
 
 /// What the application knows of a node.
 #[derive(Debug, Clone, Default)]
@@ -33,6 +34,8 @@ pub(crate) struct Traits {
     pub(crate) has_started: bool,
     /// Its id among the members, as of its last start.
     pub(crate) id: Option<String>,
+    /// Its folders and its index, if another process has placed it.
+    pub(crate) placement: Variables,
 }
 
 pub(crate) fn table(entries: impl IntoIterator<Item = (impl Into<String>, Value)>) -> Value {
@@ -115,16 +118,21 @@ fn members(name: &str, traits: &Traits) -> Variables {
         ("kind", kind.into()),
         ("init", traits.outputs.clone().into()),
     ]);
+    members.extend(traits.placement.clone());
     members.extend(traits.id.clone().map(|id| ("id".to_owned(), id.into())));
     members
 }
 
-fn placement(node: &NodePlan, traits: &Traits) -> Variables {
+pub(crate) fn placement(node: &NodePlan, traits: &Traits) -> Variables {
     named([
         ("joins", (!node.founding).into()),
         ("first_start", (!traits.has_started).into()),
         ("index", node.index.into()),
         ("data", node.data_dir.display().to_string().into()),
+        (
+            "shared",
+            shared_folder(&node.data_dir).display().to_string().into(),
+        ),
         ("files", node.config_dir.display().to_string().into()),
         ("tls", tls::paths(&node.config_dir.join(tls::FOLDER))),
     ])

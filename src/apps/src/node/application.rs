@@ -2,6 +2,7 @@
 
 pub(super) mod administration;
 mod files;
+mod lending;
 mod provision;
 #[cfg(test)]
 mod tests;
@@ -19,8 +20,8 @@ use quick_async_trait::async_trait;
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{
-    Application, ArtifactFile, DynError, LogAlarms, NodeCommand, NodePlan, PeerPlan, PortAccess,
-    PortSpec, Probe, Provisioning, SelfDescription,
+    __private::shared_folder, Application, ArtifactFile, DynError, LogAlarms, NodeCommand,
+    NodePlan, PeerPlan, PortAccess, PortSpec, Probe, Provisioning, SelfDescription,
 };
 use trellis_domain::{
     AppName, Capability, CapabilitySet, KindName, NetworkIdentity, NodeHandle, NodeName, PeerId,
@@ -81,7 +82,7 @@ impl FileApp {
         Self {
             cluster: ClusterState::new(&file, Vec::new()),
             file,
-            http: Opaque::new(node_http::client()),
+            http: Opaque::new(node_http::__private::verbatim_client()),
             has_custom_http: false,
             transport: None,
             logs: None,
@@ -315,6 +316,12 @@ impl Application for FileApp {
         let file = self.file_of(&node.name);
         file.check_secrets()?;
         self.file.check_node_name(&node.name)?;
+        if self.logs.is_some()
+            && file.uses_shared_folder()
+            && !shared_folder(&node.data_dir).is_dir()
+        {
+            return Err("only local nodes have `node.shared`; run them with `--on local`".into());
+        }
         let variables = self.variables(node, peers, true);
         let configured = Some((node.clone(), variables.clone()));
         self.cluster

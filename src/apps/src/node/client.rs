@@ -1,5 +1,6 @@
 //! Sends HTTP requests to one node, and runs local commands against it.
 
+pub(crate) mod call;
 pub(super) mod command;
 mod exchange;
 mod http;
@@ -8,7 +9,7 @@ mod proxy;
 mod redirect;
 mod repeated;
 pub(crate) mod response;
-mod shown;
+pub(crate) mod shown;
 #[cfg(test)]
 mod tests;
 mod varying;
@@ -105,7 +106,8 @@ impl NodeClient {
     ) -> Self {
         // Borrowed nodes do not know a generated authority.
         let is_given = matches!(file.tls, Some(TlsSource::Given { .. }));
-        let tls = (is_given || node.is_managed()).then(|| cluster.tls().ok().flatten());
+        let is_ours = node.is_managed() || cluster.lent.get().is_some();
+        let tls = (is_given || is_ours).then(|| cluster.tls().ok().flatten());
         Self {
             has_private_tls: tls.flatten().is_some(),
             http: tls.flatten().map_or(http, |tls| &tls.http).clone(),
@@ -342,25 +344,29 @@ impl NodeClient {
     }
 
     fn render(&self, request: &Request, variables: &Variables) -> Result<Rendered, RequestError> {
+        self.render_by(request, &self.renderer(request, variables))
+    }
+
+    /// Renders the templates of one request, which share its `sequence`.
+    fn renderer(
+        &self,
+        request: &Request,
+        variables: &Variables,
+    ) -> impl Fn(&str, Escape) -> Result<String, minijinja::Error> {
         // Most requests have no template, and clients send thousands a second.
         let all = OnceLock::new();
-        let all = || {
-            all.get_or_init(|| {
-                let mut all = self.variables(variables);
-                if varying::is_varying(request) {
-                    all.entry(SEQUENCE.to_owned())
-                        .or_insert_with(|| self.next_in_sequence());
-                }
-                all
-            })
+        let make_all = || {
+            let mut all = self.variables(variables);
+            if varying::is_varying(request) {
+                all.entry(SEQUENCE.to_owned())
+                    .or_insert_with(|| self.next_in_sequence());
+            }
+            all
         };
-        self.render_by(
-            request,
-            &|text, escape| match escape.insert_operands(text, variables) {
-                Some(text) => Ok(text),
-                None => escape.render(text, all()),
-            },
-        )
+        move |text, escape| match escape.insert_operands(text, variables) {
+            Some(text) => Ok(text),
+            None => escape.render(text, all.get_or_init(make_all)),
+        }
     }
 
     fn render_by(

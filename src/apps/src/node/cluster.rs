@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicBool, AtomicU64},
@@ -45,6 +46,8 @@ pub(crate) struct ClusterState {
     /// The sizes to which the values of keys are padded, once a step has set them.
     pub(crate) padding: OnceLock<Padding>,
     tls: OnceLock<Result<ClusterTls, String>>,
+    /// The name of the cluster, if another process keeps it and has handed over its state.
+    pub(crate) lent: OnceLock<String>,
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
     pub(crate) reader: ValueReader,
@@ -90,6 +93,7 @@ impl ClusterState {
             results: Mutex::default(),
             padding: OnceLock::new(),
             tls: OnceLock::new(),
+            lent: OnceLock::new(),
             drivers: Drivers::default(),
             reader: ValueReader::default(),
             guess: Mutex::default(),
@@ -118,12 +122,27 @@ impl ClusterState {
             Ok::<_, std::convert::Infallible>(())
         });
         let Ok(()) = linked;
-        // An earlier attempt to start the cluster may have set them.
         *lock(&self.inventory) = Some(inventory.clone());
+        if self.lent.get().is_some() {
+            return;
+        }
+        // An earlier attempt to start the cluster may have set them.
         lock(&self.setups).clear();
         lock(&self.results).clear();
         for node in lock(&self.nodes).values_mut() {
             node.after_start = None;
+        }
+    }
+
+    /// Continues the cluster `name` of another process, whose generated `certificates` are in this folder.
+    pub(crate) fn take_over(&self, name: String, certificates: Option<&Path>) {
+        self.lent.get_or_init(|| name);
+        if let Some(folder) = certificates {
+            self.tls.get_or_init(|| {
+                ClusterTls::of_folder(folder).map_err(|error| {
+                    format!("cannot read the certificates of the cluster: {error}")
+                })
+            });
         }
     }
 
@@ -249,8 +268,11 @@ impl ClusterState {
         variables.extend(self.tls_variable());
         let states = lock(&self.nodes);
         let mut plans = states.values().filter_map(|it| it.configured.as_ref());
-        let cluster = plans.next().map(|(plan, _)| plan.network.as_str().into());
-        variables.extend(cluster.map(|name| ("cluster".to_owned(), name)));
+        let cluster = plans
+            .next()
+            .map(|(plan, _)| &plan.network)
+            .or(self.lent.get());
+        variables.extend(cluster.map(|name| ("cluster".to_owned(), name.as_str().into())));
         *shared = Some((inventory, variables.clone()));
         variables
     }

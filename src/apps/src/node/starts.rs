@@ -1,4 +1,4 @@
-//! The requests around the starts of a node: `after_start`, `setup`, `release` and `checks`.
+//! The requests around the starts of a node: `after_start`, `setup`, `reset`, `release` and `checks`.
 
 use std::time::Duration;
 
@@ -77,6 +77,18 @@ impl NodeClient {
                 readable::conceal(&text);
             }
             self.cluster.results().insert(name.clone(), text.into());
+        }
+        Ok(())
+    }
+
+    /// Sends the entries of `reset`.
+    ///
+    /// # Errors
+    /// The first that fails.
+    pub(super) async fn run_reset(&self, within: Duration) -> Result<(), String> {
+        for request in &self.file.reset {
+            let sent = self.send_for_setup(request, within).await;
+            sent.map_err(|error| format!("`reset` failed: {error}"))?;
         }
         Ok(())
     }

@@ -2,9 +2,9 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{File, Permissions},
+    fs::{self, File, Permissions},
     os::unix::fs::PermissionsExt as _,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
 };
 
@@ -81,6 +81,17 @@ impl ClusterTls {
             identity: client,
             folder: folder.path().to_owned(),
             removal: Mutex::new(Some(folder)),
+        })
+    }
+
+    /// The certificates that another process has generated, and keeps in `folder`.
+    pub(crate) fn of_folder(folder: &Path) -> Result<Self, DynError> {
+        let read = |name| fs::read_to_string(folder.join(name));
+        Self::new(&TlsSource::Given {
+            authority: read("ca.pem")?,
+            server_name: None,
+            node: None,
+            client: Some(Identity::new(read("cert.pem")?, read("key.pem")?)),
         })
     }
 

@@ -7,7 +7,10 @@ use std::{
 };
 
 use encoding_rs::{Encoding, UTF_8};
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::{
+    StatusCode,
+    header::{CONTENT_TYPE, HeaderMap},
+};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use url::Url;
@@ -71,6 +74,8 @@ pub(crate) struct Received {
     pub(crate) was_redirected: bool,
     /// The target of a redirect with 307 or 308 that was not followed.
     pub(crate) location: Option<Url>,
+    /// The path and the query that it answers, against which its links are resolved.
+    pub(crate) target: Option<String>,
     pub(crate) headers: HeaderMap,
     /// The status of a response, which an error of JSON-RPC does not replace.
     pub(crate) http_status: Option<StatusCode>,
@@ -78,69 +83,80 @@ pub(crate) struct Received {
     length: usize,
     /// Why the text is not what the node meant.
     problem: Option<String>,
+    /// Whether it has bytes that are invalid in its encoding.
+    pub(crate) is_undecoded: bool,
     is_declared_json: bool,
 }
 
 impl Received {
-    pub(crate) fn of_response(
-        status: StatusCode,
-        content_type: &str,
-        body: &[u8],
-        was_redirected: bool,
-    ) -> Self {
-        let content_type = content_type.to_ascii_lowercase();
+    pub(crate) fn of_response(status: StatusCode, headers: HeaderMap, body: &[u8]) -> Self {
+        let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
+        let content_type = content_type.unwrap_or_default().to_ascii_lowercase();
         let mut parts = content_type.split(';').map(str::trim);
         let is_declared_json = parts
             .next()
             .is_some_and(|it| it.ends_with("/json") || it.ends_with("+json"));
         let charset = parts.find_map(|part| part.strip_prefix("charset="));
         let charset = charset.and_then(|it| Encoding::for_label(it.trim_matches('"').as_bytes()));
-        let (text, problem) = decode(body, charset.unwrap_or(UTF_8));
-        Self {
-            length: text.len(),
-            answer: Answer::unread(status.as_u16().into(), status.is_success(), text),
-            text_form: TextForm::String,
-            keeps_text: false,
-            was_redirected,
-            location: None,
-            http_status: Some(status),
-            headers: HeaderMap::new(),
-            problem,
-            is_declared_json,
-        }
+        let mut received = Self::decoded(body, charset.unwrap_or(UTF_8));
+        received.answer.status = status.as_u16().into();
+        received.answer.is_success = status.is_success();
+        received.http_status = Some(status);
+        received.headers = headers;
+        received.is_declared_json = is_declared_json;
+        received
     }
 
     pub(crate) fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
-        let (output, problem) = decode(output, UTF_8);
+        let mut received = Self::decoded(output, UTF_8);
         // There is no code after a signal.
-        let code = status.code().unwrap_or(-1);
-        Self {
-            length: output.len(),
-            answer: Answer::unread(code, status.success(), output + &escaped_utf8(errors)),
-            text_form: TextForm::Table,
-            keeps_text: false,
-            was_redirected: false,
-            location: None,
-            http_status: None,
-            headers: HeaderMap::new(),
-            problem,
-            is_declared_json: false,
-        }
+        received.answer.status = status.code().unwrap_or(-1);
+        received.answer.is_success = status.success();
+        received.answer.text += &escaped_utf8(errors);
+        conceal_keys(&received.answer.text[received.length..]);
+        received.is_undecoded |= str::from_utf8(errors).is_err();
+        received.text_form = TextForm::Table;
+        received
     }
 
     /// The JSON that a driver reports, or the reason of its failure. The status is that of a command.
     pub(crate) fn of_driver(is_success: bool, text: String) -> Self {
+        conceal_keys(&text);
         Self {
             length: text.len(),
-            answer: Answer::unread((!is_success).into(), is_success, text),
+            answer: Answer {
+                status: (!is_success).into(),
+                is_success,
+                value: Value::Null,
+                text,
+            },
             text_form: TextForm::String,
             keeps_text: false,
             was_redirected: false,
             location: None,
+            target: None,
             http_status: None,
             headers: HeaderMap::new(),
             problem: None,
+            is_undecoded: false,
             is_declared_json: false,
+        }
+    }
+
+    /// A success with the text of `bytes`. A byte order mark overrides the `declared` encoding.
+    fn decoded(bytes: &[u8], declared: &'static Encoding) -> Self {
+        let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((declared, 0));
+        let bytes = &bytes[mark..];
+        let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+        if !is_invalid {
+            return Self::of_driver(true, text.into_owned());
+        }
+        // Binary data is a text that no value is read from; damaged JSON would lose its values.
+        let is_json = json::check_syntax(&text).is_ok();
+        Self {
+            problem: is_json.then(|| format!("it is not valid {}", encoding.name())),
+            is_undecoded: true,
+            ..Self::of_driver(true, escaped_utf8(bytes))
         }
     }
 
@@ -286,16 +302,6 @@ impl Answer {
             ""
         }
     }
-
-    fn unread(status: i32, is_success: bool, text: String) -> Self {
-        conceal_keys(&text);
-        Self {
-            status,
-            is_success,
-            value: Value::Null,
-            text,
-        }
-    }
 }
 
 /// The status and the shortened body.
@@ -326,20 +332,6 @@ impl fmt::Display for Answer {
 fn is_broken_json(text: &str) -> bool {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())
-}
-
-/// The text of `bytes`, and why it cannot be used. A byte order mark overrides the `declared` encoding.
-fn decode(bytes: &[u8], declared: &'static Encoding) -> (String, Option<String>) {
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((declared, 0));
-    let bytes = &bytes[mark..];
-    let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
-    if !is_invalid {
-        return (text.into_owned(), None);
-    }
-    // Binary data is a text that no value is read from; damaged JSON would lose its values.
-    let is_json = json::check_syntax(&text).is_ok();
-    let problem = is_json.then(|| format!("it is not valid {}", encoding.name()));
-    (escaped_utf8(bytes), problem)
 }
 
 /// Writes invalid bytes as `\xff`, so that different bytes give different texts.

@@ -3,13 +3,15 @@
 //! All nodes count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored.
 
 use std::{
+    borrow::Cow,
     cmp::Reverse,
     fmt,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
 };
 
 use cookie_store::{CookieStore, RawCookie};
 use readable::__private::{conceal_after, conceal_named, is_distinct, without_values};
+use regex::Regex;
 use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
 use serde_json::Value;
 use url::Url;
@@ -96,7 +98,16 @@ pub(crate) fn cookies_in(headers: &HeaderMap) -> impl Iterator<Item = RawCookie<
     headers
         .get_all(SET_COOKIE)
         .into_iter()
-        .filter_map(|it| RawCookie::parse(str::from_utf8(it.as_bytes()).ok()?).ok())
+        .filter_map(|it| RawCookie::parse(in_gmt(str::from_utf8(it.as_bytes()).ok()?)).ok())
+}
+
+/// RFC 6265, 5.1.1, ignores the zone of `Expires`, but the parser knows only one.
+fn in_gmt(cookie: &str) -> Cow<'_, str> {
+    static ZONE: LazyLock<Regex> = LazyLock::new(|| {
+        let zone = r"(?i)(;\s*expires=[^;]*:\d\d) *(?:UTC?|Z|[+-]\d{4})";
+        Regex::new(zone).expect("the expression is valid")
+    });
+    ZONE.replace(cookie, "$1 GMT")
 }
 
 pub(crate) fn conceal_cookies(headers: &HeaderMap) {

@@ -4,7 +4,7 @@ use futures::{FutureExt as _, TryStreamExt as _};
 use reqwest::multipart::{Form, Part};
 use url::form_urlencoded::Serializer;
 
-const FORM: &str = "application/x-www-form-urlencoded";
+pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 /// The type of a body whose request states none.
 pub(crate) const JSON: &str = "application/json";
 

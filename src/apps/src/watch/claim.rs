@@ -308,6 +308,16 @@ pub fn claim_of_responses(
     (claim, expectation)
 }
 
+/// Makes a claim of [`Claim::answers`] keep its last responses, and returns where.
+pub fn keep_responses(claim: &mut Claim) -> Arc<Expectation> {
+    let reading = &mut claim.readings[0];
+    reading.expectation.clone().unwrap_or_else(|| {
+        let expectation = Arc::new(Expectation::new(None, &Quantifier::Every));
+        reading.expect(Arc::clone(&expectation));
+        expectation
+    })
+}
+
 /// The claim as a goal, for "waited 10s for ..".
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,32 +1,43 @@
 //! A condition on the responses to a repeated request. The poller tests it, because a filter runs in another process.
 
 use std::{
+    collections::BTreeMap,
     fmt,
     sync::{
         Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
-use trellis_domain::VerdictKind;
+use trellis_clock::{Instant, sleep};
+use trellis_domain::{NodeName, VerdictKind};
 
 use super::{Problem, quantifier::Quantifier, view::Reading};
 use crate::{
     data::{json, text::shortened},
     node::client::{
         NodeClient,
+        call::{Call, Ending},
         judge::{is_unknown, looks_like_error},
         misspelling_of_load,
         response::{Response, Section},
     },
     request::{
-        answer::Answer, condition::Condition, error::RequestError, error_filter::is_set,
+        Request,
+        answer::Answer,
+        condition::{Condition, denies},
+        error::RequestError,
+        error_filter::is_set,
         guess::signs::is_outcome,
     },
 };
 
 /// The number of characters of a value or a body in a message.
 const SHOWN_CHARS_MAX: usize = 300;
+
+/// How long one poll reads a stream of events.
+const STREAM_READ_FOR: Duration = Duration::from_millis(50);
 
 /// What a wait expects of a response.
 pub struct Expectation {
@@ -36,7 +47,24 @@ pub struct Expectation {
     needs_denials: bool,
     /// Until a response has had the value, its name may be misspelt.
     was_reported: AtomicBool,
-    met_by: Mutex<Option<Response>>,
+    /// The last request to each node.
+    polled: Mutex<BTreeMap<NodeName, Polled>>,
+    /// The last response that has met it.
+    met_by: Mutex<Option<Polled>>,
+    /// They stay open between polls, so that no event is missed.
+    streams: Mutex<BTreeMap<NodeName, (Call, Ending)>>,
+}
+
+/// A request of a wait.
+pub struct Polled {
+    /// What was sent, and to which node.
+    pub call: Call,
+    /// `None` if none has arrived.
+    pub response: Option<Response>,
+    /// When it was sent.
+    pub begun: Instant,
+    /// How long its response took.
+    pub took: Option<Duration>,
 }
 
 /// Whether a response meets the expectation, and what it has.
@@ -48,13 +76,22 @@ impl Expectation {
             needs_denials: condition.is_some() && matches!(nodes, Quantifier::Exactly(_)),
             condition,
             was_reported: AtomicBool::new(false),
+            polled: Mutex::default(),
             met_by: Mutex::default(),
+            streams: Mutex::default(),
         }
     }
 
-    /// The last response that has met it.
-    pub fn take_response(&self) -> Option<Response> {
-        self.met_by().take()
+    /// The last request whose response has met it.
+    pub fn take_met(&self) -> Option<Polled> {
+        lock(&self.met_by).take()
+    }
+
+    /// The last request to each node whose response has not met it.
+    pub fn take_unmet(&self) -> Vec<Polled> {
+        std::mem::take(&mut *lock(&self.polled))
+            .into_values()
+            .collect()
     }
 
     /// Asks a node. The answer is a success if the response meets the expectation, and its text says what was seen.
@@ -63,23 +100,90 @@ impl Expectation {
         client: &NodeClient,
         reading: &Reading,
     ) -> Result<Answer, Problem> {
-        let response = Response::fetch(
-            client,
-            &reading.request,
-            &reading.variables,
-            reading.answer_within,
-        );
-        let response = response.await.map_err(problem)?;
-        let (is_success, text) = match &self.condition {
-            Some(condition) => self.test(condition, &response).await?,
-            None => self.test_filter(&response)?,
+        let node = client.node().name();
+        let open = lock(&self.streams).remove(node);
+        let (call, mut ending) = match open {
+            Some(open) => open,
+            None => Call::following(
+                client,
+                &reading.request,
+                &reading.variables,
+                reading.answer_within,
+            )
+            .map_err(problem)?,
         };
-        let status = response.answer.status;
-        if is_success {
-            *self.met_by() = Some(response);
+        let begun = Instant::now();
+        let polled = |response, took| Polled {
+            call: call.clone(),
+            response,
+            begun,
+            took,
+        };
+        // The wait may end before any response.
+        lock(&self.polled)
+            .entry(node.clone())
+            .or_insert_with(|| polled(None, None));
+        let events = async {
+            call.stream_begins().await;
+            sleep(STREAM_READ_FOR).await;
+            call.so_far().await.expect("the stream has begun")
+        };
+        let (response, is_open) = tokio::select! {
+            biased;
+            response = &mut ending => (response, false),
+            response = events => (response, true),
+        };
+        if is_open {
+            lock(&self.streams).insert(node.clone(), (call.clone(), ending));
         }
+        let took = Some(begun.elapsed());
+        let tested = match &response {
+            Ok(response) => self.answer_for(response, is_open).await,
+            Err(error) => Err((error.verdict_kind(), readable::in_one_line(error))),
+        };
+        let polled = polled(response.ok(), took);
+        let is_met = |answer: &Answer| {
+            if self.is_about_status(&reading.request) {
+                return reading.request.expected == Some(answer.status);
+            }
+            answer.is_success
+        };
+        if tested.as_ref().is_ok_and(is_met) {
+            lock(&self.polled).remove(node);
+            *lock(&self.met_by) = Some(polled);
+        } else {
+            lock(&self.polled).insert(node.clone(), polled);
+        }
+        tested
+    }
+
+    /// Whether the claim itself tests the status of each response to `request`.
+    pub(super) fn is_about_status(&self, request: &Request) -> bool {
+        let tests_filter = request.has_filter() && matches!(request.expected, Some(0 | 200..300));
+        self.condition.is_none() && !tests_filter
+    }
+
+    async fn answer_for(&self, response: &Response, is_open: bool) -> Result<Answer, Problem> {
+        let (is_success, text) = match &self.condition {
+            Some(condition)
+                if is_open
+                    && denies(condition)
+                    && Section::of(&condition.value) == Some(Section::Body) =>
+            {
+                unknown("the stream of events is still open, so it may yet differ".to_owned())?
+            }
+            Some(condition) => self.test(condition, response).await?,
+            None if self.is_about_status(&response.request) => {
+                let text = response.masked(&response.answer.text);
+                return Ok(Answer {
+                    text,
+                    ..response.answer.clone()
+                });
+            }
+            None => self.test_filter(response)?,
+        };
         Ok(Answer {
-            status,
+            status: response.answer.status,
             is_success,
             value: is_success.into(),
             text,
@@ -165,10 +269,6 @@ impl Expectation {
         }
         Ok((false, seen))
     }
-
-    fn met_by(&self) -> MutexGuard<'_, Option<Response>> {
-        self.met_by.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl fmt::Debug for Expectation {
@@ -221,4 +321,8 @@ fn unknown(seen: String) -> Tested {
 
 pub(super) fn problem(error: RequestError) -> Problem {
     (error.verdict_kind(), readable::in_one_line(&error))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

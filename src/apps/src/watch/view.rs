@@ -96,6 +96,12 @@ impl Reading {
         self.expectation = Some(expectation);
     }
 
+    /// Whether its answers are the results of its expectation, and not those of the nodes.
+    pub(crate) fn is_tested(&self) -> bool {
+        let expectation = self.expectation.as_ref();
+        expectation.is_some_and(|it| !it.is_about_status(&self.request))
+    }
+
     fn cannot_read(&self, answer: &Answer) -> bool {
         self.value
             .as_ref()
@@ -149,7 +155,7 @@ impl NodeAnswers {
         let Some(result) = self.answers.get(&reading.key) else {
             return format!("no answer yet for {label}");
         };
-        if reading.expectation.is_some()
+        if reading.is_tested()
             && let Some((tested, at)) = &result.answer
         {
             let error = result

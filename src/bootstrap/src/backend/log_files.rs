@@ -23,7 +23,10 @@ pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};
 pub use self::{
     cursor::FoundFile,
-    kept::{LOST_FILE, UNFINISHED, named_logs, naming_advice, unnamed_logs, unread_reason},
+    kept::{
+        LOST_FILE, UNFINISHED, copy_new_lines, named_logs, naming_advice, unnamed_logs,
+        unread_reason,
+    },
     selection::{Search, Selection},
 };
 

@@ -204,3 +204,25 @@ async fn a_body_is_decompressed_and_limited() {
         assert!(error.contains(part), "{error}");
     }
 }
+
+#[tokio::test]
+async fn an_upload_ends_with_an_early_refusal_or_without_any_response() {
+    for response in ["HTTP/1.1 413 No\r\ncontent-length: 3\r\n\r\nbig", ""] {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        // A thread, so that it closes the connection in the middle of the writes.
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().take(50).flatten() {
+                std::io::Read::read_exact(&mut stream, &mut [0; 100]).unwrap();
+                stream.write_all(response.as_bytes()).unwrap();
+            }
+        });
+        let kept = Connections::default();
+        let request = client().post(url).body(vec![0; 8 << 20]).build().unwrap();
+        for _ in 0..50 {
+            let ended = timeout(Duration::from_secs(30), send(&kept, &request, 100));
+            let body = ended.await.unwrap().unwrap_or_default();
+            assert_eq!(body, response.rsplit('\n').next().unwrap());
+        }
+    }
+}

@@ -122,6 +122,9 @@ impl Node {
         supervision: Option<Supervision>,
     ) -> Result<(), DynError> {
         self.folder.create()?;
+        std::fs::create_dir_all(trellis_bootstrap::__private::shared_folder(
+            &self.folder.data(),
+        ))?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
         self.state().sandbox = own.transpose()?.map(Arc::new);
         let supervisor = supervision.map(|it| Supervisor::start(it.scope(self.folder.data())));

@@ -18,6 +18,12 @@ pub struct Exchange {
     pub node: NodeName,
     /// The method and the path, or `run` and the command.
     pub request: String,
+    /// The headers of the request, each as `name: value`. A value that may be a secret is left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub request_headers: Vec<String>,
+    /// The same for the response.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub headers: Vec<String>,
     /// The body of the request, or the input of the command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<String>,
@@ -44,6 +50,8 @@ impl Exchange {
             step,
             node,
             request: shortened(request),
+            request_headers: Vec::new(),
+            headers: Vec::new(),
             body: body.map(shortened),
             duration_us: u64::try_from(duration.as_micros()).unwrap_or(u64::MAX),
             status: None,

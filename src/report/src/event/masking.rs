@@ -142,12 +142,16 @@ impl ClusterEvent {
                 step: _,
                 node: _,
                 request,
+                request_headers,
+                headers,
                 body,
                 duration_us: _,
                 status: _,
                 answer,
             }) => [request]
                 .into_iter()
+                .chain(request_headers)
+                .chain(headers)
                 .chain(body)
                 .chain(answer)
                 .for_each(mask),

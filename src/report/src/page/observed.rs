@@ -91,8 +91,15 @@ impl Observed {
             _ => None,
         };
         if let Some((title, field)) = state {
-            let rows = self.states.entry(title).or_default();
-            rows.insert(node.to_owned(), texts(spans, field));
+            // A store without leaders has nothing to draw.
+            if kind != "leader"
+                || spans
+                    .iter()
+                    .any(|it| it.value.get(field) != Some(&serde_json::Value::Null))
+            {
+                let rows = self.states.entry(title).or_default();
+                rows.insert(node.to_owned(), texts(spans, field));
+            }
             return;
         }
         for (field, points) in numbers(&spans, gap_us, matches!(kind, "requests" | "latency")) {

@@ -349,6 +349,17 @@ impl Cluster {
         fault.await_done(self, &done, within).await
     }
 
+    /// Lets a start wait for the armed crash of a node that still counts as running. Its clients may notice the crash first.
+    pub(crate) async fn await_armed_crash(&self, name: &NodeName) -> Result<(), OperationError> {
+        let last = self.armed().iter().rfind(|it| it.0.node == *name).cloned();
+        match last {
+            Some((fault, done)) if fault.crash.is_some() && self.node(name)?.state.is_running() => {
+                fault.await_done(self, &done, TOUCHED_WITHIN).await
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Makes it an incident if a point was armed and is never reached.
     pub(crate) async fn confirm_crash_points(&self) {
         let armed = std::mem::take(&mut *self.armed());

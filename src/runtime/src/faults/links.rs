@@ -32,7 +32,7 @@ const CHARTED_MAX: usize = 24;
 
 /// The network of a cluster that was started with support for faults.
 pub(crate) struct Links {
-    pub(super) control: Arc<dyn NetworkControl>,
+    pub(crate) control: Arc<dyn NetworkControl>,
     journal: Journal,
     timeline: Timeline,
     /// Locked during a change and a sample.

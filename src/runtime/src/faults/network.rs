@@ -8,7 +8,7 @@ use trellis_domain::{EndpointName, NodeName, Operation};
 use trellis_network::{Counters, InvalidFault, NetworkFault};
 
 use super::{Links, links::ended};
-use crate::{Cluster, Fault, OperationError, dependencies::Dependencies as _};
+use crate::{Cluster, Fault, OperationError, dependencies::Dependencies as _, kept::is_ours};
 
 #[async_trait]
 impl Fault for NetworkFault {
@@ -16,12 +16,18 @@ impl Fault for NetworkFault {
         let links = cluster.links()?;
         let dependencies = cluster.dependency_nodes().await;
         for node in self.nodes() {
-            if !dependencies.contains(node) {
+            // A kept cluster has links only if its lease allows their faults.
+            let is_lent = cluster
+                .inner
+                .kept
+                .iter()
+                .any(|it| it.nodes().contains(node));
+            if !dependencies.contains(node) && !is_lent {
                 cluster.permit(node, Operation::DisturbNetwork)?;
             }
         }
         let nodes = cluster.inventory().snapshot();
-        let managed = nodes.nodes().filter(|node| node.is_managed());
+        let managed = nodes.nodes().filter(|node| is_ours(cluster, node));
         self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
         self.port()
             .map_or(Ok(()), |port| cluster.check_port(port))?;

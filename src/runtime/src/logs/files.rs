@@ -8,7 +8,7 @@ use trellis_bootstrap::{
 use trellis_domain::{NodeName, VerdictKind};
 
 use super::{KEPT_BYTES, NodeLogs, contains_any, cut_middle, reader::LogReader};
-use crate::{Cluster, Journal};
+use crate::{Cluster, Journal, kept::is_ours, recording::NodeRecord};
 
 impl Cluster {
     /// Waits until the logs of the managed nodes have all that those have written to their own log files so far.
@@ -38,6 +38,9 @@ impl Cluster {
     }
 
     pub(crate) async fn read_log_files_of(&self, nodes: &[NodeName]) {
+        if let Some(kept) = &self.inner.kept {
+            kept.look(&NodeRecord::of(self), true).await;
+        }
         if let Some(fleet) = &self.inner.fleet {
             let reads = nodes
                 .iter()
@@ -48,7 +51,7 @@ impl Cluster {
 
     fn managed_names(&self) -> Vec<NodeName> {
         let inventory = self.inventory().snapshot();
-        let managed = inventory.nodes().filter(|node| node.is_managed());
+        let managed = inventory.nodes().filter(|node| is_ours(self, node));
         managed.map(|node| node.name().clone()).collect()
     }
 }

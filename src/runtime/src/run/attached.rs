@@ -4,18 +4,23 @@ use std::{path::Path, sync::Arc};
 
 use quick_async_trait::async_trait;
 use trellis_bootstrap::{
-    Application, ArtifactFile, AttachProvider, BootstrapError, ClusterLayout, DynError, NodePlan,
-    PeerPlan, PortAccess, Probe, SelfDescription, assign_kind, delegate_application,
+    __private::{Lease, lender_of},
+    Application, ArtifactFile, AttachError, AttachProvider, BootstrapError, ClusterLayout,
+    DynError, NodePlan, PeerPlan, PortAccess, Probe, SelfDescription, assign_kind,
+    delegate_application,
 };
-use trellis_domain::{AttachSpec, NodeHandle, NodeName, OptIns, ScenarioSources, ScenarioSpec};
+use trellis_domain::{
+    AttachSpec, Capability, NodeHandle, NodeName, Operation, OptIns, ScenarioSources, ScenarioSpec,
+};
 
 use super::{ClusterPlan, Run};
+use crate::kept::Kept;
 
 /// The process that has started an attached cluster.
 #[derive(Clone)]
 pub(super) struct Owner {
     provider: Arc<dyn AttachProvider>,
-    cluster: String,
+    attach: AttachSpec,
     layout: ClusterLayout,
 }
 
@@ -31,28 +36,10 @@ impl Run {
         &self,
         plan: &mut ClusterPlan,
     ) -> Result<Option<Owner>, BootstrapError> {
-        let ScenarioSources::Attached { attach, .. } = &plan.spec.sources else {
+        let Some(owner) = self.owner_of(plan).await? else {
             return Ok(None);
         };
-        let Some(provider) = self
-            .request
-            .attach
-            .iter()
-            .find(|it| it.name() == attach.provider)
-        else {
-            return Ok(None);
-        };
-        let layout = provider.layout(&attach.cluster);
-        let layout = self.request.cancel.run_until_cancelled(layout).await;
-        let layout = layout
-            .unwrap_or(Ok(None))
-            .map_err(|source| BootstrapError::Attach {
-                attach: attach.to_string(),
-                source,
-            })?;
-        let Some(layout) = layout.filter(|it| it.app == plan.spec.app) else {
-            return Ok(None);
-        };
+        let layout = &owner.layout;
         // The borrower may have a simpler file for the same application, without these kinds.
         if let Some(trial) = plan.app.for_cluster(&plan.logs, PortAccess::Proxy) {
             for (node, kind) in &layout.nodes {
@@ -71,20 +58,89 @@ impl Run {
                 .filter(|node| !layout.dependencies.contains(node));
             if let Some(node) = &missing {
                 progress.note(&format!(
-                    "{node} is not running in the cluster {attach}; continuing without it"
+                    "{node} is not running in the cluster {}; continuing without it",
+                    owner.attach
                 ));
             }
             missing.is_none()
         });
-        Ok(Some(Owner {
+        Ok(Some(owner))
+    }
+
+    /// Waits for the lease of the attached cluster of `plan`. `None` if its owner offers none.
+    pub(super) async fn take_lease(
+        &self,
+        plan: &ClusterPlan,
+        may_change: bool,
+    ) -> Result<Option<Arc<dyn Lease>>, BootstrapError> {
+        let Some(owner) = self.owner_of(plan).await? else {
+            return Ok(None);
+        };
+        let Some(lender) = lender_of(&owner.layout) else {
+            return Ok(None);
+        };
+        let lent = self
+            .request
+            .cancel
+            .run_until_cancelled(lender.lend(may_change));
+        let lent = lent
+            .await
+            .ok_or(BootstrapError::Cancelled("waiting for the cluster"))?;
+        lent.map(Some).map_err(|source| BootstrapError::Attach {
+            attach: owner.attach.to_string(),
+            source: AttachError::Failed {
+                cluster: owner.attach.cluster.clone(),
+                source,
+            },
+        })
+    }
+
+    async fn owner_of(&self, plan: &ClusterPlan) -> Result<Option<Owner>, BootstrapError> {
+        let ScenarioSources::Attached { attach, .. } = &plan.spec.sources else {
+            return Ok(None);
+        };
+        let mut providers = self.request.attach.iter();
+        let Some(provider) = providers.find(|it| it.name() == attach.provider) else {
+            return Ok(None);
+        };
+        let layout = provider.layout(&attach.cluster);
+        let layout = self.request.cancel.run_until_cancelled(layout).await;
+        let layout = layout
+            .unwrap_or(Ok(None))
+            .map_err(|source| BootstrapError::Attach {
+                attach: attach.to_string(),
+                source,
+            })?;
+        let layout = layout.filter(|it| it.app == plan.spec.app);
+        Ok(layout.map(|layout| Owner {
             provider: Arc::clone(provider),
-            cluster: attach.cluster.clone(),
+            attach: attach.clone(),
             layout,
         }))
     }
 }
 
 impl Owner {
+    /// The nodes of `plan` that its lease covers. It allows them what the lease does.
+    pub(super) fn kept_part(&self, plan: &mut ClusterPlan) -> Option<Arc<Kept>> {
+        let kept = Kept::new(
+            plan.lease.clone()?,
+            self.layout.nodes.keys(),
+            plan.logs.clone(),
+        );
+        if kept.may_change() {
+            for node in kept.nodes() {
+                for capability in [Capability::Lifecycle, Capability::Pause, Capability::Logs] {
+                    plan.spec.opt_ins.allow(node.clone(), capability);
+                }
+            }
+            // No opt-in gives these. They go through the lease.
+            plan.operations
+                .retain(|it| it.operation != Operation::DisturbNetwork);
+        }
+        Some(Arc::new(kept))
+    }
+
     /// `app`, whose probes this owner runs where necessary.
     pub(super) fn probing(self, app: Arc<dyn Application>) -> Arc<dyn Application> {
         Arc::new(ProbedByOwner { app, owner: self })
@@ -154,7 +210,7 @@ impl Application for ProbedByOwner {
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
         let Owner {
             provider,
-            cluster,
+            attach,
             layout,
         } = &self.owner;
         let needs_owner = self
@@ -162,7 +218,7 @@ impl Application for ProbedByOwner {
             .provisioning()
             .is_some_and(|it| it.is_probed_by_owner(node));
         if needs_owner && layout.nodes.contains_key(node.name()) {
-            provider.probe(cluster, node.name()).await
+            provider.probe(&attach.cluster, node.name()).await
         } else {
             self.app.probe(node).await
         }

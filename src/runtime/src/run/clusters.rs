@@ -2,13 +2,14 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use futures::{FutureExt as _, future::BoxFuture};
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport,
-    PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
+    __private::Lease, Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer,
+    FaultSupport, PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
 };
 use trellis_domain::{
     KindName, ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec,
@@ -23,12 +24,21 @@ pub struct Dependency {
     name: String,
     app: Arc<dyn Application>,
     kind: Option<KindName>,
+    ready_within: Option<Duration>,
     dependencies: Vec<Self>,
 }
 
-/// `dependency`, with a node of this kind.
-pub fn dependency_as(dependency: Dependency, kind: Option<KindName>) -> Dependency {
-    Dependency { kind, ..dependency }
+/// `dependency`, with a node of this kind, which may take this time to become ready.
+pub fn dependency_as(
+    dependency: Dependency,
+    kind: Option<KindName>,
+    ready_within: Option<Duration>,
+) -> Dependency {
+    Dependency {
+        kind,
+        ready_within,
+        ..dependency
+    }
 }
 
 impl Dependency {
@@ -38,6 +48,7 @@ impl Dependency {
             name,
             app,
             kind: None,
+            ready_within: None,
             dependencies,
         }
     }
@@ -80,10 +91,19 @@ pub struct ClusterPlan {
     fault_deployer: Option<Arc<dyn Deployer>>,
     /// The timeline of the cluster that needs it.
     timeline: Option<Timeline>,
+    /// Set if it takes its attached cluster on a lease: whether it may change the nodes.
+    pub(super) may_change: Option<bool>,
+    /// That lease, which its dependencies share.
+    pub(super) lease: Option<Arc<dyn Lease>>,
     /// Replaces the ledger of the run.
     pub ledger: Option<Arc<RunLedger>>,
     /// Replaces the progress of the run.
     pub progress: Option<Arc<dyn Progress>>,
+}
+
+/// Lets `plan` take its attached cluster on a lease, if the owner offers one.
+pub fn on_lease(plan: &mut ClusterPlan, may_change: bool) {
+    plan.may_change = Some(may_change);
 }
 
 impl ClusterPlan {
@@ -104,6 +124,8 @@ impl ClusterPlan {
             deployer: None,
             fault_deployer: None,
             timeline: None,
+            may_change: None,
+            lease: None,
             ledger: None,
             progress: None,
         }
@@ -118,6 +140,7 @@ impl ClusterPlan {
             name,
             app,
             kind,
+            ready_within,
             dependencies,
         } = dependency.clone();
         let node = name.to_uppercase().parse::<NodeName>();
@@ -130,7 +153,9 @@ impl ClusterPlan {
         };
         let mut spec = ScenarioSpec::new(app.name().clone(), sources);
         attached::borrow_like(&self.spec, &mut spec, &dependency.nodes());
-        spec.ready_within = spec.ready_within.max(self.spec.ready_within);
+        spec.ready_within = ready_within
+            .unwrap_or(spec.ready_within)
+            .max(self.spec.ready_within);
         let id = format!("{}-n{number}", self.id);
         let folder = self.folder.join("needs").join(name);
         let mut plan = Self {
@@ -139,6 +164,7 @@ impl ClusterPlan {
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
             timeline: self.timeline.as_ref().map(Timeline::for_dependency),
+            lease: self.lease.clone(),
             ledger: self.ledger.clone(),
             progress: self.progress.clone(),
             ..Self::new(id, spec, app, &folder)
@@ -163,6 +189,7 @@ impl ClusterPlan {
 pub struct OwnedCluster {
     /// Each with the folder of its logs, in the order of their start.
     clusters: Vec<(Cluster, PathBuf)>,
+    lease: Option<Arc<dyn Lease>>,
 }
 
 impl Run {
@@ -178,6 +205,7 @@ impl Run {
         let boot = async move {
             let mut owned = OwnedCluster {
                 clusters: Vec::new(),
+                lease: None,
             };
             let Err(error) = self.boot_into(&mut owned, plan, &journal).await else {
                 return Ok(owned);
@@ -207,6 +235,10 @@ impl Run {
             .timeline
             .get_or_insert_with(|| Timeline::new(journal))
             .clone();
+        if let Some(may_change) = plan.may_change {
+            plan.lease = self.take_lease(&plan, may_change).await?;
+            owned.lease.clone_from(&plan.lease);
+        }
         let owner = self.follow_layout(&mut plan).await?;
         // The dependencies of other borrowed nodes are unknown.
         let has_dependencies = owner.is_some() || !plan.spec.sources.managed().is_empty();
@@ -215,6 +247,7 @@ impl Run {
             plan.app = plan.app.with_dependencies(&nodes).unwrap_or(plan.app);
             attached::keep_own_opt_ins(&mut plan);
         }
+        let kept = owner.as_ref().and_then(|it| it.kept_part(&mut plan));
         if let Some(owner) = owner {
             plan.app = owner.probing(plan.app);
         }
@@ -238,9 +271,15 @@ impl Run {
             progress,
             cancel: self.request.cancel.child_token(),
         };
-        let cluster =
-            Cluster::boot_with_kinds(request, &plan.kinds, plan.data, journal.clone(), timeline)
-                .await?;
+        let cluster = Cluster::boot_with_kinds(
+            request,
+            &plan.kinds,
+            plan.data,
+            kept,
+            journal.clone(),
+            timeline,
+        )
+        .await?;
         cluster
             .inner
             .dependencies
@@ -283,9 +322,12 @@ impl Run {
                 error => BootstrapError::dependency(app, name, error),
             })?;
             let inventory = started.cluster().inventory().snapshot();
-            let table = trellis_report::inventory_table(&inventory);
-            self.progress_of(plan)
-                .note(&format!("{name} for {app}\n{table}"));
+            for node in inventory.nodes() {
+                let endpoints = node.endpoints.iter().filter(|it| !it.is_placeholder());
+                let addresses = endpoints.map(|it| format!(" {}={}", it.name(), it.address()));
+                let line = format!("{name} for {app}: {node}{}", addresses.collect::<String>());
+                self.progress_of(plan).note(&line);
+            }
             nodes.extend(inventory.nodes().map(|node| (name.clone(), node.clone())));
             plan.reaches.push(started.cluster().id().to_owned());
             owned.clusters.extend(started.clusters);
@@ -338,6 +380,27 @@ impl OwnedCluster {
                     .map(|panic| in_one_line(panic)),
             );
         }
+        if let Some(lease) = &self.lease
+            && let Err(error) = lease.end(self.last_in_sequence()).await
+        {
+            problems.push(format!(
+                "cannot restore the kept cluster: {}",
+                in_one_line(&*error)
+            ));
+        }
         problems
+    }
+
+    fn last_in_sequence(&self) -> u64 {
+        let last = |cluster: &Cluster| {
+            Some(
+                cluster
+                    .app()
+                    .provisioning()?
+                    .sequence()?
+                    .load(Ordering::Relaxed),
+            )
+        };
+        self.all().filter_map(last).max().unwrap_or_default()
     }
 }

@@ -5,13 +5,19 @@ mod parts;
 
 use std::{
     collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 use futures::future::join_all;
 use tokio::{sync::broadcast::Receiver, time::Instant};
-use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{TaskTracker, task_tracker::TaskTrackerToken},
+};
 use trellis_clock::{sleep, timeout, timeout_at};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::{__private::Excuses, Timeline};
@@ -34,6 +40,34 @@ pub(super) struct Delivery {
     ledger: Mutex<Ledger>,
     /// Has a token for each request since the last checkpoint that has not ended.
     waiting: Mutex<TaskTracker>,
+    /// Cancelled when the workload is to stop.
+    stop: CancellationToken,
+    pub(super) requests: Arc<Counts>,
+}
+
+/// The requests of a workload, with those that confirm it at a checkpoint or in the end.
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    sent: AtomicU64,
+    succeeded: AtomicU64,
+}
+
+impl Counts {
+    pub(super) fn send(&self) {
+        self.sent.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn succeed(&self) {
+        self.succeeded.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Those that were sent, and those that have succeeded.
+    pub(super) fn get(&self) -> (u64, u64) {
+        (
+            self.sent.load(Ordering::Relaxed),
+            self.succeeded.load(Ordering::Relaxed),
+        )
+    }
 }
 
 /// The successes that a workload has waited for in vain.
@@ -75,7 +109,18 @@ impl Delivery {
             ledger: Mutex::new(Ledger::new(timeline.now_us())),
             latencies: context.latencies().clone(),
             waiting: Mutex::default(),
+            stop: context.stop.clone(),
+            requests: Arc::default(),
             timeline,
+        }
+    }
+
+    /// The same for requests that end at `stop`, and are entered in `counts`.
+    pub(super) fn of_requests(self, stop: &CancellationToken, counts: &Arc<Counts>) -> Self {
+        Self {
+            stop: stop.clone(),
+            requests: Arc::clone(counts),
+            ..self
         }
     }
 
@@ -187,7 +232,7 @@ impl Delivery {
         attempt: impl Fn(Option<NodeName>) -> F,
     ) -> Receiver<Checkpoint> {
         let mut checkpoints = context.checkpoints.subscribe();
-        while let Some(checkpoint) = context.stop.run_until_cancelled(checkpoints.recv()).await {
+        while let Some(checkpoint) = self.stop.run_until_cancelled(checkpoints.recv()).await {
             if let Ok(checkpoint) = checkpoint {
                 let recovery = recovery(self.timeline.now_us());
                 let settled = Box::pin(self.settle(checkpoint, recovery, &attempt));

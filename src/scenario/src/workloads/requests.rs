@@ -23,7 +23,7 @@ use trellis_settings::Limit;
 
 use super::{
     aim::{Aim, Selector},
-    delivery::{Delivery, Recovery},
+    delivery::{Counts, Delivery, Recovery},
     naming::Naming,
     sender::{Blame, Job, Mode, Remarks, Sender, Targets, probe},
     thread,
@@ -59,6 +59,20 @@ pub struct Requests {
     blame: Arc<Mutex<Blame>>,
     /// The fault during or just after which a step has started it.
     first_fault: Arc<OnceLock<String>>,
+    /// Stops it before the other workloads.
+    stop: Option<CancellationToken>,
+    counts: Arc<Counts>,
+}
+
+/// `requests` that end when `stop` is cancelled, which must also happen when their context is stopped.
+pub fn stopped_by(mut requests: Requests, stop: CancellationToken) -> Requests {
+    requests.stop = Some(stop);
+    requests
+}
+
+/// How many of `requests` were sent, and how many of those have succeeded.
+pub fn counts_of(requests: &Requests) -> (u64, u64) {
+    requests.counts.get()
 }
 
 /// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
@@ -93,6 +107,8 @@ impl Requests {
             answered: CancellationToken::new(),
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
             first_fault: Arc::default(),
+            stop: None,
+            counts: Arc::default(),
         }
     }
 
@@ -169,7 +185,8 @@ impl Requests {
                 "no such node has this request and its port; send it to other nodes",
             ));
         };
-        let delivery = Arc::new(Delivery::begin(context));
+        let stop = self.stop.as_ref().unwrap_or(&context.stop);
+        let delivery = Arc::new(Delivery::begin(context).of_requests(stop, &self.counts));
         let connections = Arc::default();
         let find_targets = || -> Targets {
             let mut clients = selector.targets(values, &request);
@@ -201,7 +218,8 @@ impl Requests {
             targets: targets.subscribe(),
             latencies: context.latencies().clone(),
             delivery: Arc::clone(&delivery),
-            stop: context.stop.clone(),
+            stop: stop.clone(),
+            end_of_all: context.stop.clone(),
             first_success: self.answered.clone(),
             blame: Arc::clone(&self.blame),
             naming: naming.clone(),
@@ -225,7 +243,7 @@ impl Requests {
             )
         };
         let stopped = async {
-            context.stop.cancelled().await;
+            stop.cancelled().await;
             context.cluster.timeline().now_us()
         };
         let attended = delivery.attend(context, recovery, attempt);

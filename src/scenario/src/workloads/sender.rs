@@ -63,6 +63,8 @@ pub(super) struct Job {
     pub(super) latencies: Latencies,
     pub(super) delivery: Arc<Delivery>,
     pub(super) stop: CancellationToken,
+    /// Cancelled when all workloads stop. After an earlier stop, a step reads the counts.
+    pub(super) end_of_all: CancellationToken,
     /// Cancelled at the first success.
     pub(super) first_success: CancellationToken,
     /// What its failures show.
@@ -216,6 +218,7 @@ impl Sender {
             self.turn = (self.turn + 1) % targets.len();
             let (node, request) = &targets[self.turn];
             let entry = self.job.latencies.enter(*node, self.schedule.take(1));
+            self.job.delivery.requests.send();
             self.in_flight.spawn(send(
                 Arc::clone(request),
                 entry,
@@ -250,6 +253,7 @@ impl Sender {
                     self.job.first_success.cancel();
                 }
                 self.answered += 1;
+                self.job.delivery.requests.succeed();
                 let node = request.client().node().name();
                 self.job.delivery.succeed(Some(node), 1, due);
             }
@@ -291,6 +295,7 @@ impl Sender {
         let required = self.job.latencies.required();
         let waiting = self.in_flight.len() as u64;
         self.job.mode == Mode::Background
+            && self.job.end_of_all.is_cancelled()
             && stopped.elapsed() >= self.job.delivery.overdue_after()
             && self.answered > 0
             && self.job.delivery.is_certain(required, waiting)
@@ -419,10 +424,14 @@ pub(super) async fn probe(
 ) -> StepResult {
     let node = request.client().node();
     let begun = Instant::now();
+    delivery.requests.send();
     let answer = async { read(request.send(within).await?, within, naming).await };
     match answer.await {
         Ok((_, Some(problem))) => Err(StepError::violation(format!("{node} {problem}"))),
-        Ok((answer, _)) if answer.is_success => Ok(()),
+        Ok((answer, _)) if answer.is_success => {
+            delivery.requests.succeed();
+            Ok(())
+        }
         Ok((answer, _)) => {
             let text = failure_of_load(&request, &answer);
             if request.is_ambiguous(&answer) {

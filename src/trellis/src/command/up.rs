@@ -9,9 +9,11 @@ use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
 use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
-use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up_with};
-use trellis_scenario::{Observable, Observations};
-use trellis_sessions::{ScenarioApp, StepResult, chain::ChainOptions};
+use trellis_manual::{
+    __private::or_ready_within, UpClusters, UpOptions, UpRequest, UpSpec, up_with,
+};
+use trellis_scenario::{__private::without_keys, Observable, Observations};
+use trellis_sessions::{__private::ready_within_of, ScenarioApp, StepResult, chain::ChainOptions};
 use trellis_settings::RunSettings;
 
 use super::{
@@ -83,6 +85,7 @@ pub(super) fn prepare(
         .iter()
         .cloned()
         .fold(spec, UpSpec::with_kinds);
+    let spec = or_ready_within(spec, ready_within_of(&app));
     let kinds = spec.kinds()?;
     let on = arguments.on.as_deref().or(spec.on.as_deref());
     let deployer = trellis.find_backend(on, &settings)?;
@@ -211,7 +214,7 @@ fn deploy(
     options.dependencies = app.dependencies()?;
     let mut parts = Observable::default();
     if observes {
-        parts = Observable::of(&app);
+        parts = without_keys(Observable::of(&app));
         parts.chain = deployment.map(|deployment| (deployment, chain));
     }
     options.on_ready = Some(Box::new(move |cluster| {

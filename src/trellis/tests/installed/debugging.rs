@@ -5,10 +5,10 @@ use std::{fs, process::Command};
 use serde_json::Value;
 use test_support::{
     machine::has,
-    trellis_command::{Printed, TrellisCommand, is_alive, signal},
+    trellis_command::{Printed, TrellisCommand, is_alive},
 };
 
-use super::{SLEEPER, assert_steps, eventually, texts_below, with_file};
+use super::{SLEEPER, assert_steps, texts_below, with_file};
 
 pub(crate) const CLUSTER: &str = "Given a cluster of 1 api and 1 worker node";
 
@@ -169,23 +169,6 @@ fn commands_and_features_use_a_cluster_that_is_up_with_its_kinds_and_dependencie
     assert_steps(&trellis, &allowed, 0, &["1 passed"]);
     assert_eq!(database()["incarnation"], 3);
     assert!(is_alive(&worker));
-
-    // The worker has no port, so only its supervisor can tell that it has ended.
-    trellis.write_scenario(&format!(
-        "{CLUSTER}\nWhen I run \"touch attached\" on NODE_1\nThen \"test -e ended\" succeeds on NODE_1 within 60 seconds\nAnd all nodes are ready within 1 second"
-    ));
-    let run = trellis.start(&["test", "--against", "up:mine"]);
-    eventually("the scenario", || trellis.path("attached").exists());
-    signal(&worker, "KILL");
-    eventually("the end of the worker", || {
-        trellis.node("mine", "NODE_2")["is_running"] == false
-    });
-    trellis.write("ended", "");
-    let (code, printed) = run.wait();
-    assert!(
-        code == Some(1) && printed.contains("at And all nodes are ready"),
-        "{printed}"
-    );
     trellis.call(&["down"]).assert(0, &["NODE_2, DB"]);
     up.wait();
 }

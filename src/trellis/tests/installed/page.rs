@@ -90,6 +90,25 @@ fn results_steps_and_logs_are_shown_and_text_stays_text() {
 }
 
 #[test]
+fn a_failed_wait_shows_its_last_response_and_the_quoted_line() {
+    if !has_browser() {
+        return;
+    }
+    let trellis = with_file(&format!("{ECHO}needs.jobs = 'stub'"));
+    trellis.write("say.sh", "echo 'ERROR out of paper' >> \"$1/said\"");
+    let steps = r#"Given a cluster of 1 node
+        And JOBS responds to GET /job with 200:
+          """
+          {"state":"failed","id":12345678901234567890}
+          """
+        When I run "sh say.sh {{ node.data }}" on NODE_1
+        Then NODE_1 logs "paper" within 30 seconds
+        And JOBS answers GET /job with /state = done within 2 seconds"#;
+    assert_steps(&trellis, steps, 1, &["ERROR out of paper"]);
+    check(&trellis, LATEST, "wait");
+}
+
+#[test]
 fn a_cycle_of_transactions_is_drawn() {
     if has_browser() && lists::has_postgres() {
         let trellis = lists::with_app("transactions");

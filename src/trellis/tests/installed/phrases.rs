@@ -18,6 +18,7 @@ const APPS: &[(&str, &str)] = &[
     (" dequeuing ", "redis-sentinel"),
     (" proxy ", "web"),
     (" DB", "web"),
+    (" PAYMENTS ", "web"),
 ];
 
 /// No shipped file declares a fault that lasts.
@@ -101,6 +102,17 @@ fn every_file_of_init_passes_the_check() {
     trellis
         .call(&["test", "--dry-run", "--missing", "skip"])
         .assert(0, &["checked 8 scenarios"]);
+}
+
+#[test]
+fn without_an_application_the_check_has_one_problem() {
+    let steps = "Given a cluster of 3 nodes\nWhen I write 10 keys";
+    assert_steps(
+        &trellis(),
+        steps,
+        2,
+        &["there is no application", "1 problem in"],
+    );
 }
 
 #[test]

@@ -108,9 +108,9 @@ fn load_varies_by_sequence_and_takes_a_body_and_a_status() {
     );
     assert_steps(
         &trellis,
-        &steps.replace("sequence % 3", "uuid()"),
+        &steps.replace("sequence % 3", "guid()"),
         2,
-        &["unknown function `uuid`"],
+        &["unknown function `guid`"],
     );
 }
 

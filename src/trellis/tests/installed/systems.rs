@@ -121,12 +121,29 @@ fn only_a_lost_reply_shows_the_bug_of_the_web_example() {
         "at And no cart was ordered twice",
         "| no cart was ordered twice: expected",
         "kind: violation",
-        "4 passed, 1 failed, 0 skipped",
+        "6 passed, 1 failed, 0 skipped",
     ];
     trellis.call(&["test"]).assert(1, &failure);
     trellis
         .call(&["test", "--app", "web-fixed"])
-        .assert(0, &["5 passed, 0 failed, 0 skipped"]);
+        .assert(0, &["7 passed, 0 failed, 0 skipped"]);
+    trellis.assert_clean();
+}
+
+#[test]
+fn the_web_example_passes_twice_on_a_kept_cluster() {
+    let Some(trellis) = web_example() else {
+        return;
+    };
+    let kinds = "2 api, 1 worker and 1 proxy";
+    let up = trellis.up(&["web-fixed", "--kinds", kinds, "--network-faults"]);
+    let against = ["--against", "up:web-fixed", "--allow-changes"];
+    for _ in 0..2 {
+        let printed = trellis.call(&[&["test", "-t", "not @upgrade"], &against[..]].concat());
+        printed.assert(0, &["6 passed, 0 failed, 0 skipped"]);
+    }
+    trellis.ok(&["down"]);
+    up.wait();
     trellis.assert_clean();
 }
 

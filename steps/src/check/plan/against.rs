@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use cucumber::gherkin::Step;
-use trellis_bootstrap::ClusterLayout;
+use trellis_bootstrap::{
+    __private::{Lender, lender_of},
+    ClusterLayout,
+};
 use trellis_domain::{KindName, NodeName, Operation, Origin};
 
 use super::Planner;
@@ -17,6 +20,20 @@ pub(crate) struct Against {
     /// As the user wrote it.
     pub(crate) name: String,
     pub(crate) layout: ClusterLayout,
+    /// `--allow-changes`
+    pub(crate) may_change: bool,
+}
+
+impl Against {
+    /// Whether `--allow-changes` is all that `operation` needs.
+    fn can_undo(&self, operation: Operation) -> bool {
+        use Operation::{DisturbNetwork, Kill, Pause, Restart, Resume, Start, Stop};
+        match operation {
+            Start | Stop | Kill | Restart | Pause | Resume => true,
+            DisturbNetwork => lender_of(&self.layout).is_some_and(Lender::has_network),
+            _ => false,
+        }
+    }
 }
 
 impl Planner<'_> {
@@ -41,6 +58,12 @@ impl Planner<'_> {
             | Effect::Does(Operation::LimitDisk, _) => true,
             _ => false,
         };
+        let upgrades = matches!(
+            own_effect,
+            Some(OwnEffect::Kind(
+                KindEffect::Upgrades(..) | KindEffect::UpgradesAll(..)
+            ))
+        );
         match effects {
             [Effect::Founds(names)] => {
                 let mut nodes: Nodes = names.iter().map(|name| (name.clone(), None)).collect();
@@ -53,7 +76,7 @@ impl Planner<'_> {
                 }
                 self.borrow_instead(against, nodes, step);
             }
-            _ if effects.iter().any(sets_up) => {
+            _ if upgrades || effects.iter().any(sets_up) => {
                 self.uncertain = true;
                 let message = format!(
                     "this step sets up nodes, but the run borrows those of {}",
@@ -67,8 +90,41 @@ impl Planner<'_> {
         true
     }
 
+    /// Whether the lease of a kept cluster allows `operation`.
+    pub(super) fn is_leased_for(&self, operation: Operation) -> bool {
+        self.kept
+            .as_ref()
+            .is_some_and(|it| it.may_change && it.can_undo(operation))
+    }
+
+    /// What to do about an `operation` that is refused on a kept cluster.
+    pub(super) fn advice_for_kept(&self, operation: Operation) -> Option<String> {
+        let advice = match operation {
+            _ if self.kept.as_ref()?.can_undo(operation) => {
+                "add --allow-changes, with which Trellis undoes this after the scenario"
+            }
+            Operation::DisturbNetwork => {
+                "start the cluster with `trellis up --network-faults`, and add --allow-changes"
+            }
+            _ => "Trellis cannot undo this on a kept cluster; run this scenario without --against",
+        };
+        Some(advice.to_owned())
+    }
+
+    /// The managed nodes, or those of the kept cluster that stand in for them.
+    pub(super) fn members(&self) -> Vec<NodeName> {
+        let kept = self.kept.iter().flat_map(|it| it.layout.nodes.keys());
+        self.managed.iter().chain(kept).cloned().collect()
+    }
+
     fn borrow_instead(&mut self, against: &Against, nodes: Nodes, step: &Step) {
-        let Against { name, layout } = against;
+        let Against {
+            name,
+            layout,
+            may_change,
+        } = against;
+        self.kept = Some(against.clone());
+        self.plan.may_change = *may_change;
         let app = self.app_facts().map_or(&layout.app, |it| &it.name).clone();
         if app != layout.app || nodes != layout.nodes {
             let message = format!(

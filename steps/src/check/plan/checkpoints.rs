@@ -109,14 +109,14 @@ impl Planner<'_> {
         }
         // Later steps may start only some of all nodes.
         let nodes = match upcoming {
-            Upcoming::Shutdown => self.managed.iter().map(Some).collect(),
-            _ => vec![node],
+            Upcoming::Shutdown => self.members().into_iter().map(Some).collect(),
+            _ => vec![node.cloned()],
         };
         self.open_faults
             .extend(nodes.into_iter().map(|node| OpenFault {
                 step: (self.step_number, step.value.clone()),
                 operation,
-                node: node.cloned(),
+                node,
                 upcoming,
             }));
     }

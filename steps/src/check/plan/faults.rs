@@ -87,7 +87,7 @@ impl Planner<'_> {
         let Some(names) = groups.nodes().map(named).collect::<Option<Vec<_>>>() else {
             return;
         };
-        let members: Vec<NodeName> = self.managed.iter().cloned().collect();
+        let members = self.members();
         if let Err(error) = groups.partition(&names, &members).check(&members) {
             self.problem(step, error.to_string(), None);
         }

@@ -95,12 +95,12 @@ impl Planner<'_> {
             let refused = self.refused_for_all(operation, node);
             if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
             {
-                self.problem(step, message, None);
+                self.problem(step, message, self.advice_for_kept(operation));
             }
             return;
         };
         if let Some(refusal) = self.refusal(operation, name) {
-            self.problem(step, refusal.to_string(), None);
+            self.problem(step, refusal.to_string(), self.advice_for_kept(operation));
         }
         self.plan_operation(name.clone(), operation, step);
     }

@@ -200,7 +200,9 @@ impl Planner<'_> {
         let origin = self.borrowed.nodes.get(name);
         let attached = self.borrowed.attached.as_ref();
         let opted_in = self.borrowed.opt_ins.get(name).copied();
-        if CapabilitySet::BORROWED.contains(needs) {
+        let is_external = matches!(origin, Some(Origin::External { .. }));
+        if CapabilitySet::BORROWED.contains(needs) || self.is_leased_for(operation) && !is_external
+        {
             return None;
         }
         if !opted_in.unwrap_or_default().contains(needs) {
@@ -219,9 +221,8 @@ impl Planner<'_> {
                 needs,
             });
         }
-        let external = matches!(origin, Some(Origin::External { .. }));
         let of_provider = attached
-            .filter(|_| !external)
+            .filter(|_| !is_external)
             .map(|attached| attached.capabilities);
         // Other capabilities of a provider are ignored.
         let capabilities = of_provider
@@ -242,6 +243,7 @@ impl Planner<'_> {
         let needs = operation.capability();
         let refused = self.borrowed.is_whole_cluster()
             && self.borrowed.opt_ins.is_empty()
+            && !self.is_leased_for(operation)
             && !CapabilitySet::BORROWED.contains(needs);
         let remedy = match operation {
             Operation::DisturbNetwork => "no opt-in allows network faults on them".to_owned(),
@@ -257,11 +259,14 @@ impl Planner<'_> {
 
     /// An operation on all managed nodes would pass without effect if there are none.
     pub(super) fn require_managed(&mut self, operation: Operation, step: &Step) {
-        if self.borrowed.is_whole_cluster() && self.managed.is_empty() {
+        if self.borrowed.is_whole_cluster()
+            && self.managed.is_empty()
+            && !self.is_leased_for(operation)
+        {
             let message = format!(
                 "cannot {operation} the managed nodes: the scenario has only borrowed nodes"
             );
-            self.problem(step, message, None);
+            self.problem(step, message, self.advice_for_kept(operation));
         }
     }
 }

@@ -69,6 +69,7 @@ impl Planner<'_> {
     }
 
     fn check_subject(&mut self, subject: &'static str, step: &Step) {
+        self.plan.uses_keys |= subject == KEY_VALUE;
         let Some(app) = self.app_facts() else {
             return;
         };
@@ -106,6 +107,12 @@ impl Planner<'_> {
             Some(wanted) => apps.find(|app| app.name == *wanted),
             None => apps
                 .next()
+                .filter(|app| {
+                    self.facts
+                        .cluster_files
+                        .iter()
+                        .all(|it| *it.application().name() != app.name)
+                })
                 .filter(|app| !app.registered.as_ref().is_some_and(|app| app.must_be_named)),
         }
     }

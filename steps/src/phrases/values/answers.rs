@@ -4,7 +4,7 @@ use cucumber::{gherkin::Step, then};
 use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{OtherFields, advice_for, fields_of, first_difference},
+    __private::{OtherFields, Text, advice_for, fields_of, first_difference},
     ValueRef, is_same_in_any_order, parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
@@ -151,6 +151,7 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> 
 
 /// Asserts that the last response equals the JSON in the doc string.
 /// The order of keys does not matter.
+/// A doc string that is not JSON is compared as text, such as the rows that a query prints.
 ///
 /// ```gherkin
 /// When I send GET /orders/7 to NODE_1
@@ -162,6 +163,11 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> 
 #[phrase(effect = expected_json(step)?)]
 #[then(expr = "the answer is:")]
 async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
+    let text = step.docstring.as_deref().unwrap_or_default().trim();
+    let state = world.extension_mut::<ValueState>();
+    if !text.starts_with(['{', '[']) && state.expected_json(&text.into()).is_err() {
+        return check_text(world, Relation::Is, &text.into());
+    }
     compare_answer(world, step, |expected, found| {
         first_difference(expected, found, OtherFields::Refused)
     })
@@ -248,7 +254,7 @@ enum Relation {
 }
 
 /// Passes if the text of the last answer and `expected` are in this `relation`.
-fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &SearchedText) -> Verdict {
+fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Text) -> Verdict {
     let (expected, shown) = expected_text(world, expected)?;
     let response = match relation {
         Relation::Is | Relation::Contains => last_answer(world)?,
@@ -267,6 +273,10 @@ fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &SearchedT
         Relation::Contains => ("to contain", !expected.is_empty() && contains()),
         Relation::Lacks => ("not to contain", !contains()),
     };
+    let is_found = holds != matches!(relation, Relation::Lacks);
+    if let Some(doubt) = response.doubt_of_absence(&shown).filter(|_| !is_found) {
+        return Err(StepError::inconclusive(doubt));
+    }
     if holds {
         let evidence = Evidence::of(response.client.node().name());
         return world.passed(evidence);
@@ -291,7 +301,7 @@ fn has_in_string(json: &Value, part: &str) -> bool {
 }
 
 /// The `written` text with its recorded values, and its form for messages, which show no recorded header.
-fn expected_text(world: &mut TrellisWorld, written: &SearchedText) -> StepResult<(String, String)> {
+fn expected_text(world: &mut TrellisWorld, written: &Text) -> StepResult<(String, String)> {
     let text = world.extension_mut::<ValueState>().fill(written)?;
     let is_private = text != written.as_str() && is_received(&text);
     let shown = if is_private { "***" } else { &text }.to_owned();

@@ -10,8 +10,8 @@ use cucumber::{gherkin::Step, then, when};
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_apps::{
-    __private::{Response, is_command},
-    NodeClient, Request, RequestError, Variables,
+    __private::{Call, Response},
+    RequestError, Variables,
 };
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
@@ -19,10 +19,10 @@ use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
     effects::takes_time,
-    exchanges::keep_exchange,
+    exchanges::{keep_exchange, unanswered},
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::{body, request_of},
-    requests::{ANSWER_WITHIN, accept, unanswered},
+    requests::{ANSWER_WITHIN, accept},
 };
 use crate::{
     phrase::{
@@ -47,8 +47,7 @@ const PHRASE: Declaration = Topic::Values.phrase();
 struct InFlight(VecDeque<Pending>);
 
 struct Pending {
-    client: NodeClient,
-    request: Request,
+    call: Call,
     begun: Instant,
     /// With the time that it took. Dropping it cancels the request.
     result: oneshot::Receiver<(Ended, Duration)>,
@@ -82,7 +81,7 @@ pub(crate) fn confirm_commands_to(world: &mut TrellisWorld, node: &NodeName) {
     for pending in &mut world.extension_mut::<InFlight>().0 {
         pending
             .confirmed
-            .take_if(|_| pending.client.node().name() == node);
+            .take_if(|_| pending.call.client.node().name() == node);
     }
 }
 
@@ -95,15 +94,12 @@ impl Pending {
     }
 
     fn name(&self) -> String {
-        format!(
-            "{} to {}",
-            self.client.rendered(&self.request, &Variables::new()),
-            self.client.node().name()
-        )
+        let node = self.call.client.node().name();
+        format!("{} to {node}", self.call.sent.label)
     }
 
     fn evidence(&self) -> Evidence {
-        Evidence::of(self.client.node().name())
+        Evidence::of(self.call.client.node().name())
     }
 
     /// Fails if it is a command, and a fault began or ended before an assertion showed that it was under way.
@@ -153,14 +149,7 @@ impl Pending {
             return Ok(None);
         };
         let (ended, took) = result.map_err(|_| StepError::interrupted())?;
-        keep_exchange(
-            world,
-            &self.client,
-            &self.request,
-            &Variables::new(),
-            took,
-            ended.as_ref().ok(),
-        );
+        keep_exchange(world, &self.call, took, ended.as_ref().ok());
         match ended {
             Err(error)
                 if error.is_local()
@@ -171,30 +160,36 @@ impl Pending {
                             | RequestError::Disconnected(_)
                     ) =>
             {
-                Err(unanswered(&self.client, &self.request, error))
+                Err(unanswered(&self.call.client, &self.call.sent.label, error))
             }
             ended => Ok(Some(ended)),
         }
     }
 
-    /// The same for a request that must end.
-    async fn end(&mut self, world: &mut TrellisWorld, within: Duration) -> StepResult<Ended> {
+    /// The same for a request that must end. If it `takes_stream`, one of events may still be open.
+    async fn end(
+        &mut self,
+        world: &mut TrellisWorld,
+        within: Duration,
+        takes_stream: bool,
+    ) -> StepResult<Ended> {
         forget_answer(world);
-        self.wait(world, within).await?.ok_or_else(|| {
-            let open = self.begun.elapsed();
-            keep_exchange(
-                world,
-                &self.client,
-                &self.request,
-                &Variables::new(),
-                open,
-                None,
-            );
-            StepError::violation(format!(
-                "expected {} to end within {within:?}; it has had no answer for {open:.1?}",
-                self.name()
-            ))
-        })
+        if let Some(ended) = self.wait(world, within).await? {
+            return Ok(ended);
+        }
+        let open = self.begun.elapsed();
+        let stream = self.call.so_far().await;
+        let response = stream.as_ref().and_then(|it| it.as_ref().ok());
+        keep_exchange(world, &self.call, open, response);
+        let seen = match stream {
+            Some(events) if takes_stream => return Ok(events),
+            Some(_) => "its stream of events has been open",
+            None => "it has had no answer",
+        };
+        Err(StepError::violation(format!(
+            "expected {} to end within {within:?}; {seen} for {open:.1?}",
+            self.name()
+        )))
     }
 }
 
@@ -250,23 +245,23 @@ async fn begin(
     let request = request_of(world, request, body)?;
     forget_answer(world);
     let begun = Instant::now();
-    let started = Response::begin(client.clone(), request.clone());
+    let started = Call::begin(&client, request.clone());
     let Ok(response) = world.interruptible(timeout(ANSWER_WITHIN, started)).await? else {
         return Err(StepError::inconclusive(format!(
             "cannot send {} within {ANSWER_WITHIN:?}, because {name} does not read it; begin the request before the fault",
             request.text()
         )));
     };
-    let response = response.map_err(|error| unanswered(&client, &request, error))?;
+    let label = || client.rendered(&request, &Variables::new());
+    let (call, response) = response.map_err(|error| unanswered(&client, &label(), error))?;
     let first_pass = &mut world.attempt.steps.first_pass;
     if first_pass.get().is_some() {
         *first_pass = Arc::default();
     }
-    let confirmed = is_command(&client, &request).then(|| Arc::clone(first_pass));
+    let confirmed = call.is_command().then(|| Arc::clone(first_pass));
     let (mut sender, result) = oneshot::channel();
     let pending = Pending {
-        client,
-        request,
+        call,
         begun,
         result,
         is_judged: false,
@@ -310,7 +305,7 @@ async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32
 
 async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option<i32>) -> Verdict {
     let mut pending = Pending::oldest(world)?;
-    let mut response = pending.end(world, within).await?.map_err(|error| {
+    let mut response = pending.end(world, within, true).await?.map_err(|error| {
         StepError::violation(format!(
             "expected an answer to {}; it got {}",
             pending.name(),
@@ -320,7 +315,7 @@ async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option
     if let Some(status) = status {
         response = response.expecting(status).await?;
     }
-    accept(world, response, status).await?;
+    accept(world, response, status.as_slice()).await?;
     world.passed(pending.evidence())
 }
 
@@ -336,7 +331,7 @@ async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option
 #[then(expr = "the request ends within {duration}")]
 async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;
-    let ended = pending.end(world, *within).await?;
+    let ended = pending.end(world, *within, false).await?;
     world
         .journal()
         .note(format!("{} ended with {}", pending.name(), outcome(&ended)));
@@ -359,7 +354,18 @@ async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
 #[then(expr = "no answer arrives for {duration}")]
 async fn hangs(world: &mut TrellisWorld, time: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;
-    if let Some(ended) = pending.wait(world, *time).await? {
+    let call = pending.call.clone();
+    let name = pending.name();
+    let ended = tokio::select! {
+        biased;
+        ended = pending.wait(world, *time) => ended?,
+        status = call.stream_begins() => {
+            return Err(StepError::violation(format!(
+                "expected no answer to {name}; a stream of events has begun with {status}"
+            )));
+        }
+    };
+    if let Some(ended) = ended {
         return Err(StepError::violation(format!(
             "expected {} to stay open; it has ended with {}",
             pending.name(),

@@ -6,16 +6,15 @@
 use std::time::Duration;
 
 use cucumber::{gherkin::Step, then, when};
-use trellis_apps::{__private::Response, Claim, Request};
-use trellis_clock::Instant;
-use trellis_sessions::{StepError, StepResult};
+use trellis_apps::{__private::stated_answer_within, Claim, Request};
+use trellis_sessions::StepResult;
 
 use super::{
-    ValueState, await_claim,
+    ValueState,
     effects::{check_of_answer, input},
-    exchanges::keep_exchange,
+    exchanges::fetch,
     last_answer::keep_answer,
-    waits::await_response,
+    waits::{await_response, await_status},
 };
 use crate::{
     phrase::{
@@ -42,7 +41,7 @@ fn check_of_output(condition: &ConditionText) -> Result<(), String> {
 
 /// Runs a command on your machine against the node, and keeps its output for `the answer has`.
 /// The output is read as JSON, or else as text, in which `/role` reads a line such as `role:master`.
-/// The step fails if the exit code is not 0, or if the command takes more than 30 seconds.
+/// The step fails if the exit code is not 0, or if the command takes more than 30 seconds, or more than a longer `answer_within` of the application file.
 /// The command does not run in a shell, so write `sh -c '..'` if you need `|` or `&&`.
 ///
 /// ```gherkin
@@ -127,22 +126,11 @@ async fn run_command(
         // Some programs ignore a last line without its end.
         request = request.with_body(state.template(&lines.into())? + "\n");
     }
-    let command = client.rendered(&request, &names);
-    let command = command.strip_prefix("run ").unwrap_or(&command);
-    let sent = Instant::now();
-    let response = world
-        .interruptible(Response::fetch(&client, &request, &names, DONE_WITHIN))
-        .await?;
-    keep_exchange(
-        world,
-        &client,
-        &request,
-        &names,
-        sent.elapsed(),
-        response.as_ref().ok(),
-    );
-    let failed = |error| StepError::from(error).within(format!("{command:?} on {name}"));
-    let response = keep_answer(world, response.map_err(failed)?).await;
+    let within = DONE_WITHIN.max(stated_answer_within(values.file()).unwrap_or_default());
+    let response = fetch(world, &client, &request, &names, within).await?;
+    let response = keep_answer(world, response).await;
+    let command = &response.sent.label;
+    let command = command.strip_prefix("run ").unwrap_or(command);
     let answer = &response.answer;
     let is_expected = answer.status == code;
     // The next step may record a secret of the output, so the note does not have it.
@@ -176,7 +164,7 @@ async fn succeeds(
     let command = world.extension_mut::<ValueState>().template(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
-    await_claim(world, &values, claim.among(kind), *within).await
+    await_status(world, &values, claim.among(kind), *within).await
 }
 
 /// Repeats a command until it ends with exit code 0 and its output meets the condition.

@@ -7,15 +7,22 @@ use std::{collections::VecDeque, time::Duration};
 use quick_async_trait::async_trait;
 use readable::__private::is_distinct;
 use serde_json::Value;
-use trellis_apps::{__private::Response, NodeClient, Request, Variables, json_text};
+use trellis_apps::{
+    __private::{Call, Polled, Response},
+    NodeClient, Request, RequestError, Variables, json_text,
+};
+use trellis_clock::Instant;
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_runtime::Journal;
+use trellis_sessions::{StepError, StepResult};
 
 use super::ValueState;
 use crate::world::{Extension, TrellisWorld};
 
 /// The number of recorded exchanges of an attempt, the last ones.
 const EXCHANGES_MAX: usize = 200;
+/// Follows each timeout of a request.
+pub(super) const SLOWER: &str = "if it needs longer, set `answer_within` in the application file";
 
 #[derive(Default)]
 struct Exchanges {
@@ -52,32 +59,72 @@ impl Extension for Exchanges {
                 // A body may repeat a part of an earlier answer.
                 exchange.answer = None;
                 exchange.body = None;
+                exchange.headers.clear();
             }
             journal.attach(ClusterEvent::Exchange(exchange));
         }
     }
 }
 
-/// Keeps a request of the current step that has ended.
-pub(super) fn keep_exchange(
+/// Sends a request of the current step, and keeps the exchange however it ends.
+pub(super) async fn fetch(
     world: &mut TrellisWorld,
     client: &NodeClient,
     request: &Request,
     variables: &Variables,
+    within: Duration,
+) -> StepResult<Response> {
+    let (call, ending) = Call::new(client, request, variables, within)
+        .map_err(|error| unanswered(client, &client.rendered(request, variables), error))?;
+    let begun = Instant::now();
+    let response = world.interruptible(ending).await?;
+    keep_exchange(world, &call, begun.elapsed(), response.as_ref().ok());
+    response.map_err(|error| unanswered(client, &call.sent.label, error))
+}
+
+/// The failure of the request `label`, which has got no response.
+pub(super) fn unanswered(client: &NodeClient, label: &str, error: RequestError) -> StepError {
+    let name = client.node().name();
+    let is_late = matches!(error, RequestError::TimedOut(_));
+    let context = match (label.strip_prefix("run "), &error) {
+        (Some(command), _) => format!("{command:?} on {name}"),
+        (None, RequestError::Http(_) | RequestError::TimedOut(_)) => {
+            format!("{name} did not answer {label}")
+        }
+        (None, _) => format!("{label} to {name}"),
+    };
+    let error = StepError::from(error).within(context);
+    if is_late {
+        return error.with_text(format!("{error}\n{SLOWER}"));
+    }
+    error
+}
+
+/// Keeps a request of a wait.
+pub(super) fn keep_polled(world: &mut TrellisWorld, polled: &Polled) {
+    let took = polled.took.unwrap_or_else(|| polled.begun.elapsed());
+    keep_exchange(world, &polled.call, took, polled.response.as_ref());
+}
+
+/// Keeps a request of the current step that has ended.
+pub(super) fn keep_exchange(
+    world: &mut TrellisWorld,
+    call: &Call,
     took: Duration,
     response: Option<&Response>,
 ) {
-    let node = client.node().name().clone();
-    let (line, body) = client.rendered_with_body(request, variables);
-    let exchange = Exchange::new(
-        world.attempt.steps.begun,
-        node,
-        &line,
-        body.as_deref(),
-        took,
-    );
+    let node = call.client.node().name().clone();
+    let sent = &call.sent;
+    let step = world.attempt.steps.begun;
+    let mut exchange = Exchange::new(step, node, &sent.line, sent.body.as_deref(), took);
+    exchange.request_headers.clone_from(&sent.headers);
     let exchange = match response {
-        Some(response @ Response { answer, .. }) => {
+        Some(
+            response @ Response {
+                request, answer, ..
+            },
+        ) => {
+            exchange.headers = response.header_lines();
             // As in messages, what a filter drops is not shown.
             let text = if request.has_filter() && answer.is_success {
                 &json_text(&answer.value)
@@ -108,7 +155,9 @@ pub(super) fn keep_exchange(
 /// Masks the exchange of the last `response` again, after a step has recorded one of its headers.
 pub(super) fn mask_last_exchange(world: &mut TrellisWorld, response: &Response) {
     let last = world.extension_mut::<Exchanges>().kept.back_mut();
-    if let Some(text) = last.and_then(|it| it.answer.as_mut()) {
+    let Some(last) = last else { return };
+    last.headers = response.header_lines();
+    if let Some(text) = &mut last.answer {
         *text = response.masked(text);
     }
 }

@@ -1,14 +1,21 @@
 //! Load: These steps send requests at a constant rate in the background, and check their latency and errors.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use cucumber::{gherkin::Step, then, when};
 use quick_async_trait::async_trait;
+use serde_json::json;
+use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-use trellis_apps::__private::with_cookies;
+use trellis_apps::__private::{Response, stated_answer_within, with_cookies};
 use trellis_clock::timeout;
 use trellis_scenario::{
-    __private::{Aim, failure_without_success, naming_transactions, with_prepared},
+    __private::{
+        Aim, counts_of, failure_without_success, naming_transactions, stopped_by, with_prepared,
+    },
     Context, Latency, NoFailedRequest, Requests,
 };
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
@@ -16,12 +23,13 @@ use trellis_settings::Limit;
 
 use super::{
     ValueState,
+    last_answer::keep_answer,
     outgoing::{body, request_of},
 };
 use crate::{
     phrase::{
-        Companion, Count, Declaration, NodesRef, Percent, Position, RequestText, Topic, VALUE,
-        ValueText, Within, phrase,
+        Companion, Count, Declaration, NodesRef, OwnEffect, Percent, Position, RequestText, Topic,
+        VALUE, ValueText, Within, phrase,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -49,6 +57,15 @@ struct Load {
     running: TaskTracker,
     /// Cancelled when a step has failed because of the load, so that the same failure is not awaited and reported again.
     reported: CancellationToken,
+    senders: Arc<Mutex<Vec<RunningSender>>>,
+}
+
+/// The workload of one `I keep sending`.
+struct RunningSender {
+    requests: Requests,
+    stop: CancellationToken,
+    /// Its verdict, if a step has stopped it.
+    verdict: oneshot::Receiver<StepResult>,
 }
 
 #[async_trait]
@@ -84,6 +101,30 @@ impl Load {
         tasks.spawn(name, self.running.track_future(work));
     }
 
+    /// Sends `requests` until the scenario ends, or a step stops them.
+    fn send(&self, requests: Requests) {
+        let stop = self.context.stop.child_token();
+        let requests = stopped_by(requests, stop.clone());
+        let (sender, verdict) = oneshot::channel();
+        self.senders().push(RunningSender {
+            requests: requests.clone(),
+            stop: stop.clone(),
+            verdict,
+        });
+        let context = Arc::clone(&self.context);
+        self.spawn(requests.to_string(), async move {
+            let verdict = requests.run_in_background(&context).await;
+            if stop.is_cancelled() && !context.stop.is_cancelled() {
+                return sender.send(verdict).or_else(|unread| unread);
+            }
+            verdict
+        });
+    }
+
+    fn senders(&self) -> MutexGuard<'_, Vec<RunningSender>> {
+        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn report<T>(&self, result: StepResult<T>) -> StepResult<T> {
         result.inspect_err(|_| self.reported.cancel())
     }
@@ -97,6 +138,7 @@ fn current_load(world: &mut TrellisWorld) -> StepResult<Load> {
         context: Arc::new(world.observations()?.context(SEED)),
         running: TaskTracker::new(),
         reported: CancellationToken::new(),
+        senders: Arc::default(),
     };
     world.add_session(load.clone());
     Ok(load)
@@ -121,10 +163,10 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
     rate.ok_or_else(|| "expected at least 1 request a second".to_owned())
 }
 
-/// Sends the request at a constant rate until the scenario ends.
+/// Sends the request at a constant rate until the scenario ends, or until `I stop sending`.
 /// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses.
 /// The step itself waits up to 10 seconds for the first success, so start the load before any fault.
-/// Write `{{ sequence }}` for a number that is different in each request.
+/// Write `{{ sequence }}` or `{{ uuid() }}` for a value that is different in each request.
 ///
 /// The scenario fails at its end if more than half of the requests failed or could not be sent.
 /// An assertion about a latency percentile below 50 % lowers the required share of successes to that percentile.
@@ -359,28 +401,73 @@ impl Sending<'_> {
             });
         }
         let goal = format!("a success for {requests}");
-        let shared = Arc::clone(context);
-        let workload = requests.clone();
-        let work = async move { workload.run_in_background(&shared).await };
-        load.spawn(requests.to_string(), work);
+        load.send(requests.clone());
+        let within =
+            ANSWERED_WITHIN.max(stated_answer_within(world.values()?.file()).unwrap_or_default());
         let latencies = context.latencies();
         let seen = || {
             latencies
                 .last_error()
                 .unwrap_or_else(|| "no answer".to_owned())
         };
-        let answered = timeout(ANSWERED_WITHIN, requests.answered());
+        let answered = timeout(within, requests.answered());
         let waiter = world.waiter();
-        let answered = waiter.supervised(Needs::AnyNode, &goal, ANSWERED_WITHIN, seen, answered);
+        let answered = waiter.supervised(Needs::AnyNode, &goal, within, seen, answered);
         let answered = answered.await?.map_err(|_| {
-            let text = format!(
-                "waited {ANSWERED_WITHIN:?} for {goal}; last seen: {}",
-                seen()
-            );
+            let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
             failure_without_success(&requests, text)
         });
         load.report(answered)
     }
+}
+
+/// Ends all load of `I keep sending`, waits for its open requests, and judges it as the end of a scenario does.
+/// Afterwards, `the answer` has the counts `/sent`, `/succeeded` and `/failed` since the load began.
+/// A failed request may still have had its effect, so compare stored data with `>=`.
+/// A later step can begin load again, for example with a new token.
+///
+/// ```gherkin
+/// When I keep sending POST /orders 20 times a second
+/// And the cluster runs for 5 seconds
+/// And I stop sending
+/// And I record /succeeded of the answer as "placed"
+/// And I send GET /orders to NODE_1
+/// Then the answer has /count >= {{ placed }}
+/// ```
+#[phrase(passive, companions(&[(Position::Earlier, SENDING)]), effect = OwnEffect::GetsAnswer)]
+#[when(expr = "I stop sending")]
+async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
+    let load = current_load(world)?;
+    let senders = std::mem::take(&mut *load.senders());
+    if senders.is_empty() {
+        return Err(StepError::mistake(
+            "no load is running; write `I keep sending` before",
+        ));
+    }
+    for sender in &senders {
+        sender.stop.cancel();
+    }
+    let (mut sent, mut succeeded) = (0, 0);
+    for RunningSender {
+        requests, verdict, ..
+    } in senders
+    {
+        // Load that has failed before is an incident already.
+        let verdict = world.interruptible(verdict).await?.unwrap_or(Ok(()));
+        load.report(verdict.map_err(|error| error.within(&requests)))?;
+        let counts = counts_of(&requests);
+        sent += counts.0;
+        succeeded += counts.1;
+    }
+    let counts = json!({ "sent": sent, "succeeded": succeeded, "failed": sent - succeeded });
+    world
+        .journal()
+        .note(format!("the load has ended: {counts}"));
+    let nodes = world.inventory()?;
+    let node = nodes.nodes().next().expect("a cluster has a node");
+    let client = world.values()?.client(node.name())?;
+    keep_answer(world, Response::of_value(client, "I stop sending", counts)).await;
+    Ok(())
 }
 
 /// Declares that the cluster is not expected to recover, for example after it has lost its quorum.

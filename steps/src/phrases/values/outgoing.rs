@@ -26,7 +26,7 @@ pub(super) fn request_of(
     let values = world.values()?;
     let cluster = world.cluster()?.clone();
     let state = world.extension_mut::<ValueState>();
-    let text = state.template(written)?;
+    let text = state.request(written)?;
     let mut request = values
         .file()
         .request(&text)

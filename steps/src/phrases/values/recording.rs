@@ -88,7 +88,8 @@ async fn record(
         }
         (_, found) => found,
     };
-    world.extension_mut::<ValueState>().record(name, found);
+    let state = world.extension_mut::<ValueState>();
+    state.record_from(name, found, response.target());
     Ok(())
 }
 

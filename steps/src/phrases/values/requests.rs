@@ -4,16 +4,17 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::{gherkin::Step, given, when};
+use readable::__private::joined;
 use trellis_apps::{
     __private::{Response, broken_statement},
-    NodeClient, Request, RequestError, Variables,
+    Variables,
 };
-use trellis_clock::Instant;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState,
-    exchanges::keep_exchange,
+    answers::abridged,
+    exchanges::fetch,
     last_answer::{keep_answer, require_reading_of_error},
     outgoing::{body, cell_template, request_of},
 };
@@ -28,7 +29,7 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const PHRASE: Declaration = Topic::Values.phrase();
 
 /// Sends one request to the node, and keeps the response for assertions such as `the answer has`.
-/// The step fails if the status is not 2xx, or if no response arrives within 10 seconds.
+/// The step fails if the status is not 2xx, or if no response arrives within 10 seconds, or within a longer `answer_within` of the application file.
 ///
 /// ```gherkin
 /// When I send GET /health to NODE_1
@@ -36,7 +37,7 @@ const PHRASE: Declaration = Topic::Values.phrase();
 #[phrase(effect = OwnEffect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}")]
 async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
-    send_request(world, &request, &node, None, None).await
+    send_request(world, &request, &node, &[], None).await
 }
 
 /// Sends one request with the doc string as its body, and expects a 2xx status.
@@ -61,7 +62,7 @@ async fn send_body(
     node: NodeRef,
     step: &Step,
 ) -> StepResult {
-    send_request(world, &request, &node, None, Some(step)).await
+    send_request(world, &request, &node, &[], Some(step)).await
 }
 
 /// Sends one request, and asserts that the response has this status code.
@@ -78,7 +79,7 @@ async fn send_expecting(
     node: NodeRef,
     status: i32,
 ) -> StepResult {
-    send_request(world, &request, &node, Some(status), None).await
+    send_request(world, &request, &node, &[status], None).await
 }
 
 /// Sends one request with a body, and asserts that the response has this status code.
@@ -98,59 +99,82 @@ async fn send_body_expecting(
     status: i32,
     step: &Step,
 ) -> StepResult {
-    send_request(world, &request, &node, Some(status), Some(step)).await
+    send_request(world, &request, &node, &[status], Some(step)).await
 }
 
+/// Sends one request, and asserts that the response has one of these two status codes.
+/// Use it to clean up what may not exist.
+///
+/// ```gherkin
+/// When I send DELETE /products/tea to NODE_1, expecting 204 or 404
+/// ```
+#[phrase(effect = OwnEffect::GetsAnswer)]
+#[when(expr = "I send {request} to {node}, expecting {int} or {int}")]
+async fn send_expecting_either(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    one: i32,
+    other: i32,
+) -> StepResult {
+    send_request(world, &request, &node, &[one, other], None).await
+}
+
+/// Sends one request with a body, and asserts that the response has one of these two status codes.
+///
+/// ```gherkin
+/// When I send POST /products to NODE_1, expecting 201 or 409:
+///   """
+///   {"name": "tea", "price": 4}
+///   """
+/// ```
+#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
+#[when(expr = "I send {request} to {node}, expecting {int} or {int}:")]
+async fn send_body_expecting_either(
+    world: &mut TrellisWorld,
+    request: RequestText,
+    node: NodeRef,
+    one: i32,
+    other: i32,
+    step: &Step,
+) -> StepResult {
+    send_request(world, &request, &node, &[one, other], Some(step)).await
+}
+
+/// Without `statuses`, any success is accepted.
 async fn send_request(
     world: &mut TrellisWorld,
     request: &RequestText,
     node: &NodeRef,
-    status: Option<i32>,
+    statuses: &[i32],
     body: Option<&Step>,
 ) -> StepResult {
     let name = world.resolve(node).await?;
     let client = world.values()?.client(&name)?;
-    let request = status
-        .into_iter()
-        .fold(request_of(world, request, body)?, Request::expecting);
-    let names = Variables::new();
-    let sent = Instant::now();
-    let response = Response::fetch(&client, &request, &names, ANSWER_WITHIN);
-    let response = world.interruptible(response).await?;
-    keep_exchange(
-        world,
-        &client,
-        &request,
-        &names,
-        sent.elapsed(),
-        response.as_ref().ok(),
-    );
-    let response = response.map_err(|error| unanswered(&client, &request, error))?;
-    accept(world, response, status).await
+    let mut request = request_of(world, request, body)?;
+    // An expected redirect must not be followed.
+    let redirect = statuses.iter().find(|it| (300..400).contains(*it));
+    if let Some(status) = redirect.or(statuses.first()) {
+        request = request.expecting(*status);
+    }
+    let mut response = fetch(world, &client, &request, &Variables::new(), ANSWER_WITHIN).await?;
+    let status = response.answer.status;
+    if statuses.len() > 1 && statuses.contains(&status) {
+        response = response.expecting(status).await?;
+    }
+    accept(world, response, statuses).await
 }
 
-pub(super) fn unanswered(client: &NodeClient, request: &Request, error: RequestError) -> StepError {
-    let name = client.node().name();
-    let text = client.rendered(request, &Variables::new());
-    let context = match error {
-        RequestError::Http(_) | RequestError::TimedOut(_) => {
-            format!("{name} did not answer {text}")
-        }
-        _ => format!("{text} to {name}"),
-    };
-    StepError::from(error).within(context)
-}
-
-/// Keeps `response` as the last answer, and fails unless it has this `status`, or else that of a success.
+/// Keeps `response` as the last answer, and fails unless it has one of the `statuses`, or else that of a success.
 pub(super) async fn accept(
     world: &mut TrellisWorld,
     response: Response,
-    status: Option<i32>,
+    statuses: &[i32],
 ) -> StepResult {
     let response = keep_answer(world, response).await;
     let Response {
         client,
-        request,
+        sent,
         answer,
         ..
     } = &*response;
@@ -159,7 +183,7 @@ pub(super) async fn accept(
     } else {
         ""
     };
-    let text = client.rendered(request, &Variables::new());
+    let text = &sent.label;
     let answered = format!("{} answered {text}{redirect} with", client.node().name());
     // The next step may record a secret of the answer, so the note does not have it.
     world
@@ -168,21 +192,25 @@ pub(super) async fn accept(
     let seen = format!("{answered} {}", response.masked(&answer.to_string()));
     // A later step may want to read an error that comes with the status 200.
     let has_good_status = answer.is_success || matches!(answer.status, 0 | 200..300);
-    if !status.map_or(has_good_status, |status| answer.status == status) {
-        let expected = status.map_or("a success".to_owned(), |status| status.to_string());
-        let advice = match (status, answer.status) {
-            (None, code @ 301..=303) => {
-                format!("\nif this redirect is right, add `, expecting {code}`")
-            }
-            _ => String::new(),
+    if !(statuses.contains(&answer.status) || statuses.is_empty() && has_good_status) {
+        let expected = match statuses {
+            [] => "a success".to_owned(),
+            statuses => joined(statuses, " or "),
         };
-        return Err(unexpected(
-            &response,
-            &format!("expected {expected}, but {seen}{advice}"),
-        ));
+        let mut lines = vec![format!("expected {expected}, but {seen}")];
+        let mut headers = response.header_lines().into_iter();
+        lines.extend(headers.find(|it| it.starts_with("location: ")));
+        if let ([], code @ 301..=303) = (statuses, answer.status) {
+            lines.push(format!(
+                "if this redirect is right, add `, expecting {code}`"
+            ));
+        }
+        let body = sent.body.as_deref().map(|it| readable::masked(it.trim()));
+        lines.extend(body.map(|it| format!("sent: {}", abridged(&it))));
+        return Err(unexpected(&response, &lines.join("\n")));
     }
     if has_good_status {
-        require_reading_of_error(world, &seen, status.is_some());
+        require_reading_of_error(world, &seen, !statuses.is_empty());
     }
     Ok(())
 }

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use cucumber::{gherkin::Step, then};
 use trellis_apps::{
-    __private::{Section, claim_of_responses},
+    __private::{Expectation, Response, Section, claim_of_responses, keep_responses},
     Claim, Quantifier, Request, Variables,
 };
-use trellis_clock::Instant;
+use trellis_scenario::NodeValues;
 
 use super::{
     await_claim,
     effects::check_of_answer,
-    exchanges::keep_exchange,
+    exchanges::keep_polled,
     last_answer::{
         forget_answer, keep_answer, note_skipped_response, require_reading_before_absence,
     },
@@ -62,12 +62,43 @@ async fn answer_within(
         Some(status),
         values.size(),
     );
-    await_claim(world, &values, claim.among(kind), *within).await
+    await_status(world, &values, claim.among(kind), *within).await
+}
+
+/// Waits for a claim about the status of responses, or the exit code of a command.
+pub(super) async fn await_status(
+    world: &mut TrellisWorld,
+    values: &NodeValues,
+    mut claim: Claim,
+    within: Duration,
+) -> Verdict {
+    let expectation = keep_responses(&mut claim);
+    let verdict = await_claim(world, values, claim, within).await;
+    keep_last_exchanges(world, &expectation, &verdict);
+    verdict
+}
+
+/// Records the response that has ended a wait, and returns it. Of a failed wait, it records the last request to each node that did not meet the claim.
+fn keep_last_exchanges(
+    world: &mut TrellisWorld,
+    expectation: &Expectation,
+    verdict: &Verdict,
+) -> Option<Response> {
+    let mut last = expectation.take_unmet();
+    // A claim with `exactly` may also fail because too many nodes meet the condition.
+    if verdict.is_ok() || last.is_empty() {
+        last = expectation.take_met().into_iter().collect();
+    }
+    for polled in &last {
+        keep_polled(world, polled);
+    }
+    last.pop()?.response
 }
 
 /// Repeats a request until the responses of the nodes meet the condition.
 /// The request must be a GET, a HEAD, an `rpc` call, or a named request of the application file.
 /// If the step names a single node, its response is kept for `the answer has`.
+/// A stream of server-sent events is read as it arrives, as in `with / containing "event: shipped"`.
 ///
 /// ```gherkin
 /// Then NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds
@@ -149,29 +180,17 @@ pub(super) async fn await_response(
     let values = world.values()?;
     let condition = condition_of(world, condition)?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
-    let (claim, expectation) = claim_of_responses(
-        quantifier,
-        request,
-        variables.clone(),
-        condition,
-        values.size(),
-    );
+    let (claim, expectation) =
+        claim_of_responses(quantifier, request, variables, condition, values.size());
     forget_answer(world);
-    let begun = Instant::now();
-    let passed = await_claim(world, &values, claim.among(nodes.kind()), within).await?;
-    if let Some(response) = expectation.take_response() {
+    let verdict = await_claim(world, &values, claim.among(nodes.kind()), within).await;
+    let response = keep_last_exchanges(world, &expectation, &verdict);
+    let passed = verdict?;
+    if let Some(response) = response {
         if expectation.overlooks_error(&response) {
             let request = response.request.text();
             world.report(&format!("note: the wait for {request} has ended at a response that `error` in the application file calls an error; if you expect a success, wait for a value that only a success has"));
         }
-        keep_exchange(
-            world,
-            &response.client,
-            &response.request,
-            &variables,
-            begun.elapsed(),
-            Some(&response),
-        );
         // Of several nodes, a later step would judge whichever has responded last.
         if is_one_node {
             keep_answer(world, response).await;

@@ -13,6 +13,7 @@ use crate::file::{
     raw::{RawFile, RawNeed, Spanned},
     sample::{Neighbours, Outline},
     source::Source,
+    stub::STUB,
 };
 
 impl Checker<'_> {
@@ -34,6 +35,9 @@ impl Checker<'_> {
     fn needed_file(&self, need: &Spanned<RawNeed>) -> Checked<PathBuf> {
         self.literal(need.get_ref().file(), &need.span(), "`needs`")?;
         let path = self.folder().join(need.get_ref().file());
+        if !path.is_file() && need.get_ref().file() == STUB {
+            return Ok(STUB.into());
+        }
         if !path.is_file() {
             let message = format!("cannot find the file {}", path.display());
             return Err(self.at(need.span(), message));

@@ -173,11 +173,8 @@ impl Checker<'_> {
         raw.setup.iter().map(request).collect()
     }
 
-    pub(super) fn after_start(&self, raw: &RawFile) -> Checked<Vec<Request>> {
-        raw.after_start
-            .iter()
-            .map(|it| self.confirmed(it))
-            .collect()
+    pub(super) fn all_confirmed(&self, entries: &[Spanned<RawRequest>]) -> Checked<Vec<Request>> {
+        entries.iter().map(|it| self.confirmed(it)).collect()
     }
 
     /// A request that must succeed.

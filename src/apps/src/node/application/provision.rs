@@ -1,6 +1,6 @@
 //! The kinds, `init`, `migrate`, `setup` and `stop` of an application file.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, sync::atomic::AtomicU64, time::Duration};
 
 use minijinja::{Value, value::Serde};
 use quick_async_trait::async_trait;
@@ -22,6 +22,7 @@ use crate::{
         placement::{Folder, render_words},
         program_path,
         ready::Ready,
+        stub::is_stub,
     },
 };
 
@@ -242,6 +243,38 @@ impl Provisioning for FileApp {
             _ => self.change_member(request, node, others).await,
         };
         Ok(done?)
+    }
+
+    async fn reset(
+        &self,
+        nodes: &[NodeHandle],
+        may_change: bool,
+        within: Duration,
+    ) -> Result<(), DynError> {
+        // A stub has only what scenarios have told it.
+        if !may_change && !is_stub(&self.file) {
+            return Ok(());
+        }
+        let mut done = BTreeSet::new();
+        for client in nodes.iter().map(|node| self.client(node)) {
+            // Kinds that inherit the list share it.
+            if done.insert(client.file.reset_origin) {
+                client.run_reset(within).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn lend(&self, node: &NodeName) -> serde_json::Value {
+        self.lent_state(node)
+    }
+
+    fn take_over(&self, node: &NodeName, state: &serde_json::Value) {
+        self.take_over_state(node, state);
+    }
+
+    fn sequence(&self) -> Option<&AtomicU64> {
+        Some(&self.cluster.sequence)
     }
 
     fn access(&self) -> Option<String> {

@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_http::{
-    __private::{client_instead_of, for_client, needs_new_connection},
+    __private::{
+        accept_gzip, client_instead_of, for_client, needs_new_connection, verbatim_client,
+    },
     Connections, SendError,
 };
 use readable::__private::conceal_all_of;
 use reqwest::{
     StatusCode,
-    header::{CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue},
+    header::{CONNECTION, HeaderMap, HeaderValue},
 };
-use url::Url;
+use url::{Position, Url};
 
 use super::{
     NodeClient, RequestError,
@@ -91,7 +93,7 @@ impl NodeClient {
             if request.follows_redirects
                 && !self.has_custom_http
                 && redirects < REDIRECTS_MAX
-                && let Some(next) = node_http::followed_redirect(url, status, &headers)
+                && let Some(next) = redirect::within_node(url, http, status, &headers)
             {
                 let moved = redirected.insert(Box::new(copy(http)));
                 *moved.url_mut() = next;
@@ -99,19 +101,15 @@ impl NodeClient {
                 redirects += 1;
                 continue;
             }
-            let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-            let mut received = Received::of_response(
-                status,
-                content_type.unwrap_or_default(),
-                &body,
-                url != http.url(),
-            );
-            received.location = redirect::location(url, status, &headers);
-            received.headers = headers;
+            let location = redirect::location(url, status, &headers);
+            let mut received = Received::of_response(status, headers, &body);
+            received.was_redirected = url != http.url();
+            received.location = location;
             if matches!(route.resend, Resend::AsLoad) {
                 cookies_in(&received.headers).for_each(|it| conceal_all_of(it.name()));
             } else {
                 conceal_quoted(&received.headers, &received.answer.text);
+                received.target = Some(url[Position::BeforePath..Position::AfterQuery].to_owned());
             }
             return Ok(received);
         }
@@ -188,8 +186,9 @@ impl NodeClient {
         } else {
             let make = || match self.cluster.tls() {
                 Ok(Some(tls)) if self.has_private_tls => tls.another_client(),
-                _ => node_http::client(),
+                _ => verbatim_client(),
             };
+            accept_gzip(outgoing.headers_mut());
             client_instead_of(&self.http, make).execute(outgoing)
         };
         let response = if self.has_custom_http && request.follows_redirects {

@@ -2,15 +2,18 @@
 
 use reqwest::{
     Method,
-    header::{CONTENT_LENGTH, CONTENT_TYPE},
+    header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
-use url::Url;
+use url::{Url, form_urlencoded};
 
 use super::{NodeClient, RequestError};
 use crate::{
     data::{self, escape::Escape},
-    request::{HTTP, METRICS, Request, RequestKind, payload::JSON},
+    request::{
+        HTTP, METRICS, Request, RequestKind,
+        payload::{FORM, JSON},
+    },
 };
 
 impl NodeClient {
@@ -36,11 +39,18 @@ impl NodeClient {
             port
         };
         let path = data::fill_path(&render(path, Escape::Url)?);
-        let url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
-        let mut builder = self.http.request(method.clone(), url);
-        for (name, value) in headers {
-            builder = builder.header(name, data::fill_text(&render(value, Escape::Nothing)?));
+        let mut url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
+        let encoded = request.payload.as_ref().map(|payload| {
+            payload.encode(|text| render(text, Escape::Nothing).map(|it| data::fill_text(&it)))
+        });
+        let mut encoded = encoded.transpose()?;
+        // As in a browser, the fields of such a form are the query.
+        let has_no_body = matches!(*method, Method::GET | Method::HEAD);
+        if let Some((_, fields)) = encoded.take_if(|(kind, _)| has_no_body && kind == FORM) {
+            url.query_pairs_mut()
+                .extend_pairs(form_urlencoded::parse(&fields));
         }
+        let mut builder = self.http.request(method.clone(), url);
         builder = match &self.node.credential {
             None => builder,
             Some(Credential::Basic { user, password }) => {
@@ -48,17 +58,16 @@ impl NodeClient {
             }
             Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
         };
+        for (name, value) in headers {
+            builder = builder.header(name, data::fill_text(&render(value, Escape::Nothing)?));
+        }
         let has = |header: &str| headers.keys().any(|it| it.eq_ignore_ascii_case(header));
         let body = body
             .as_ref()
             .map(|it| render(it, Escape::of_body(it, headers)));
         let body = body.transpose()?.map(|it| data::fill_body(it, headers));
-        let body = match &request.payload {
-            Some(payload) => {
-                let (content_type, bytes) = payload
-                    .encode(|text| render(text, Escape::Nothing).map(|it| data::fill_text(&it)))?;
-                Some((Some(content_type), bytes))
-            }
+        let body = match encoded {
+            Some((content_type, bytes)) => Some((Some(content_type), bytes)),
             None => body.map(|text| (None, text.into_bytes())),
         };
         // Strict servers refuse these methods without a length (RFC 9110, 8.6).
@@ -74,6 +83,16 @@ impl NodeClient {
             builder = builder.body(body);
         }
         let mut http = builder.build().map_err(failed)?;
+        // A request has one. That of the user comes last, after those of the URL and of the node.
+        if let Some(last) = http
+            .headers()
+            .get_all(AUTHORIZATION)
+            .iter()
+            .next_back()
+            .cloned()
+        {
+            http.headers_mut().insert(AUTHORIZATION, last);
+        }
         request.set_cookies(&mut http);
         Ok(http)
     }

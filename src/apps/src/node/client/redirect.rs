@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reqwest::{
     StatusCode,
-    header::{HeaderMap, LOCATION},
+    header::{HOST, HeaderMap, LOCATION},
 };
 use trellis_domain::{HostPort, NodeHandle};
 use url::Url;
@@ -81,6 +81,27 @@ impl NodeClient {
             None => Unfollowed::Elsewhere(address.to_string()),
         })
     }
+}
+
+/// The address of a redirect that stays on the node of `from`. If `request` has its own `Host`, the node also goes by that name.
+pub(super) fn within_node(
+    from: &Url,
+    request: &reqwest::Request,
+    status: StatusCode,
+    headers: &HeaderMap,
+) -> Option<Url> {
+    if !status.is_redirection() {
+        return None;
+    }
+    node_http::followed_redirect(from, status, headers).or_else(|| {
+        let host = request.headers().get(HOST)?.to_str().ok()?;
+        let named = Url::parse(&format!("{}://{host}{}", from.scheme(), from.path())).ok()?;
+        let target = node_http::followed_redirect(&named, status, headers)?;
+        let mut next = from.clone();
+        next.set_path(target.path());
+        next.set_query(target.query());
+        Some(next)
+    })
 }
 
 /// The target of a response of `from`, if it is a redirect that keeps the method and the body.

@@ -2,20 +2,21 @@
 
 mod header_case;
 
-use std::{future::ready, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{__private::Departure, Connections};
+use futures::future::BoxFuture;
 use readable::__private::{is_received, joined, without_values};
 use serde_json::{Map, Value};
 
 use self::header_case::HeaderCase;
-use super::{NodeClient, Purpose, Resend, Route, misspelling};
+use super::{
+    NodeClient, Purpose, misspelling,
+    shown::{Sent, header_lines},
+};
 use crate::{
     data::{
         filter::Filter,
         json,
-        template::Variables,
         text::{TextForm, fields_of},
         value::ValueRef,
         worker::DONE_WITHIN,
@@ -23,16 +24,13 @@ use crate::{
     request::{
         Request,
         answer::{Answer, Received},
-        condition::Condition,
-        cookies::{conceal_cookies, cookie_values, cookies_in, quotes},
+        condition::{Condition, denies},
+        cookies::{cookie_values, cookies_in, quotes},
         error::RequestError,
         error_filter::is_set,
         guess::signs::Fields,
     },
 };
-
-/// The time limit of a request in the background. The step that awaits it has the real one.
-const BACKGROUND_WITHIN: Duration = Duration::from_hours(24);
 
 /// A response, or the output of a command.
 pub struct Response {
@@ -40,6 +38,8 @@ pub struct Response {
     pub client: NodeClient,
     /// What it answers.
     pub request: Request,
+    /// What that has sent.
+    pub sent: Arc<Sent>,
     /// Its status, and its body after the filter of the request.
     pub answer: Answer,
     /// Before it was judged, since another filter may deal with an error in it.
@@ -93,60 +93,18 @@ impl Section {
 }
 
 impl Response {
-    /// Sends `request` on a new connection, which no keep-alive timeout can meet.
-    ///
-    /// # Errors
-    /// No answer in time, or one that cannot be read.
-    pub fn fetch<'a>(
-        client: &'a NodeClient,
-        request: &'a Request,
-        variables: &'a Variables,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<Self, RequestError>> {
-        Box::pin(async move {
-            let route = Route {
-                connections: Some(&Connections::default()),
-                resend: Resend::IfSafe,
-            };
-            Self::fetch_by(route, client, request, variables, within).await
-        })
-    }
-
-    /// Sends `request` exactly once. When it has been written to its connection, or its command has started, returns the future of its response.
-    ///
-    /// # Errors
-    /// A request that has failed by then, such as one whose connection was refused.
-    pub async fn begin(
-        client: NodeClient,
-        request: Request,
-    ) -> Result<BoxFuture<'static, Result<Self, RequestError>>, RequestError> {
-        let departure = Departure::default();
-        let connections = departure.connections();
-        // The first poll starts a command, and hands a request to a transport in memory.
-        let has_connection = !is_command(&client, &request) && client.transport.is_none();
-        let is_sent = async {
-            if has_connection {
-                departure.wait().await;
-            }
-        };
-        let mut response: BoxFuture<_> = Box::pin(async move {
-            let route = Route {
-                connections: Some(&connections),
-                resend: Resend::Never,
-            };
-            Self::fetch_by(
-                route,
-                &client,
-                &request.without_limit(),
-                &Variables::new(),
-                BACKGROUND_WITHIN,
-            )
-            .await
-        });
-        tokio::select! {
-            biased;
-            ended = &mut response => Ok(ready(Ok(ended?)).boxed()),
-            () = is_sent => Ok(response),
+    /// A `value` that Trellis itself gives as the answer of a step.
+    pub fn of_value(client: NodeClient, title: &str, value: Value) -> Self {
+        let received = Received::of_driver(true, value.to_string());
+        Self {
+            client,
+            request: Request::command(title),
+            sent: Arc::default(),
+            answer: Answer {
+                value,
+                ..received.answer.clone()
+            },
+            received,
         }
     }
 
@@ -156,28 +114,13 @@ impl Response {
     /// A body that cannot be read.
     pub fn expecting(self, status: i32) -> BoxFuture<'static, Result<Self, RequestError>> {
         Box::pin(async move {
-            Self::read(
-                &self.client,
-                &self.request.expecting(status),
-                self.received,
-                DONE_WITHIN,
-            )
-            .await
+            let request = self.request.expecting(status);
+            let read = Self::read(&self.client, &request, self.received, DONE_WITHIN).await?;
+            Ok(Self {
+                sent: self.sent,
+                ..read
+            })
         })
-    }
-
-    async fn fetch_by(
-        route: Route<'_>,
-        client: &NodeClient,
-        request: &Request,
-        variables: &Variables,
-        within: Duration,
-    ) -> Result<Self, RequestError> {
-        let own = client.own(request)?;
-        let rendered = client.render(own, variables)?;
-        let received = client.send_rendered(own, &rendered, route, within).await?;
-        conceal_cookies(&received.headers);
-        Self::read(client, request, received, within).await
     }
 
     pub(super) async fn read(
@@ -202,6 +145,7 @@ impl Response {
         Ok(Self {
             client: client.clone(),
             request: request.clone(),
+            sent: Arc::default(),
             answer,
             received,
         })
@@ -210,6 +154,26 @@ impl Response {
     /// Whether it is that to a followed redirect.
     pub fn was_redirected(&self) -> bool {
         self.received.was_redirected
+    }
+
+    /// The path and the query against which its links are resolved.
+    pub fn target(&self) -> Option<&str> {
+        self.received.target.as_deref()
+    }
+
+    /// Its headers as reports show them.
+    pub fn header_lines(&self) -> Vec<String> {
+        let lines = header_lines(&self.received.headers);
+        lines.iter().map(|it| self.masked_header(it)).collect()
+    }
+
+    /// Why a search for `text` that finds nothing proves nothing.
+    pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
+        (self.received.is_undecoded && !text.is_ascii()).then(|| {
+            format!(
+                "cannot search the answer for {text:?}, because it is not valid UTF-8, and no header gives its encoding; search for a part in ASCII"
+            )
+        })
     }
 
     /// The values of a header, with commas between them.
@@ -314,6 +278,12 @@ impl Response {
     /// A filter that fails.
     pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
         let mut part = self.part(&condition.value).await?;
+        if Section::of(&condition.value) == Some(Section::Body)
+            && self.received.is_undecoded
+            && condition.holds(part.value.as_ref()) == denies(condition)
+        {
+            part.doubt = part.doubt.or(self.doubt_of_absence(&condition.to_string()));
+        }
         if matches!(
             Section::of(&condition.value),
             Some(Section::Headers | Section::Cookies)
@@ -420,11 +390,6 @@ impl Response {
             .iter()
             .any(|(name, value)| request.reads(name) && is_data(value))
     }
-}
-
-/// Whether another program sends `request` to the node of `client`.
-pub fn is_command(client: &NodeClient, request: &Request) -> bool {
-    client.own(request).is_ok_and(|it| it.port().is_none())
 }
 
 /// The result of the filter `code` of `value` for `input`.

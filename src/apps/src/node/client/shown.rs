@@ -1,10 +1,67 @@
 //! Requests as reports show them.
 
-use super::{NodeClient, escaping};
+use std::cell::RefCell;
+
+use reqwest::header::{HeaderMap, LOCATION};
+
+use super::{NodeClient, Rendered, RequestError, escaping};
 use crate::{
-    data::{self, escape::Escape, template::Variables},
+    data::{
+        self,
+        escape::{self, Escape},
+        template::Variables,
+    },
     request::{HTTP, Request, RequestKind},
 };
+
+/// The beginnings of the headers whose values reports show. Any other header may hold a token.
+const PLAIN_HEADERS: [&str; 18] = [
+    "accept",
+    "access-control-",
+    "allow",
+    "cache-control",
+    "connection",
+    "content-encoding",
+    "content-language",
+    "content-length",
+    "content-range",
+    "content-type",
+    "date",
+    "host",
+    "range",
+    "retry-after",
+    "server",
+    "transfer-encoding",
+    "user-agent",
+    "vary",
+];
+
+/// A request as it was sent.
+#[derive(Debug, Default)]
+pub struct Sent {
+    /// Its name in messages.
+    pub label: String,
+    /// The method and the path, or `run` and the command.
+    pub line: String,
+    /// The headers that the scenario and the application file have given it.
+    pub headers: Vec<String>,
+    /// Its body or input.
+    pub body: Option<String>,
+}
+
+/// A line for each header.
+pub(super) fn header_lines(headers: &HeaderMap) -> Vec<String> {
+    let lines = headers.iter().map(|(name, value)| {
+        let value = String::from_utf8_lossy(value.as_bytes());
+        let is_plain = PLAIN_HEADERS.iter().any(|it| name.as_str().starts_with(it));
+        match value.split_once('?') {
+            Some((path, _)) if name == LOCATION => format!("{name}: {path}?***"),
+            _ if is_plain || name == LOCATION => format!("{name}: {value}"),
+            _ => format!("{name}: ***"),
+        }
+    });
+    lines.collect()
+}
 
 impl NodeClient {
     /// `request` as it is sent to this node, and its body or input. Headers are left out.
@@ -17,41 +74,93 @@ impl NodeClient {
     ) -> (String, Option<String>) {
         let own = self.own(request).unwrap_or(request);
         let all = self.variables(variables);
-        let render = |text: &str, escape: Escape| {
-            let is_template = ["{{", "{%", "{#"].iter().any(|tag| text.contains(tag));
-            let is_rendered = is_template && !text.contains("secrets");
-            let rendered = is_rendered.then(|| escaping(own, escape).render(text, &all).ok());
-            rendered.flatten().unwrap_or_else(|| text.to_owned())
+        shown(own, &|text, escape| escape.render(text, &all).ok())
+    }
+
+    /// Renders `own` once, since a second rendering would give another `sequence` or `uuid()`.
+    pub(super) fn render_and_show(
+        &self,
+        own: &Request,
+        variables: &Variables,
+    ) -> Result<(Rendered, Sent), RequestError> {
+        let render = self.renderer(own, variables);
+        let results = RefCell::new(Vec::new());
+        let rendered = self.render_by(own, &|text, escape| {
+            let result = render(text, escape)?;
+            results
+                .borrow_mut()
+                .push((text.to_owned(), escape, result.clone()));
+            Ok(result)
+        })?;
+        let results = results.into_inner();
+        let (line, body) = shown(own, &|text, escape| {
+            let mut results = results.iter();
+            let found = results.find(|(template, used, _)| template == text && *used == escape);
+            found.map(|(.., result)| result.clone())
+        });
+        let (headers, is_written_out) = match &rendered {
+            Rendered::Http(http) => (header_lines(http.headers()), !own.text().contains("{{")),
+            _ => (Vec::new(), false),
         };
-        match &own.kind {
-            RequestKind::Command(_) | RequestKind::Driver(_) => {
-                let input = own.input.as_ref();
-                let input = input.map(|it| data::fill_text(&render(it, Escape::Nothing)));
-                (self.rendered(request, variables), input)
-            }
-            RequestKind::Http {
-                method,
-                port,
-                path,
+        let label = if is_written_out { own.text() } else { &line }.to_owned();
+        Ok((
+            rendered,
+            Sent {
+                label,
+                line,
                 headers,
                 body,
-            } => {
-                let path = render(path, Escape::Url);
-                let path = data::fill_path(&path).unwrap_or_else(|_| data::fill_text(&path));
-                let line = match port.as_str() {
-                    HTTP => format!("{method} {path}"),
-                    port => format!("{method} {port}:{path}"),
-                };
-                if let Some(payload) = &own.payload {
-                    return (
-                        line,
-                        Some(payload.shown(|it| data::fill_text(&render(it, Escape::Nothing)))),
-                    );
-                }
-                let body = body.as_ref();
-                let body = body.map(|it| render(it, Escape::of_body(it, headers)));
-                (line, body.map(|it| data::fill_body(it, headers)))
+            },
+        ))
+    }
+}
+
+/// The first line of `own` and its body, with each template replaced by its `result`.
+fn shown(
+    own: &Request,
+    result: &dyn Fn(&str, Escape) -> Option<String>,
+) -> (String, Option<String>) {
+    let render = |text: &str, escape: Escape| {
+        let is_template = ["{{", "{%", "{#"].iter().any(|tag| text.contains(tag));
+        let is_rendered = is_template && !text.contains("secrets");
+        let rendered = is_rendered.then(|| result(text, escaping(own, escape)));
+        rendered.flatten().unwrap_or_else(|| text.to_owned())
+    };
+    match &own.kind {
+        RequestKind::Driver(_) => (own.text().to_owned(), None),
+        RequestKind::Command(command) => {
+            let line = match result(command, escaping(own, Escape::Argument)) {
+                Some(command) => format!("run {}", escape::joined(&escape::words(&command))),
+                None => own.text().to_owned(),
+            };
+            let input = own.input.as_ref();
+            (
+                line,
+                input.map(|it| data::fill_text(&render(it, Escape::Nothing))),
+            )
+        }
+        RequestKind::Http {
+            method,
+            port,
+            path,
+            headers,
+            body,
+        } => {
+            let path = render(path, Escape::Url);
+            let path = data::fill_path(&path).unwrap_or_else(|_| data::fill_text(&path));
+            let line = match port.as_str() {
+                HTTP => format!("{method} {path}"),
+                port => format!("{method} {port}:{path}"),
+            };
+            if let Some(payload) = &own.payload {
+                return (
+                    line,
+                    Some(payload.shown(|it| data::fill_text(&render(it, Escape::Nothing)))),
+                );
             }
+            let body = body.as_ref();
+            let body = body.map(|it| render(it, Escape::of_body(it, headers)));
+            (line, body.map(|it| data::fill_body(it, headers)))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Requests that use `sequence`. For load, their templates are compiled once, and those without it are rendered once.
+//! Requests that use `sequence`, a unique id or the time. For load, their templates are compiled once, and those without it are rendered once.
 
 use std::{
     cell::{Cell, RefCell},
@@ -12,7 +12,7 @@ use super::{NodeClient, Rendered, RequestError};
 use crate::{
     data::{
         escape::Escape,
-        template::{SEQUENCE, Variables, limits::is_shallow},
+        template::{SEQUENCE, Variables, changing, limits::is_shallow},
     },
     request::Request,
 };
@@ -40,7 +40,8 @@ pub(super) fn is_varying(request: &Request) -> bool {
 }
 
 fn varies(text: &str) -> bool {
-    (text.contains("{{") || text.contains("{%")) && text.contains(SEQUENCE)
+    (text.contains("{{") || text.contains("{%"))
+        && (text.contains(SEQUENCE) || changing::is_called_in(text))
 }
 
 impl NodeClient {

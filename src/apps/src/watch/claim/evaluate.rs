@@ -93,7 +93,7 @@ impl Claim {
             }
             Kind::Role(_, template) => leader_condition(name.as_str(), template)
                 .map_or(Finding::Silent, |it| self.test(&it, first, node)),
-            Kind::Answers(..) if first.expectation.is_some() => node
+            Kind::Answers(..) if first.is_tested() => node
                 .answer(first)
                 .map_or(Finding::Silent, |it| Finding::of(it.is_success)),
             Kind::Answers(_, expected) => node.answer(first).map_or(Finding::Silent, |answer| {

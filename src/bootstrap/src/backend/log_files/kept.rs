@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::{self, OpenOptions},
-    io::{self, Write as _},
+    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     path::{Component, Path, PathBuf},
 };
 
@@ -51,6 +51,20 @@ impl Status {
         let text = fs::read(folder.join(STATUS)).unwrap_or_default();
         serde_json::from_slice(&text).unwrap_or_default()
     }
+}
+
+/// Appends to the log `copy` what `log` has after its first `bytes`, and says there how the reading of its files has gone. Returns the new length of `log`.
+pub fn copy_new_lines(log: &Path, bytes: u64, copy: &Path) -> io::Result<u64> {
+    let mut source = fs::File::open(log)?;
+    let length = source.metadata()?.len().max(bytes);
+    source.seek(SeekFrom::Start(bytes))?;
+    let mut target = OpenOptions::new().append(true).create(true).open(copy)?;
+    io::copy(&mut source.take(length - bytes), &mut target)?;
+    let status = Status::of_node(&log.with_file_name(""));
+    if status != Status::of_node(&copy.with_file_name("")) {
+        status.save(copy)?;
+    }
+    Ok(length)
 }
 
 /// The entries of `logs` that have matched a file of the node with this `log`.

@@ -3,7 +3,7 @@
 'use strict';
 
 /** @typedef {'passed' | 'failed' | 'skipped' | 'interrupted'} Status */
-/** @typedef {Status | 'flaky' | 'not_run'} Verdict */
+/** @typedef {Status | 'flaky' | 'known' | 'not_run'} Verdict */
 
 /**
  * @typedef {object} Run
@@ -81,6 +81,8 @@
  * @property {number} step The number of its step, from 1.
  * @property {string} node
  * @property {string} request
+ * @property {string[]} [request_headers]
+ * @property {string[]} [headers]
  * @property {string} [body]
  * @property {number} duration_us
  * @property {number} [status]

@@ -11,6 +11,7 @@ const STATUSES = {
   interrupted: { icon: '■', word: 'interrupted' },
   not_run: { icon: '○', word: 'not run' },
   flaky: { icon: '↻', word: 'flaky' },
+  known: { icon: '✘', word: 'known failure' },
   skipped: { icon: '–', word: 'skipped' },
   passed: { icon: '✓', word: 'passed' },
 };

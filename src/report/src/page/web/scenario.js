@@ -13,17 +13,27 @@ function failureDetails({ reason, status, versions }) {
   if (!reason) return [status === null && html('p', { class: 'notice' }, 'This attempt has not ended.')];
   return [
     html('pre', { class: 'error', id: 'failure' }, reason.message),
-    versions.length > 0 && html('p', { class: 'soft', id: 'versions' }, versions.join(' · ')),
+    versions.length > 0 && html('details', {}, html('summary', {}, 'Versions'), html('p', { class: 'soft', id: 'versions' }, versions.join(' · '))),
     reason.details && reason.details !== reason.message
       && html('details', {}, html('summary', {}, 'Failure report'), html('pre', { class: 'report' }, reason.details)),
   ];
 }
 
-/** The time that is selected at first: that of the failure, if there is one. @param {Attempt} attempt */
-function firstTime({ status, events, steps, from_us, until_us, origin_us, finding }) {
+/** The time of the first line of a node that the failure quotes as its likely cause. @param {Attempt} attempt @param {Line[]} lines */
+function quotedTime({ reason }, lines) {
+  const [, section = ''] = (reason?.details ?? '').split(/^ {2}logs:$/m);
+  const quotes = [...section.matchAll(/^ {4}(\S+?)(?: \((?!last line).*?\))?: (.+)$/gm)];
+  const times = quotes.flatMap(([, node, quote]) => (
+    lines.find(line => line.source === node && line.text.includes(quote.replace(/ \.\.$/, '')))?.at ?? []));
+  return times.length ? Math.min(...times) : undefined;
+}
+
+/** The time that is selected at first: that of the failure, if there is one. @param {Attempt} attempt @param {Line[]} lines */
+function firstTime(attempt, lines) {
+  const { status, events, steps, from_us, until_us, origin_us, finding } = attempt;
   if (status === 'passed') return from_us;
   if (finding?.operations.length) return origin_us + finding.begin_us;
-  return steps.find(step => step.error)?.to_us ?? events.find(it => it.kind === 'failure')?.at_us ?? until_us;
+  return quotedTime(attempt, lines) ?? steps.find(step => step.error)?.to_us ?? events.find(it => it.kind === 'failure')?.at_us ?? until_us;
 }
 
 /**
@@ -75,5 +85,5 @@ function showScenario(view, scenario, options, back) {
     if (width && width !== timeline.width) timeline.draw();
   }).observe(timeline.element);
   const seconds = Number.parseFloat(options.get('t') ?? '');
-  show(Number.isNaN(seconds) ? firstTime(attempt) : attempt.from_us + seconds * 1e6);
+  show(Number.isNaN(seconds) ? firstTime(attempt, logs.lines) : attempt.from_us + seconds * 1e6);
 }

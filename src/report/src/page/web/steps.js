@@ -1,15 +1,34 @@
 // The steps of an attempt. Each expands to its input, requests, answers, events, evidence and error.
 /* exported stepList */
 
+/** Indents a text that is JSON. It keeps the tokens, since parsing would round large numbers. @param {string} text */
+function indented(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const line = (/** @type {number} */ step) => `\n${'  '.repeat(depth += step)}`;
+  return text.replace(/"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|\s+/g, token => {
+    if (token === '{' || token === '[') return token + line(1);
+    if (token === '}' || token === ']') return line(-1) + token;
+    if (token === ',') return token + line(0);
+    return token === ':' ? ': ' : token.trim();
+  });
+}
+
 /** @param {Exchange} exchange */
-function exchangeDetails({ node, request, body, status, answer, duration_us }) {
+function exchangeDetails({ node, request, request_headers = [], body, status, headers, answer, duration_us }) {
   const isCommand = request.startsWith('run ');
   const outcome = status === undefined ? 'No answer' : `${isCommand ? 'Exit code' : 'Status'} ${status}`;
+  const head = [isCommand ? request.slice('run '.length) : request, ...request_headers].join('\n');
   return html('div', { class: 'exchange' },
     html('h3', {}, `${isCommand ? 'Command on' : 'Request to'} ${node}`),
-    html('pre', { class: 'request' }, isCommand ? request.slice('run '.length) : request, body && `\n\n${body}`),
+    html('pre', { class: 'request' }, head, body && `\n\n${indented(body)}`),
     html('h3', {}, `${outcome} after ${duration(duration_us)}`),
-    answer && html('pre', { class: 'answer' }, answer),
+    headers && html('pre', { class: 'headers soft' }, headers.join('\n')),
+    answer && html('pre', { class: 'answer' }, indented(answer)),
     status !== undefined && answer === undefined
       && html('p', { class: 'soft' }, 'The answer is not shown: the scenario ended before it recorded its secret, which therefore cannot be masked.'));
 }

@@ -309,6 +309,8 @@ fn minority(context: &Context) -> Vec<NodeName> {
 fn managed(cluster: &Cluster, is_wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let inventory = cluster.inventory().snapshot();
     let nodes = inventory.nodes();
-    let nodes = nodes.filter(|node| node.is_managed() && is_wanted(&node.state));
+    let nodes = nodes.filter(|node| {
+        trellis_runtime::__private::is_ours(cluster, node) && is_wanted(&node.state)
+    });
     nodes.map(|node| node.name().clone()).collect()
 }

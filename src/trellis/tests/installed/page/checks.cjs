@@ -48,7 +48,7 @@ async function fitsWidth(page) {
 
 exports.results = async (page, { url, markup }) => {
   const shown = markup.replace('\x07', '\\u{7}').replace('\u202e', '\\u{202e}');
-  assert.deepEqual(await texts(page, '#totals button'), ['3all', '1failed', '0interrupted', '0not run', '1flaky', '0skipped', '1passed']);
+  assert.deepEqual(await texts(page, '#totals button'), ['3all', '1failed', '0interrupted', '0not run', '1flaky', '0known failure', '0skipped', '1passed']);
   assert.deepEqual(await names(page), [`Fails ${shown}`, 'Flaky', 'Passes']);
   await has(page, '#scenarios', `Markup ${shown}`);
   await fitsWidth(page);
@@ -100,6 +100,16 @@ exports.results = async (page, { url, markup }) => {
   await fitsWidth(page);
 };
 
+exports.wait = async page => {
+  await follow(page, '#scenarios a');
+  await has(page, '.step.failed .answer', '{\n  "state": "failed",\n  "id": 12345678901234567890\n}');
+  await has(page, '.step.failed .headers', 'content-type: application/json');
+  assert.equal((await texts(page, '#axis [data-row=Leader]')).length, 0);
+  const lines = await texts(page, '.line:not(.event), #selected');
+  const distance = lines.findIndex(it => it.endsWith('the selected time')) - lines.findIndex(it => it.endsWith('out of paper'));
+  assert.equal(Math.abs(distance), 1, lines.join('\n'));
+};
+
 exports.axis = async page => {
   await follow(page, '#scenarios a');
   const leaders = (await texts(page, '#axis [data-row=Leader]')).map(title => title.split('\n')[0]);
@@ -116,7 +126,7 @@ exports.axis = async page => {
   await has(page, '#axis .title', 'Packets cut');
   const request = await expand(page, 8);
   await has(page, `${request} .request`, 'POST /v3/maintenance/status');
-  await has(page, `${request} .request`, '{"from": "NODE_2"}');
+  await has(page, `${request} .request`, '{\n  "from": "NODE_2"\n}');
   await has(page, `${request} .answer`, 'raftTerm');
 };
 
@@ -138,7 +148,7 @@ exports.cycle = async page => {
 };
 
 exports.many = async (page, { url }) => {
-  assert.deepEqual(await texts(page, '#totals button'), ['1000all', '1failed', '1interrupted', '2not run', '0flaky', '1skipped', '995passed']);
+  assert.deepEqual(await texts(page, '#totals button'), ['1000all', '1failed', '1interrupted', '2not run', '0flaky', '0known failure', '1skipped', '995passed']);
   await has(page, '.notice', 'The run had not ended');
   assert.deepEqual((await names(page)).slice(0, 6), [900, 500, 600, 700, 400, 1].map(line => `Case ${line}.`));
   await has(page, '#scenarios tbody tr:first-child', '1 of 2 attempts failed');

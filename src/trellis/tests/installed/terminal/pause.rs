@@ -26,15 +26,22 @@ struct Terminal {
 
 impl Terminal {
     fn start(steps: &str, ci: &str) -> Option<Self> {
+        Self::start_behind("", steps, ci)
+    }
+
+    /// `wrapper` is a command that runs Trellis.
+    fn start_behind(wrapper: &str, steps: &str, ci: &str) -> Option<Self> {
         if !has(&["script", "--version"], "apt-get install bsdutils") {
             return None;
         }
         let trellis = product();
         trellis.write_scenario(&format!("{CLUSTER}\n{steps}\nScenario: T\n{CLUSTER}"));
         // The shell keeps the terminal open, so that no hangup ends what the run has left.
-        let shell = r#"trap : INT; "$TRELLIS" test --pause-on-failure; echo "exited with $?."; read -r line"#;
+        let shell = format!(
+            r#"trap : INT; {wrapper} "$TRELLIS" test --pause-on-failure; echo "exited with $?."; read -r line"#
+        );
         let script = Command::new("script")
-            .args(["-qfec", shell, "/dev/null"])
+            .args(["-qfec", &shell, "/dev/null"])
             .current_dir(trellis.path(""))
             .envs([
                 ("SHELL", "/bin/sh"),
@@ -160,4 +167,12 @@ fn a_ci_job_with_a_terminal_does_not_pause() {
         return;
     };
     terminal.assert_ends("1 passed, 1 failed, 0 skipped", 1, &[]);
+}
+
+#[test]
+fn a_run_in_the_background_is_not_stopped_by_its_terminal() {
+    if let Some(terminal) = Terminal::start_behind("timeout 100", FALSE_CLAIM, "") {
+        terminal.wait_for("has no effect");
+        terminal.wait_for("exited with 1.");
+    }
 }

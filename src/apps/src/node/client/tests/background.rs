@@ -1,6 +1,6 @@
 //! The moment at which a request in the background counts as sent.
 
-use super::{super::response::Response, *};
+use super::{super::call::Call, *};
 
 /// A request that is held up must not count as sent during this time.
 const HELD_FOR: Duration = Duration::from_secs(1);
@@ -20,7 +20,7 @@ async fn a_request_is_sent_when_its_last_byte_is_written() {
         // More than the buffers of a socket hold.
         let request = Request::parse("POST /").unwrap();
         let request = request.with_file("large", vec![b'x'; 48 << 20]).unwrap();
-        let mut begun = tokio::spawn(Response::begin(client, request));
+        let mut begun = tokio::spawn(async move { Call::begin(&client, request).await });
         let (mut stream, _) = listener.accept().await.unwrap();
         assert!(timeout(HELD_FOR, &mut begun).await.is_err());
 
@@ -34,7 +34,7 @@ async fn a_request_without_a_body_is_sent_unchanged_and_a_refused_one_is_not() {
     for is_by_client in [false, true] {
         let (client, listener) = listening(is_by_client).await;
         let request = Request::parse("GET /").unwrap();
-        let begun = Response::begin(client.clone(), request.clone());
+        let begun = Call::begin(&client, request.clone());
         let _response = timeout(WITHIN, begun).await.unwrap().unwrap();
 
         // This blocks the only thread, so nothing more can be written.
@@ -55,7 +55,7 @@ async fn a_request_without_a_body_is_sent_unchanged_and_a_refused_one_is_not() {
         closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let mut client = node_at(&[("http", closed.local_addr().unwrap())]);
         client.has_custom_http = is_by_client;
-        assert!(Response::begin(client, request).await.is_err());
+        assert!(Call::begin(&client, request).await.is_err());
     }
 }
 
@@ -64,7 +64,8 @@ async fn a_request_is_not_sent_during_the_tls_handshake() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}", listener.local_addr().unwrap());
     let client = node_with_urls(FILE, &[("http", url)]);
-    let mut begun = tokio::spawn(Response::begin(client, Request::parse("GET /").unwrap()));
+    let mut begun =
+        tokio::spawn(async move { Call::begin(&client, Request::parse("GET /").unwrap()).await });
     let (stream, _) = listener.accept().await.unwrap();
     if let Ok(early) = timeout(HELD_FOR, &mut begun).await {
         // On a stalled machine, the handshake may have timed out.

@@ -23,6 +23,12 @@ Response = tuple[int, dict[str, str], object]
 SESSION = "session=" + hmac.new(b"the key of the example", b"customer", "sha256").hexdigest()
 
 
+def charge(cart: str) -> bool:
+    with contextlib.closing(http.client.HTTPConnection(os.environ["PAYMENTS"], timeout=2)) as connection:
+        connection.request("POST", "/charges", json.dumps({"cart": cart}), {"Content-Type": "application/json"})
+        return connection.getresponse().status == 200
+
+
 def place_order(cart: str, product: str) -> Any:
     if os.environ["FIXED"] != "yes":
         # The bug: if only the reply is lost, `query` inserts the order a second time.
@@ -78,6 +84,8 @@ class Api(Handler):
             return 200, {}, query("select * from orders")
         if route == "POST /orders":
             wanted = json.loads(body)
+            if not charge(wanted["cart"]):
+                return 402, {}, {"error": "the payment was declined"}
             order = place_order(wanted["cart"], wanted["product"])
             return 201, {"Location": f"/orders/{order['id']}"}, order
         found = query("select * from orders where id::text = $1", route.removeprefix("GET /orders/"))

@@ -29,7 +29,33 @@ Feature: The shop
     And I record /id of the answer as "order"
     Then the proxy node answers GET /orders/{{ order }} with /status = shipped within 10 seconds
 
+  Scenario: A declined payment places no order
+    Given I log in
+    And PAYMENTS responds to POST /charges with 402
+    When I send POST /orders to the proxy node, expecting 402:
+      """
+      {"cart": "first", "product": "tea"}
+      """
+    Then PAYMENTS has received exactly 1 request for POST /charges within 1 second
+    And the answer has /body/cart = first
+    When I send GET /orders to the proxy node
+    Then the answer has `length` = 0
+
   @faults
+  Scenario: A crash of the database loses no order
+    Given I log in
+    And I keep sending POST /orders 10 times a second to the proxy node:
+      """
+      {"cart": "{{ uuid() }}", "product": "tea"}
+      """
+    When I kill DB
+    And I start DB
+    And I stop sending
+    And I record /succeeded of the answer as "placed"
+    And I send GET /orders to the proxy node
+    Then the answer has `map(.cart) | unique | length` >= {{ placed }}
+
+  @faults @upgrade
   Scenario: An upgrade loses no request
     Given I keep sending GET /products 50 times a second to the proxy node
     When I restart all api nodes one after the other as "upgraded"

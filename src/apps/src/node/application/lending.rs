@@ -1,0 +1,53 @@
+//! What the owner of a kept cluster hands to a scenario, so that requests and commands have the same variables there.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use minijinja::value::Serde;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use trellis_bootstrap::{InitOutputs, Provisioning as _};
+use trellis_domain::NodeName;
+
+use super::FileApp;
+use crate::file::{tls::TlsSource, variables};
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct State {
+    outputs: InitOutputs,
+    /// The members of `node` that only its owner knows, such as `data`.
+    placement: BTreeMap<String, Value>,
+    cluster: String,
+    /// The folder with generated certificates.
+    certificates: Option<PathBuf>,
+}
+
+impl FileApp {
+    pub(super) fn lent_state(&self, node: &NodeName) -> Value {
+        let mut state = State {
+            outputs: self.outputs(node),
+            ..State::default()
+        };
+        if let Some((plan, _)) = self.cluster.with_node(node, |it| it.configured.clone()) {
+            let placement = variables::placement(&plan, &self.cluster.traits(node));
+            let as_json = |(name, value)| Some((name, serde_json::to_value(value).ok()?));
+            state.placement = placement.into_iter().filter_map(as_json).collect();
+            state.cluster = plan.network;
+        }
+        if let (Some(TlsSource::Generated), Ok(Some(tls))) = (&self.file.tls, self.cluster.tls()) {
+            state.certificates = Some(tls.folder.clone());
+        }
+        serde_json::to_value(state).unwrap_or_default()
+    }
+
+    pub(super) fn take_over_state(&self, node: &NodeName, state: &Value) {
+        let state = State::deserialize(state).unwrap_or_default();
+        self.inherit_outputs(node, &state.outputs);
+        let placement = state.placement.into_iter();
+        let placement = placement.map(|(name, value)| (name, Serde(value).into()));
+        self.cluster
+            .with_node(node, |it| it.traits.placement = placement.collect());
+        self.cluster
+            .take_over(state.cluster, state.certificates.as_deref());
+    }
+}

@@ -1,0 +1,203 @@
+//! The request of a step, from its rendering to its response.
+//!
+//! A stream of server-sent events may never end. It has arrived when its head has, and its body is the complete events so far.
+
+use std::{future::ready, sync::Arc, time::Duration};
+
+use futures::{FutureExt as _, future::BoxFuture};
+use node_http::{
+    __private::{Departure, EventStream, with_events},
+    Connections,
+};
+use tokio::sync::watch;
+use trellis_clock::timeout;
+
+use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
+use crate::{
+    data::{template::Variables, text::BYTES_MAX, worker::DONE_WITHIN},
+    request::{Request, answer::Received, cookies::conceal_cookies, error::RequestError},
+};
+
+/// The time limit of a request whose caller has the real one.
+const UNLIMITED: Duration = Duration::from_hours(24);
+
+/// Sends a request when it is polled, and gives its response.
+pub type Ending = BoxFuture<'static, Result<Response, RequestError>>;
+
+/// One request to one node. Cheap to clone.
+#[derive(Clone)]
+pub struct Call {
+    /// The client of its node.
+    pub client: NodeClient,
+    /// What it sends.
+    pub sent: Arc<Sent>,
+    request: Arc<Request>,
+    stream: watch::Receiver<Option<EventStream>>,
+}
+
+/// How a request is sent.
+struct Manner {
+    connections: Connections,
+    resend: Resend,
+    within: Duration,
+    /// Whether a stream of events is followed after that time.
+    keeps_streams: bool,
+}
+
+impl Call {
+    /// A request on a new connection, which no keep-alive timeout can meet. A stream is read until it ends, or the time is over.
+    ///
+    /// # Errors
+    /// A request that cannot be rendered.
+    pub fn new(
+        client: &NodeClient,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Self, Ending), RequestError> {
+        Self::prepare(client, request, variables, Manner::plain(within))
+    }
+
+    /// The same, but a stream is read for as long as it lasts.
+    pub(crate) fn following(
+        client: &NodeClient,
+        request: &Request,
+        variables: &Variables,
+        within: Duration,
+    ) -> Result<(Self, Ending), RequestError> {
+        let manner = Manner {
+            keeps_streams: true,
+            ..Manner::plain(within)
+        };
+        Self::prepare(client, request, variables, manner)
+    }
+
+    /// Sends `request` exactly once, without a time limit. Returns when it has been written to its connection, or its command has started.
+    ///
+    /// # Errors
+    /// A request that has failed by then, such as one whose connection was refused.
+    pub async fn begin(
+        client: &NodeClient,
+        request: Request,
+    ) -> Result<(Self, Ending), RequestError> {
+        let departure = Departure::default();
+        let manner = Manner {
+            connections: departure.connections(),
+            resend: Resend::Never,
+            ..Manner::plain(UNLIMITED)
+        };
+        let (call, mut ending) =
+            Self::prepare(client, &request.without_limit(), &Variables::new(), manner)?;
+        // The first poll starts a command, and hands a request to a transport in memory.
+        let has_connection = !call.is_command() && client.transport.is_none();
+        tokio::select! {
+            biased;
+            ended = &mut ending => Ok((call, ready(Ok(ended?)).boxed())),
+            () = async { if has_connection { departure.wait().await } } => Ok((call, ending)),
+        }
+    }
+
+    /// Whether another program sends it.
+    pub fn is_command(&self) -> bool {
+        let own = self.client.own(&self.request);
+        own.is_ok_and(|it| it.port().is_none())
+    }
+
+    /// Waits until the head of a stream has arrived, which is never for another response. Returns its status.
+    pub async fn stream_begins(&self) -> u16 {
+        let mut stream = self.stream.clone();
+        let begun = stream.wait_for(Option::is_some).await.ok();
+        match begun.and_then(|it| it.as_ref().map(|it| it.status.as_u16())) {
+            Some(status) => status,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// The response with the events so far, if it is a stream.
+    pub async fn so_far(&self) -> Option<Result<Response, RequestError>> {
+        Some(self.read(self.events()?, DONE_WITHIN).await)
+    }
+
+    fn prepare(
+        client: &NodeClient,
+        request: &Request,
+        variables: &Variables,
+        manner: Manner,
+    ) -> Result<(Self, Ending), RequestError> {
+        let (rendered, sent) = client.render_and_show(client.own(request)?, variables)?;
+        let (listener, stream) = watch::channel(None);
+        let call = Self {
+            client: client.clone(),
+            sent: Arc::new(sent),
+            request: Arc::new(request.clone()),
+            stream,
+        };
+        let own = call.clone();
+        let ending = async move {
+            let received = with_events(listener, own.receive(&rendered, &manner)).await?;
+            own.read(received, manner.within).await
+        };
+        Ok((call, ending.boxed()))
+    }
+
+    async fn receive(
+        &self,
+        rendered: &Rendered,
+        manner: &Manner,
+    ) -> Result<Received, RequestError> {
+        let own = self.client.own(&self.request)?;
+        let route = Route {
+            connections: Some(&manner.connections),
+            resend: manner.resend,
+        };
+        if own.port().is_none() {
+            return self
+                .client
+                .send_rendered(own, rendered, route, manner.within)
+                .await;
+        }
+        let within = own.answer_within.unwrap_or(manner.within);
+        let unlimited = own.clone().without_limit();
+        let mut whole = Box::pin(
+            self.client
+                .send_rendered(&unlimited, rendered, route, UNLIMITED),
+        );
+        if let Ok(received) = timeout(within, &mut whole).await {
+            return received;
+        }
+        match self.events() {
+            Some(_) if manner.keeps_streams => whole.await,
+            Some(received) => Ok(received),
+            None => Err(RequestError::TimedOut(within)),
+        }
+    }
+
+    fn events(&self) -> Option<Received> {
+        let stream = self.stream.borrow();
+        let stream = stream.as_ref()?;
+        let events = stream.events(BYTES_MAX);
+        Some(Received::of_response(
+            stream.status,
+            stream.headers.clone(),
+            &events,
+        ))
+    }
+
+    async fn read(&self, received: Received, within: Duration) -> Result<Response, RequestError> {
+        conceal_cookies(&received.headers);
+        let mut response = Response::read(&self.client, &self.request, received, within).await?;
+        response.sent = Arc::clone(&self.sent);
+        Ok(response)
+    }
+}
+
+impl Manner {
+    fn plain(within: Duration) -> Self {
+        Self {
+            connections: Connections::default(),
+            resend: Resend::IfSafe,
+            within,
+            keeps_streams: false,
+        }
+    }
+}

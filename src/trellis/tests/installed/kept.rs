@@ -1,0 +1,117 @@
+//! Scenarios on a cluster that stays up are judged as on new nodes, and leave it whole.
+
+use std::fs;
+
+use test_support::trellis_command::{Printed, Running, TrellisCommand};
+
+use super::{
+    debugging::{CLUSTER, product},
+    eventually,
+};
+
+const AGAINST: [&str; 3] = ["test", "--against", "up:mine"];
+const ALLOW: &str = "--allow-changes";
+
+/// A cluster of [`product`] that is up.
+struct Kept {
+    trellis: TrellisCommand,
+    up: Running,
+}
+
+impl Kept {
+    /// `more` is added to the file of its database.
+    fn new(more: &str) -> Self {
+        let trellis = product();
+        let file = fs::read_to_string(trellis.path("apps/needs/db.toml")).unwrap();
+        trellis.write("apps/needs/db.toml", &format!("{file}\n{more}"));
+        let up = trellis.up(&["mine", "--kinds", "1 api and 1 worker"]);
+        Self { trellis, up }
+    }
+
+    fn run(&self, steps: &str, options: &[&str]) -> Printed {
+        self.trellis.write_scenario(&format!("{CLUSTER}\n{steps}"));
+        self.trellis.call(&[&AGAINST, options].concat())
+    }
+
+    fn state(&self, node: &str) -> String {
+        let status = self.trellis.ok(&["status"]);
+        let line = status.lines().find(|it| it.starts_with(node)).unwrap();
+        let (_, rest) = line.split_once(" owned ").unwrap();
+        rest.split_whitespace().next().unwrap().to_owned()
+    }
+
+    fn end(self) {
+        self.trellis.ok(&["down"]);
+        self.up.wait();
+        self.trellis.assert_clean();
+    }
+}
+
+fn say(text: &str) -> String {
+    format!(
+        r#"When I run "sh say {{{{ node.data }}}} '{text}'" on NODE_1
+        Then NODE_1 logs "{text}" within 30 seconds"#
+    )
+}
+
+#[test]
+fn logs_alarms_and_crashes_count_from_the_beginning_of_a_scenario() {
+    let kept = Kept::new("");
+    kept.run(&say("hello"), &[]).assert(0, &["1 passed"]);
+    kept.run(r#"Then NODE_1 logs "hello" within 300 ms"#, &[])
+        .assert(1, &["kind: violation"]);
+    kept.run(&say("on fire"), &[])
+        .assert(1, &["alarm", "kind: violation"]);
+    kept.run(r#"Then for 100 ms, no node logs "on fire""#, &[])
+        .assert(0, &["1 passed"]);
+
+    let crash = format!(
+        "When I run \"kill -9 {}\" on NODE_1\nAnd the cluster runs for 30 seconds",
+        kept.trellis.pid("mine", "NODE_2")
+    );
+    kept.run(&crash, &[])
+        .assert(1, &["NODE_2", "kind: violation"]);
+    kept.run("Then NODE_2 is running", &[ALLOW])
+        .assert(0, &["1 passed"]);
+    kept.end();
+}
+
+#[test]
+fn only_the_option_allows_faults_and_a_reset() {
+    let kept = Kept::new("reset = ['run rm -f {{ node.data }}/table.log']");
+    let has_row = r#"When I run "test -e {{ node.data }}/table.log" on DB"#;
+    let faults = "When I kill DB\nAnd I pause NODE_1\nAnd I stop NODE_2";
+    kept.run(faults, &[]).assert(2, &["add --allow-changes"]);
+    kept.run(has_row, &[]).assert(0, &["1 passed"]);
+    kept.run(has_row, &[ALLOW]).assert(1, &["exit code 1"]);
+
+    kept.run(faults, &[ALLOW]).assert(0, &["1 passed"]);
+    for node in ["DB", "NODE_1", "NODE_2"] {
+        assert_eq!(kept.state(node), "running", "{node}");
+    }
+    kept.run("When I isolate NODE_1", &[ALLOW])
+        .assert(2, &["trellis up --network-faults"]);
+    kept.run("When I cut the power of NODE_1", &[ALLOW])
+        .assert(2, &["without --against"]);
+    kept.end();
+}
+
+#[test]
+fn the_faults_of_a_killed_run_are_undone_and_its_numbers_are_not_used_again() {
+    let kept = Kept::new("");
+    let count = r#"When I run "mkdir number-{{ sequence }}" on NODE_1"#;
+    kept.trellis.write_scenario(&format!(
+        "{CLUSTER}\n{count}\nAnd I kill DB\nAnd I pause NODE_1\nAnd the cluster runs for 60 seconds"
+    ));
+    let run = kept.trellis.start(&[&AGAINST[..], &[ALLOW]].concat());
+    eventually("the pause", || kept.state("NODE_1") == "paused");
+    run.signal("KILL");
+    run.wait();
+
+    let steps = format!("{count}\n{}\nAnd DB is running", say("awake"));
+    for _ in 0..2 {
+        kept.run(&steps, &[]).assert(0, &["1 passed"]);
+    }
+    kept.trellis.ok(&["clean"]);
+    kept.end();
+}

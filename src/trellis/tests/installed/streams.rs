@@ -1,0 +1,58 @@
+//! Responses that stay open, and bodies that cannot be decoded.
+
+use std::{
+    io::{BufRead as _, BufReader, Write as _},
+    net::TcpListener,
+    thread,
+};
+
+use super::{assert_steps, with_file};
+
+const EVENTS: &[u8] = b"Content-Type: text/event-stream\r\n\r\nevent: paid\n\nevent: shipp";
+
+/// Runs `steps` on a server WEB that sends `rest` after its status line, and never closes a connection.
+#[track_caller]
+fn check(rest: &'static [u8], steps: &str, code: i32, parts: &[&str]) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        let mut open = Vec::new();
+        for mut stream in listener.incoming().take(100).flatten() {
+            let mut lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            if lines.any(|it| it.is_empty()) {
+                let _ = stream.write_all(&[b"HTTP/1.1 200 OK\r\n", rest].concat());
+                open.push(stream);
+            }
+        }
+        open
+    });
+    let steps = format!(
+        "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready\n{steps}"
+    );
+    let file = "image = 'none'\nports.http = 80\nready = ['tcp http']";
+    assert_steps(&with_file(file), &steps, code, parts);
+}
+
+#[test]
+fn a_wait_reads_the_complete_events_of_an_open_stream() {
+    let steps = r#"Then WEB answers GET /events with / containing "paid" within 30 seconds
+        And WEB answers GET /events with / containing "shipp" within 2 seconds"#;
+    let failure = ["at And WEB answers", "event: paid", "kind: violation"];
+    check(EVENTS, steps, 1, &failure);
+}
+
+#[test]
+fn a_stream_that_has_begun_is_an_answer() {
+    let steps = "When I begin sending GET /events to WEB\nThen no answer arrives for 30 seconds";
+    check(EVENTS, steps, 1, &["200", "kind: violation"]);
+    check(b"Content-", &steps.replace("30 seconds", "100 ms"), 0, &[]);
+}
+
+#[test]
+fn text_that_cannot_be_decoded_does_not_prove_an_absence() {
+    const LATIN: &[u8] = b"Connection: close\r\nContent-Length: 4\r\n\r\ncaf\xe9";
+    let lacks =
+        |text| format!("When I send GET / to WEB\nThen the answer does not contain \"{text}\"");
+    check(LATIN, &lacks("café"), 1, &["kind: inconclusive"]);
+    check(LATIN, &lacks("tea"), 0, &[]);
+}

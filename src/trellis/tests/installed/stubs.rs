@@ -1,0 +1,148 @@
+//! The stand-in for an outside service. It is also the server for what steps send.
+
+use test_support::trellis_command::TrellisCommand;
+
+use super::{SLEEPER, assert_steps, texts_below, with_file};
+
+const ONE: &str = "Given a cluster of 1 node";
+
+fn with_stub(more: &str) -> TrellisCommand {
+    with_file(&format!("{SLEEPER}needs.pay = 'stub'\n{more}"))
+}
+
+/// The command with a stub as the node itself, so that load can go to it.
+fn assert_on_stub(steps: &str, code: i32, parts: &[&str]) -> TrellisCommand {
+    let trellis = super::trellis();
+    let steps = format!("Given the application is \"stub\"\n{ONE}\n{steps}");
+    assert_steps(&trellis, &steps, code, parts);
+    trellis
+}
+
+#[test]
+fn a_stub_responds_as_told_and_keeps_its_record_across_a_kill() {
+    let steps = format!(
+        r#"{ONE}
+        And PAY responds to POST /charges/* with 503
+        And PAY responds to POST /charges/*?again=yes with 201:
+          """
+          {{"id": "charge-1"}}
+          """
+        When I send POST /charges/1 to PAY, expecting 503
+        And I send POST /charges/1/refunds to PAY, expecting 404 or 200
+        And I kill PAY
+        And I start PAY
+        And I send POST /charges/2?x=1&again=yes to PAY, expecting 201:
+          | field  | value |
+          | amount | 4 €   |
+        Then the answer has /id = charge-1
+        And PAY has received exactly 2 requests for POST /charges/* within 100 ms
+        And the answer has /body/amount = "4 €"
+        And the answer has /path = "/charges/2"
+        And PAY has received 1 or more requests for GET /charges within 100 ms"#
+    );
+    let failure = [
+        "at And PAY has received 1 or more requests for GET /charges",
+        "it has received 0",
+        "POST /charges/1/refunds",
+        "kind: violation",
+    ];
+    assert_steps(&with_stub(""), &steps, 1, &failure);
+}
+
+#[test]
+fn the_check_refuses_these_steps_for_another_node() {
+    let steps = format!("{ONE}\nAnd NODE_1 responds to GET / with 503");
+    assert_steps(&with_stub(""), &steps, 2, &["needs a stub"]);
+}
+
+#[test]
+fn a_kept_stub_forgets_the_last_scenario() {
+    let trellis = with_stub("");
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    trellis.write_scenario(&format!(
+        "{ONE}
+        When I send POST /a to PAY
+        Then PAY has received exactly 1 request for POST /a within 100 ms
+        Given PAY responds to POST /a with 500"
+    ));
+    for _ in 0..2 {
+        let printed = trellis.call(&["test", "--against", "up:mine"]);
+        printed.assert(0, &["1 passed"]);
+    }
+    trellis.ok(&["down"]);
+    up.wait();
+}
+
+#[test]
+fn stopped_load_leaves_its_counts_and_can_begin_again() {
+    let round = |path: &str| {
+        format!(
+            r#"When I keep sending POST /{path}/{{{{ uuid() }}}} 100 times a second
+            Then NODE_1 has received 5 or more requests for POST /{path}/* within 30 seconds
+            When I stop sending
+            Then the answer has /failed = 0
+            When I record /succeeded of the answer as "{path}"
+            Then NODE_1 has received 1000 or less requests for POST /{path}/* within 200 ms
+            And the answer has /count = {{{{ {path} }}}}
+            "#
+        )
+    };
+    assert_on_stub(&(round("first") + &round("second")), 0, &["1 passed"]);
+}
+
+#[test]
+fn load_that_fails_is_judged_when_it_is_stopped() {
+    let steps = "Given I keep sending POST /a 100 times a second
+        And NODE_1 responds to POST /a with 500
+        And NODE_1 has received 100 or more requests for POST /a within 30 seconds
+        When I stop sending";
+    assert_on_stub(steps, 1, &["500"]);
+}
+
+#[test]
+fn a_failed_wait_keeps_its_last_exchange_without_tokens() {
+    let steps = r#"Given NODE_1 responds to GET /job with 200:
+          """
+          {"state": "failed", "why": "out of paper"}
+          """
+        And requests carry these headers:
+          | header    | value                      |
+          | Accept    | text/x-shown               |
+          | X-Api-Key | {{ "t0KEN-value" \| lower }} |
+        Then NODE_1 answers GET /job with /state = done within 1 second"#;
+    let trellis = assert_on_stub(steps, 1, &["kind: violation"]);
+    let events = texts_below(&trellis.path("target/trellis/latest/events.ndjson"));
+    let last = events.lines().rfind(|it| it.contains("GET /job\""));
+    let last = last.unwrap();
+    for part in ["out of paper", "accept: text/x-shown", "x-api-key: ***"] {
+        assert!(last.to_lowercase().contains(part), "{part}: {last}");
+    }
+    assert!(!texts_below(&trellis.path("target")).contains("t0ken-value"));
+}
+
+#[test]
+fn a_refused_request_is_shown_as_it_was_sent() {
+    let steps = r#"Given NODE_1 responds to POST /orders/* with 422
+        When I send POST /orders/{{ sequence + 40 }} to NODE_1:
+          """
+          {"count": {{ 2 * 3 }}}
+          """"#;
+    assert_on_stub(steps, 1, &["POST /orders/4", r#"sent: {"count": 6}"#]);
+}
+
+#[test]
+fn the_form_of_a_get_is_its_query_and_a_link_is_relative_to_its_request() {
+    let steps = r#"When I send PUT /_stub/responses to NODE_1:
+          """
+          {"like": "GET /a/search", "status": 200, "headers": {"location": "../b/1"}}
+          """
+        And I send GET /a/search to NODE_1:
+          | field | value |
+          | q     | a&b   |
+        And I record headers/location of the answer as "link"
+        And I send GET {{ link }} to NODE_1
+        Then NODE_1 has received 1 or more requests for GET /b/1 within 1 second
+        And NODE_1 has received 1 or more requests for GET /a/search within 1 second
+        And the answer has /query/q = "a&b""#;
+    assert_on_stub(steps, 0, &["1 passed"]);
+}
