@@ -64,7 +64,8 @@ pub mod __private {
     pub use crate::file::phrases::{as_shipped, with_phrases_of};
     pub use crate::file::promises::{Promises, promises_of};
     pub use crate::file::{
-        is_serverless, needed_kind, stated_answer_within, stated_ready_within, stub::is_stub,
+        is_serverless, needed_kind, stated_answer_within, stated_ready_within,
+        stub::{RECEIVED_HEADERS, is_stub},
     };
     pub use crate::node::{
         application::{needed_app, shared_file_of_kind, with_transport},

@@ -158,8 +158,10 @@ pub trait Provisioning: Send + Sync + 'static {
     }
 
     /// Takes over the result of [`Provisioning::lend`] in the process of that scenario.
-    fn take_over(&self, node: &NodeName, state: &serde_json::Value) {
+    /// Returns whether it would still start `node` as its twin in the owner has.
+    fn take_over(&self, node: &NodeName, state: &serde_json::Value) -> bool {
         let _ = (node, state);
+        true
     }
 
     /// The counter from which its requests take unique numbers.

@@ -102,7 +102,7 @@ impl Cluster {
             assign_kind(&*request.app, node, kind)?;
         }
         if let Some(kept) = &kept {
-            kept.hand_over(&*request.app);
+            kept.hand_over(&*request.app, &*request.progress);
         }
         let id = request.cluster.network.clone();
         let spec = request.spec.clone();

@@ -11,7 +11,7 @@ use std::{
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
     __private::{Lease, copy_new_lines},
-    Application, DynError, ExitReport, NetworkControl,
+    Application, DynError, ExitReport, NetworkControl, Progress,
     backend::node_log,
     in_one_line, log_file,
 };
@@ -79,13 +79,20 @@ impl Kept {
     }
 
     /// Gives `app` what its twin in the owner knows of the nodes.
-    pub(crate) fn hand_over(&self, app: &dyn Application) {
+    pub(crate) fn hand_over(&self, app: &dyn Application, progress: &dyn Progress) {
         let Some(provisioning) = app.provisioning() else {
             return;
         };
         let terms = self.lease.terms();
+        let mut is_current = true;
         for node in &self.nodes {
-            provisioning.take_over(node, &terms.nodes[node].state);
+            is_current &= provisioning.take_over(node, &terms.nodes[node].state);
+        }
+        if !is_current {
+            progress.note(&format!(
+                "warning: the file of {} has changed since `trellis up`, whose nodes and `reset` still follow the old one; start the cluster again",
+                app.name()
+            ));
         }
         if let Some(sequence) = provisioning.sequence() {
             sequence.store(terms.sequence, Ordering::Relaxed);

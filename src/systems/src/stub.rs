@@ -23,9 +23,9 @@ use axum::{
     routing::{get, put},
 };
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{net::TcpListener, sync::watch};
-use trellis_apps::{AppFile, FileApp};
+use trellis_apps::{__private::RECEIVED_HEADERS, AppFile, FileApp};
 use trellis_bootstrap::DynError;
 use trellis_clock::{sleep, timeout};
 use trellis_sessions::ScenarioApp;
@@ -108,19 +108,19 @@ struct Question {
 }
 
 /// The last matching request and the `count` of those, and the last requests of any kind as `recent`.
-async fn requests(State(record): Shared, Query(question): Query<Question>) -> Json<Value> {
+async fn requests(State(record): Shared, Query(question): Query<Question>) -> Response {
     let like = question.like.as_deref();
     let mut changes = record.subscribe();
     let enough = changes.wait_for(|it| it.matching(like).count() >= question.until);
     drop(timeout(Duration::from_millis(question.within_ms), enough).await);
     let record = record.borrow();
-    let mut answer = record
-        .matching(like)
-        .last()
-        .map_or(json!({}), |it| json!(it));
+    let (headers, mut answer) = match record.matching(like).last() {
+        Some(last) => last.report(),
+        None => (String::new(), json!({})),
+    };
     answer["count"] = record.matching(like).count().into();
     answer["recent"] = record.recent().into();
-    Json(answer)
+    ([(RECEIVED_HEADERS, headers)], Json(answer)).into_response()
 }
 
 async fn respond(

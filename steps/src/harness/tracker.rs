@@ -348,7 +348,9 @@ impl Tracker {
         }
         // Any other kind says nothing about the bug.
         if let Some(known) = known.filter(|_| kind == Some(VerdictKind::Violation)) {
-            let cause = reason.message.lines().next().unwrap_or_default();
+            // A line that ends in a colon only introduces the next one.
+            let message = reason.message.replacen(":\n", ": ", 1);
+            let cause = message.lines().next().unwrap_or_default();
             let line = format!("{known}: {}: {cause}", report.title);
             self.expected.insert(
                 key.scenario.clone(),

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::{
     fill_text, json, placeholder,
-    template::{self, ROOTS, SEQUENCE, Variables},
+    template::{self, ROOTS, SEQUENCE, Variables, changing::is_called_in},
     text::fields_of,
     value::{decimal, split_at_filter},
 };
@@ -131,7 +131,17 @@ impl Text {
         for tag in &self.tags {
             filled += &self.written[done..tag.range.start];
             done = tag.range.end;
-            match tag.value(recorded)? {
+            // A template calls such a function anew for each request.
+            let calls_now = !is_template
+                && tag.names.is_empty()
+                && tag.form == Form::Expression
+                && is_called_in(&tag.content);
+            let value = if calls_now {
+                Some(tag.computed(recorded)?)
+            } else {
+                tag.value(recorded)?
+            };
+            match value {
                 Some(value) => {
                     tag.pass_on_secrecy(&value, recorded, &filled);
                     filled += &placeholder(&value);
@@ -185,9 +195,12 @@ impl Tag {
         if self.form == Form::Name {
             return Ok(recorded.get(&self.content).cloned());
         }
-        let value = computed(&self.content, &self.names, recorded);
+        self.computed(recorded).map(Some)
+    }
+
+    fn computed(&self, recorded: &BTreeMap<String, Value>) -> Result<Value, String> {
         let failed = |problem| format!("cannot compute {{{{ {} }}}}: {problem}", self.content);
-        value.map(Some).map_err(failed)
+        computed(&self.content, &self.names, recorded).map_err(failed)
     }
 
     /// An encoded secret is still a secret, and a short header is recognised only by the text `before` it.

@@ -1,16 +1,18 @@
 //! The text of an application file, together with the files that it `extends`.
 
 use std::{
+    iter,
     ops::Range,
     path::{Path, PathBuf},
 };
 
 use toml::Table;
-use trellis_settings::{TomlError, parse_versioned_toml, read_text};
+use trellis_settings::{TomlError, parse_versioned_toml};
 
 use super::{
     inheritance::{Heir, dropped_checks},
     raw::RawFile,
+    stub::{STUB, text_of},
 };
 
 /// A file with the fields that it inherits.
@@ -30,7 +32,7 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn load(file: &Path) -> Result<Self, TomlError> {
-        Self::parse(file, &super::stub::text_of(file)?)
+        Self::parse(file, &text_of(file)?)
     }
 
     pub(super) fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
@@ -57,7 +59,8 @@ impl Source {
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
-        self.parts.iter().map(|(file, _)| file.clone())
+        let bases = self.parts[1..].iter().map(|(file, _)| file.clone());
+        iter::once(self.file().to_owned()).chain(bases.filter(|it| it != Path::new(STUB)))
     }
 
     /// The file that has `span`, its text, and the span within that.
@@ -83,6 +86,8 @@ impl Source {
             Err(format!("{name} extends itself"))
         } else if base.is_file() {
             Ok(base)
+        } else if name == STUB {
+            Ok(STUB.into())
         } else {
             Err(format!("cannot find the file {}", base.display()))
         }
@@ -90,7 +95,7 @@ impl Source {
 
     /// Takes from `file` the fields that it does not have yet.
     fn inherit(&mut self, file: &Path) -> Result<(), TomlError> {
-        let text = read_text(file)?;
+        let text = text_of(file)?;
         // First by itself, so that an error has the right place.
         parsed(file, &text)?;
         let text = text.trim_start_matches('\u{feff}');

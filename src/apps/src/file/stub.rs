@@ -1,13 +1,18 @@
-//! The file of the application `stub`, which `needs` can name without a file of its own.
+//! The file of the application `stub`, which `needs` and `extends` can name without a file of its own.
 
 use std::path::Path;
 
+use reqwest::header::HeaderMap;
 use trellis_settings::{TomlError, read_text};
+use url::form_urlencoded;
 
 use super::AppFile;
 
 /// The name of the application, and of its binding.
 pub(super) const STUB: &str = "stub";
+
+/// The header in which a stub reports the headers of a request that it has received, encoded like a form.
+pub const RECEIVED_HEADERS: &str = "trellis-received";
 
 /// The text of an application file, or of the stub for the bare path `stub`.
 pub(super) fn text_of(file: &Path) -> Result<String, TomlError> {
@@ -20,4 +25,13 @@ pub(super) fn text_of(file: &Path) -> Result<String, TomlError> {
 /// Whether the nodes of `file` are stubs.
 pub fn is_stub(file: &AppFile) -> bool {
     file.binding().is_some_and(|it| it.name() == STUB)
+}
+
+/// Replaces the `headers` of a stub's report with those that it reports, so that steps read and mask them like any others.
+pub(crate) fn unpack_headers(headers: &mut HeaderMap) {
+    if let Some(packed) = headers.remove(RECEIVED_HEADERS) {
+        *headers = form_urlencoded::parse(packed.as_bytes())
+            .filter_map(|(name, value)| Some((name.parse().ok()?, value.parse().ok()?)))
+            .collect();
+    }
 }

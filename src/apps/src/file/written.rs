@@ -23,6 +23,28 @@ impl AppFile {
     pub(crate) fn implies(&self, key: &str) -> bool {
         self.written.implied.contains(key)
     }
+
+    /// Its fields that only the owner of a kept cluster uses, in all kinds, as a text.
+    pub(crate) fn fields_of_start(&self) -> String {
+        const KEYS: [&str; 12] = [
+            "program",
+            "image",
+            "args",
+            "env",
+            "ports",
+            "files",
+            "values",
+            "nodes",
+            "init",
+            "setup",
+            "after_start",
+            "reset",
+        ];
+        let fields = self
+            .with_kinds()
+            .map(|(_, it)| KEYS.map(|key| it.written.fields.get(key)));
+        format!("{:?}", fields.collect::<Vec<_>>())
+    }
 }
 
 impl Written {

@@ -85,6 +85,8 @@ pub(crate) struct Received {
     problem: Option<String>,
     /// Whether it has bytes that are invalid in its encoding.
     pub(crate) is_undecoded: bool,
+    /// Whether it is the beginning of a stream of events.
+    pub(crate) is_open: bool,
     is_declared_json: bool,
 }
 
@@ -139,6 +141,7 @@ impl Received {
             headers: HeaderMap::new(),
             problem: None,
             is_undecoded: false,
+            is_open: false,
             is_declared_json: false,
         }
     }

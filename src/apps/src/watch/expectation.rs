@@ -10,10 +10,14 @@ use std::{
     time::Duration,
 };
 
-use trellis_clock::{Instant, sleep};
+use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::{NodeName, VerdictKind};
 
-use super::{Problem, quantifier::Quantifier, view::Reading};
+use super::{
+    Problem,
+    quantifier::Quantifier,
+    view::{ANSWER_WITHIN, Reading},
+};
 use crate::{
     data::{json, text::shortened},
     node::client::{
@@ -24,11 +28,7 @@ use crate::{
         response::{Response, Section},
     },
     request::{
-        Request,
-        answer::Answer,
-        condition::{Condition, denies},
-        error::RequestError,
-        error_filter::is_set,
+        Request, answer::Answer, condition::Condition, error::RequestError, error_filter::is_set,
         guess::signs::is_outcome,
     },
 };
@@ -94,6 +94,18 @@ impl Expectation {
             .collect()
     }
 
+    /// If the stream of `response` is open, reads on until it ends, but no longer than a poll may take.
+    pub fn take_rest_of(&self, response: &Response) -> Option<Ending> {
+        let (call, ending) = lock(&self.streams).remove(response.client.node().name())?;
+        let within = response.request.longest_limit().unwrap_or(ANSWER_WITHIN);
+        Some(Box::pin(async move {
+            match timeout(within, ending).await {
+                Ok(Ok(whole)) => Ok(whole),
+                _ => call.so_far().await,
+            }
+        }))
+    }
+
     /// Asks a node. The answer is a success if the response meets the expectation, and its text says what was seen.
     pub(super) async fn poll(
         &self,
@@ -126,7 +138,7 @@ impl Expectation {
         let events = async {
             call.stream_begins().await;
             sleep(STREAM_READ_FOR).await;
-            call.so_far().await.expect("the stream has begun")
+            call.so_far().await
         };
         let (response, is_open) = tokio::select! {
             biased;
@@ -138,7 +150,7 @@ impl Expectation {
         }
         let took = Some(begun.elapsed());
         let tested = match &response {
-            Ok(response) => self.answer_for(response, is_open).await,
+            Ok(response) => self.answer_for(response).await,
             Err(error) => Err((error.verdict_kind(), readable::in_one_line(error))),
         };
         let polled = polled(response.ok(), took);
@@ -163,15 +175,8 @@ impl Expectation {
         self.condition.is_none() && !tests_filter
     }
 
-    async fn answer_for(&self, response: &Response, is_open: bool) -> Result<Answer, Problem> {
+    async fn answer_for(&self, response: &Response) -> Result<Answer, Problem> {
         let (is_success, text) = match &self.condition {
-            Some(condition)
-                if is_open
-                    && denies(condition)
-                    && Section::of(&condition.value) == Some(Section::Body) =>
-            {
-                unknown("the stream of events is still open, so it may yet differ".to_owned())?
-            }
             Some(condition) => self.test(condition, response).await?,
             None if self.is_about_status(&response.request) => {
                 let text = response.masked(&response.answer.text);

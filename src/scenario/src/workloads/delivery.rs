@@ -50,6 +50,8 @@ pub(super) struct Delivery {
 pub(super) struct Counts {
     sent: AtomicU64,
     succeeded: AtomicU64,
+    /// Those that no node could take.
+    unsent: AtomicU64,
 }
 
 impl Counts {
@@ -61,12 +63,13 @@ impl Counts {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Those that were sent, and those that have succeeded.
-    pub(super) fn get(&self) -> (u64, u64) {
-        (
-            self.sent.load(Ordering::Relaxed),
-            self.succeeded.load(Ordering::Relaxed),
-        )
+    pub(super) fn leave_unsent(&self, count: u64) {
+        self.unsent.fetch_add(count, Ordering::Relaxed);
+    }
+
+    /// Those that were sent, that have succeeded, and that could not be sent.
+    pub(super) fn get(&self) -> [u64; 3] {
+        [&self.sent, &self.succeeded, &self.unsent].map(|it| it.load(Ordering::Relaxed))
     }
 }
 

@@ -70,8 +70,8 @@ pub fn stopped_by(mut requests: Requests, stop: CancellationToken) -> Requests {
     requests
 }
 
-/// How many of `requests` were sent, and how many of those have succeeded.
-pub fn counts_of(requests: &Requests) -> (u64, u64) {
+/// How many of `requests` were sent, how many of those have succeeded, and how many no node could take.
+pub fn counts_of(requests: &Requests) -> [u64; 3] {
     requests.counts.get()
 }
 

@@ -242,6 +242,7 @@ impl Sender {
         let due = self.schedule.take(backlog);
         (self.job.latencies).enter_unsent(backlog, due, reason.clone());
         self.job.delivery.fail(None, backlog, due);
+        self.job.delivery.requests.leave_unsent(backlog);
         self.unsent += backlog;
         self.last_error = Some(reason);
     }

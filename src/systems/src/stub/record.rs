@@ -10,7 +10,7 @@ use std::{
 use axum::http::{HeaderMap, Method, Uri, header::CONTENT_TYPE};
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use url::form_urlencoded;
 
 /// The number of requests that a failure lists.
@@ -159,20 +159,39 @@ impl Received {
         }
     }
 
-    /// Whether it has the method and the path of `pattern`, and the parameters that this names. A `*` stands for one segment.
+    /// Its headers in the encoding of a form, and the rest.
+    pub(super) fn report(&self) -> (String, Value) {
+        let mut headers = form_urlencoded::Serializer::new(String::new());
+        let rest = json!({ "method": self.method, "path": self.path, "query": self.query, "body": self.body });
+        (headers.extend_pairs(&self.headers).finish(), rest)
+    }
+
+    /// Whether it has the method and the path of `pattern`, and the parameters that this names.
     fn is_like(&self, pattern: &str) -> bool {
         let (method, target) = pattern.split_once(' ').unwrap_or_default();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let (wanted, found) = (path.split('/'), self.path.split('/'));
-        let fits = |(wanted, found)| {
-            wanted == "*" || percent_decode_str(wanted).eq(percent_decode_str(found))
-        };
-        let has = |(name, value)| self.query.get(&name) == Some(&value);
+        let decoded = |segment| percent_decode_str(segment).decode_utf8_lossy();
+        let is_same = |(wanted, found)| fits(&decoded(wanted), &decoded(found));
+        let has =
+            |(name, value): (_, String)| self.query.get(&name).is_some_and(|it| fits(&value, it));
         method == self.method
             && wanted.clone().count() == found.clone().count()
-            && wanted.zip(found).all(fits)
+            && wanted.zip(found).all(is_same)
             && fields(query.as_bytes()).into_iter().all(has)
     }
+}
+
+/// Whether `text` is `pattern`, in which each `*` stands for any text.
+fn fits(pattern: &str, text: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let rest = parts.next().and_then(|first| text.strip_prefix(first));
+    let Some(last) = parts.next_back() else {
+        return rest == Some("");
+    };
+    let rest =
+        rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)));
+    rest.is_some_and(|rest| rest.ends_with(last))
 }
 
 fn fields(encoded: &[u8]) -> BTreeMap<String, String> {
@@ -194,6 +213,9 @@ mod tests {
             ("POST /charges/*/refund", true),
             ("POST /charges/a b/refund?try=2", true),
             ("POST /charges/*/refund?try=1", false),
+            ("POST /charges/a*/re*u*d?mode=t*", true),
+            ("POST /charges/b*/refund", false),
+            ("POST /charges/a b*b/refund", false),
             ("GET /charges/*/refund", false),
             ("POST /charges/*", false),
             ("POST /charges/a/refund", false),

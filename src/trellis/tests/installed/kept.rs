@@ -5,8 +5,9 @@ use std::fs;
 use test_support::trellis_command::{Printed, Running, TrellisCommand};
 
 use super::{
+    SLEEPER,
     debugging::{CLUSTER, product},
-    eventually,
+    eventually, with_file,
 };
 
 const AGAINST: [&str; 3] = ["test", "--against", "up:mine"];
@@ -114,4 +115,29 @@ fn the_faults_of_a_killed_run_are_undone_and_its_numbers_are_not_used_again() {
     }
     kept.trellis.ok(&["clean"]);
     kept.end();
+}
+
+#[test]
+fn a_scenario_gets_the_results_of_the_setup_and_a_warning_of_an_edited_file() {
+    let setup = "setup = [{ name = 'table', request = 'run echo t-17' }]";
+    let file = format!("{SLEEPER}{setup}\nrequests.table = 'run echo {{{{ setup.table }}}}'\n");
+    let trellis = with_file(&file);
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    trellis.write_scenario(
+        "Given a cluster of 1 node\nWhen I send table to NODE_1\nThen the answer is \"t-17\"",
+    );
+    for (edit, is_stale) in [
+        ("requests.other = 'run true'", false),
+        ("env.A = 'b'", true),
+    ] {
+        trellis.write("apps/mine.toml", &format!("{file}{edit}"));
+        let printed = trellis.call(&AGAINST);
+        printed.assert(0, &["1 passed"]);
+        assert_eq!(
+            (printed.out + &printed.err).contains("has changed since"),
+            is_stale,
+            "{edit}"
+        );
+    }
+    Kept { trellis, up }.end();
 }

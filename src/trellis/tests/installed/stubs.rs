@@ -50,6 +50,67 @@ fn a_stub_responds_as_told_and_keeps_its_record_across_a_kill() {
 }
 
 #[test]
+fn the_headers_of_the_answer_are_those_that_the_stub_has_received() {
+    let steps = r#"Given requests carry these headers:
+          | header        | value                        |
+          | Authorization | {{ "t0KEN-value" \| lower }} |
+        When I send POST /a to NODE_1
+        Then NODE_1 has received 1 or more requests for POST /a within 1 second
+        And the answer has headers/Authorization matching ^t0
+        And the answer has headers`has("authorization")` = false"#;
+    let trellis = assert_on_stub(
+        steps,
+        1,
+        &["at And the answer has headers`", "kind: violation"],
+    );
+    assert!(!texts_below(&trellis.path("target")).contains("t0ken-value"));
+}
+
+#[test]
+fn a_file_that_extends_the_stub_sets_a_response_before_the_nodes_start() {
+    let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
+    let rule = r#"{"like": "GET /keys", "status": 201, "body": "[]"}"#;
+    let file = format!(
+        "extends = 'stub'\nsetup = [{{ request = 'PUT /_stub/responses', body = '{rule}' }}]"
+    );
+    trellis.write("apps/needs/pay.toml", &file);
+    let steps = format!(
+        "{ONE}\nWhen I send GET /keys to PAY, expecting 201\nThen PAY has received 2 or more requests for GET /keys within 100 ms"
+    );
+    assert_steps(&trellis, &steps, 1, &["it has received 1"]);
+}
+
+#[test]
+fn requests_that_no_node_could_take_have_failed() {
+    let steps = "Given I keep sending POST /a 100 times a second
+        When I kill NODE_1
+        And the cluster runs for 300 ms
+        And I start NODE_1
+        And I stop sending
+        Then the answer has /failed >= 25";
+    assert_on_stub(steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_condition_can_have_the_time() {
+    let steps = r#"When I send POST /a to NODE_1:
+          """
+          {"at": {{ unix_time() }}}
+          """
+        Then NODE_1 has received 1 or more requests for POST /a within 1 second
+        And the answer has /body/at > {{ unix_time(-600) }}
+        And the answer has /body/at > {{ unix_time(600) }}"#;
+    assert_on_stub(
+        steps,
+        1,
+        &[
+            "at And the answer has /body/at > {{ unix_time(600)",
+            "kind: violation",
+        ],
+    );
+}
+
+#[test]
 fn the_check_refuses_these_steps_for_another_node() {
     let steps = format!("{ONE}\nAnd NODE_1 responds to GET / with 503");
     assert_steps(&with_stub(""), &steps, 2, &["needs a stub"]);

@@ -4,7 +4,7 @@ use cucumber::{gherkin::Step, then};
 use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{OtherFields, Text, advice_for, fields_of, first_difference},
+    __private::{OtherFields, Section, Text, advice_for, fields_of, first_difference},
     ValueRef, is_same_in_any_order, parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
@@ -13,7 +13,9 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     ValueState,
     effects::{check_of_answer, conditions, doc_string},
-    last_answer::{answer_for_absence, known_value, last_answer, unread_answer, value_in_answer},
+    last_answer::{
+        answer_for_absence, known_value, last_answer, read_rest, unread_answer, value_in_answer,
+    },
 };
 use crate::{
     phrase::{ConditionText, Declaration, Denies, SearchedText, Template, Topic, phrase, require},
@@ -91,8 +93,8 @@ async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 /// ```
 #[phrase(check = check_part(&text))]
 #[then(expr = "the answer contains {string}")]
-fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
-    check_text(world, Relation::Contains, &text)
+async fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
+    check_text(world, Relation::Contains, &text).await
 }
 
 /// Asserts that the last response, or the output of the last command, does not contain this text.
@@ -103,8 +105,8 @@ fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
 /// ```
 #[phrase(check = check_part(&text), effect = Denies(true))]
 #[then(expr = "the answer does not contain {string}")]
-fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
-    check_text(world, Relation::Lacks, &text)
+async fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
+    check_text(world, Relation::Lacks, &text).await
 }
 
 /// Asserts that the last response, or the output of the last command, is exactly this text.
@@ -116,8 +118,8 @@ fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
 /// ```
 #[phrase]
 #[then(expr = "the answer is {string}")]
-fn answer_is_text(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
-    check_text(world, Relation::Is, &text)
+async fn answer_is_text(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
+    check_text(world, Relation::Is, &text).await
 }
 
 /// Asserts that the last response has a header with this value.
@@ -166,7 +168,7 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default().trim();
     let state = world.extension_mut::<ValueState>();
     if !text.starts_with(['{', '[']) && state.expected_json(&text.into()).is_err() {
-        return check_text(world, Relation::Is, &text.into());
+        return check_text(world, Relation::Is, &text.into()).await;
     }
     compare_answer(world, step, |expected, found| {
         first_difference(expected, found, OtherFields::Refused)
@@ -222,6 +224,7 @@ async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
 
 /// Passes if the last answer meets all conditions.
 async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) -> Verdict {
+    read_rest(world).await?;
     let mut is_refuted = false;
     let mut unmet = Vec::new();
     for text in conditions {
@@ -230,7 +233,9 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;
         if !condition.holds(found.as_ref()) {
-            let mismatch = condition.mismatch(found.as_ref());
+            let in_body = Section::of(&condition.value) == Some(Section::Body);
+            let doubt = response.doubt_of_rest().filter(|_| in_body);
+            let mismatch = condition.mismatch(found.as_ref()).or(doubt);
             is_refuted |= mismatch.is_none();
             let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
             let advice = advice_for(&condition, found.as_ref());
@@ -254,8 +259,9 @@ enum Relation {
 }
 
 /// Passes if the text of the last answer and `expected` are in this `relation`.
-fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Text) -> Verdict {
+async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Text) -> Verdict {
     let (expected, shown) = expected_text(world, expected)?;
+    read_rest(world).await?;
     let response = match relation {
         Relation::Is | Relation::Contains => last_answer(world)?,
         Relation::Lacks => answer_for_absence(world)?,

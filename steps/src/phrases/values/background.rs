@@ -178,7 +178,7 @@ impl Pending {
             return Ok(ended);
         }
         let open = self.begun.elapsed();
-        let stream = self.call.so_far().await;
+        let stream = self.call.cut_off().await;
         let response = stream.as_ref().and_then(|it| it.as_ref().ok());
         keep_exchange(world, &self.call, open, response);
         let seen = match stream {

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use quick_async_trait::async_trait;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{Part, Response, Section, is_only_denial, is_unknown, looks_like_error},
+    __private::{
+        Ending as Rest, Part, Response, Section, is_only_denial, is_unknown, looks_like_error,
+    },
     Request, ValueRef,
 };
 use trellis_domain::VerdictKind;
@@ -19,6 +21,8 @@ use crate::world::{Ending, Extension, TrellisWorld};
 #[derive(Default)]
 struct LastAnswer {
     response: Option<Arc<Response>>,
+    /// The response with the later events, if a wait has ended in the middle of a stream.
+    rest: Mutex<Option<Rest>>,
     /// The failure of the scenario, unless a step reads the answer.
     failure: Option<(VerdictKind, String)>,
     /// The same, once a step has claimed that the answer lacks something.
@@ -65,11 +69,28 @@ pub(super) async fn keep_answer(world: &mut TrellisWorld, response: Response) ->
     )
 }
 
+/// Keeps the stream of the last answer open for [`read_rest`].
+pub(super) fn keep_rest(world: &mut TrellisWorld, rest: Option<Rest>) {
+    world.extension_mut::<LastAnswer>().rest = rest.into();
+}
+
+/// Completes the last answer, for a step that reads its body.
+pub(super) async fn read_rest(world: &mut TrellisWorld) -> StepResult {
+    let rest = &mut world.extension_mut::<LastAnswer>().rest;
+    if let Some(rest) = rest.get_mut().ok().and_then(Option::take) {
+        let whole = world.interruptible(rest).await??;
+        conceal_planned_secrets(world, &whole).await;
+        world.extension_mut::<LastAnswer>().response = Some(Arc::new(whole));
+    }
+    Ok(())
+}
+
 /// A value of the last answer; `None` if it is missing.
 pub(super) async fn value_in_answer(
     world: &mut TrellisWorld,
     value: &ValueRef,
 ) -> StepResult<Option<Value>> {
+    read_rest(world).await?;
     let part = unread_answer(world)?.part(value).await?;
     known_value(world, value, part)
 }

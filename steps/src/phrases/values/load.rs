@@ -423,6 +423,7 @@ impl Sending<'_> {
 
 /// Ends all load of `I keep sending`, waits for its open requests, and judges it as the end of a scenario does.
 /// Afterwards, `the answer` has the counts `/sent`, `/succeeded` and `/failed` since the load began.
+/// A request that no node could take has failed without being sent.
 /// A failed request may still have had its effect, so compare stored data with `>=`.
 /// A later step can begin load again, for example with a new token.
 ///
@@ -447,7 +448,7 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
     for sender in &senders {
         sender.stop.cancel();
     }
-    let (mut sent, mut succeeded) = (0, 0);
+    let (mut sent, mut succeeded, mut unsent) = (0, 0, 0);
     for RunningSender {
         requests, verdict, ..
     } in senders
@@ -456,10 +457,12 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
         let verdict = world.interruptible(verdict).await?.unwrap_or(Ok(()));
         load.report(verdict.map_err(|error| error.within(&requests)))?;
         let counts = counts_of(&requests);
-        sent += counts.0;
-        succeeded += counts.1;
+        sent += counts[0];
+        succeeded += counts[1];
+        unsent += counts[2];
     }
-    let counts = json!({ "sent": sent, "succeeded": succeeded, "failed": sent - succeeded });
+    let counts =
+        json!({ "sent": sent, "succeeded": succeeded, "failed": sent - succeeded + unsent });
     world
         .journal()
         .note(format!("the load has ended: {counts}"));

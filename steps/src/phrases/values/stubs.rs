@@ -1,7 +1,7 @@
 //! Stubs: These steps control a [stand-in for an outside service](../how-to/stubs.md), also called a mock, such as a payment provider or the receiver of a webhook.
 //!
 //! A stub responds with 200 and `{}` until a step says otherwise.
-//! In a path, `*` stands for one segment. A query matches if it has the parameters that you name.
+//! A `*` stands for any text within one segment of the path, or within a parameter. A query matches if it has the parameters that you name.
 
 use std::time::Duration;
 
@@ -174,7 +174,7 @@ async fn add_rule(
 
 /// Counts such requests that the stub has received in this scenario.
 /// With `or more`, the step ends as soon as there are enough. Otherwise it watches for the whole time.
-/// The last of these requests becomes `the answer`, with `/method`, `/path`, `/query`, `/headers` and `/body`.
+/// The last of these requests becomes `the answer`, with `/method`, `/path`, `/query`, `/body` and `headers/NAME`.
 ///
 /// ```gherkin
 /// Then PAYMENTS has received exactly 1 request for POST /charges within 2 seconds

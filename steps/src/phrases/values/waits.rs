@@ -14,7 +14,8 @@ use super::{
     effects::check_of_answer,
     exchanges::keep_polled,
     last_answer::{
-        forget_answer, keep_answer, note_skipped_response, require_reading_before_absence,
+        forget_answer, keep_answer, keep_rest, note_skipped_response,
+        require_reading_before_absence,
     },
     outgoing::{body, request_of},
 };
@@ -193,7 +194,9 @@ pub(super) async fn await_response(
         }
         // Of several nodes, a later step would judge whichever has responded last.
         if is_one_node {
+            let rest = expectation.take_rest_of(&response);
             keep_answer(world, response).await;
+            keep_rest(world, rest);
             if !reads_body {
                 require_reading_before_absence(world);
             }

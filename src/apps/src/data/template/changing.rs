@@ -45,20 +45,20 @@ fn uuid() -> String {
 
 /// The time in UTC as RFC 3339, moved by so many `seconds`.
 fn now(seconds: Option<i64>) -> Result<String, Error> {
-    let moved = unix_time().checked_add_signed(seconds.unwrap_or_default());
-    let moved = moved.filter(|it| *it <= SECONDS_MAX).ok_or_else(|| {
+    let time = UNIX_EPOCH + Duration::from_secs(unix_time(seconds)?);
+    Ok(humantime::format_rfc3339_seconds(time).to_string())
+}
+
+fn unix_time(seconds: Option<i64>) -> Result<u64, Error> {
+    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH);
+    let elapsed = elapsed.unwrap_or_default().as_secs();
+    let moved = elapsed.checked_add_signed(seconds.unwrap_or_default());
+    moved.filter(|it| *it <= SECONDS_MAX).ok_or_else(|| {
         Error::new(
             ErrorKind::InvalidOperation,
             "the time is not between 1970 and 9999",
         )
-    })?;
-    let time = UNIX_EPOCH + Duration::from_secs(moved);
-    Ok(humantime::format_rfc3339_seconds(time).to_string())
-}
-
-fn unix_time() -> u64 {
-    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH);
-    elapsed.unwrap_or_default().as_secs()
+    })
 }
 
 #[cfg(test)]

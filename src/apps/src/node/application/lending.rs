@@ -20,12 +20,18 @@ struct State {
     cluster: String,
     /// The folder with generated certificates.
     certificates: Option<PathBuf>,
+    /// What the logs and responses of the nodes must not show.
+    secrets: Vec<String>,
+    /// What has decided how the node runs.
+    start: String,
 }
 
 impl FileApp {
     pub(super) fn lent_state(&self, node: &NodeName) -> Value {
         let mut state = State {
             outputs: self.outputs(node),
+            secrets: self.file.secrets(),
+            start: self.file.fields_of_start(),
             ..State::default()
         };
         if let Some((plan, _)) = self.cluster.with_node(node, |it| it.configured.clone()) {
@@ -40,8 +46,12 @@ impl FileApp {
         serde_json::to_value(state).unwrap_or_default()
     }
 
-    pub(super) fn take_over_state(&self, node: &NodeName, state: &Value) {
+    /// Returns whether the file still describes the node.
+    pub(super) fn take_over_state(&self, node: &NodeName, state: &Value) -> bool {
         let state = State::deserialize(state).unwrap_or_default();
+        for secret in &state.secrets {
+            readable::conceal(secret);
+        }
         self.inherit_outputs(node, &state.outputs);
         let placement = state.placement.into_iter();
         let placement = placement.map(|(name, value)| (name, Serde(value).into()));
@@ -49,5 +59,6 @@ impl FileApp {
             .with_node(node, |it| it.traits.placement = placement.collect());
         self.cluster
             .take_over(state.cluster, state.certificates.as_deref());
+        state.start == self.file.fields_of_start()
     }
 }

@@ -269,8 +269,8 @@ impl Provisioning for FileApp {
         self.lent_state(node)
     }
 
-    fn take_over(&self, node: &NodeName, state: &serde_json::Value) {
-        self.take_over_state(node, state);
+    fn take_over(&self, node: &NodeName, state: &serde_json::Value) -> bool {
+        self.take_over_state(node, state)
     }
 
     fn sequence(&self) -> Option<&AtomicU64> {

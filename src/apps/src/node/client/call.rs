@@ -15,6 +15,7 @@ use trellis_clock::timeout;
 use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
 use crate::{
     data::{template::Variables, text::BYTES_MAX, worker::DONE_WITHIN},
+    file::stub::{is_stub, unpack_headers},
     request::{Request, answer::Received, cookies::conceal_cookies, error::RequestError},
 };
 
@@ -113,9 +114,17 @@ impl Call {
         }
     }
 
-    /// The response with the events so far, if it is a stream.
-    pub async fn so_far(&self) -> Option<Result<Response, RequestError>> {
-        Some(self.read(self.events()?, DONE_WITHIN).await)
+    /// If it is a stream, the response whose whole body are the events so far. That is for a time that the user has chosen.
+    pub async fn cut_off(&self) -> Option<Result<Response, RequestError>> {
+        let mut received = self.events()?;
+        received.is_open = false;
+        Some(self.read(received, DONE_WITHIN).await)
+    }
+
+    /// The beginning of its stream, after [`Call::stream_begins`].
+    pub(crate) async fn so_far(&self) -> Result<Response, RequestError> {
+        let received = self.events().expect("the stream has begun");
+        self.read(received, DONE_WITHIN).await
     }
 
     fn prepare(
@@ -176,14 +185,19 @@ impl Call {
         let stream = self.stream.borrow();
         let stream = stream.as_ref()?;
         let events = stream.events(BYTES_MAX);
-        Some(Received::of_response(
-            stream.status,
-            stream.headers.clone(),
-            &events,
-        ))
+        let mut received = Received::of_response(stream.status, stream.headers.clone(), &events);
+        received.is_open = true;
+        Some(received)
     }
 
-    async fn read(&self, received: Received, within: Duration) -> Result<Response, RequestError> {
+    async fn read(
+        &self,
+        mut received: Received,
+        within: Duration,
+    ) -> Result<Response, RequestError> {
+        if is_stub(&self.client.file) {
+            unpack_headers(&mut received.headers);
+        }
         conceal_cookies(&received.headers);
         let mut response = Response::read(&self.client, &self.request, received, within).await?;
         response.sent = Arc::clone(&self.sent);

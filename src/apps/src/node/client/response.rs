@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use readable::__private::{is_received, joined, without_values};
+use reqwest::StatusCode;
 use serde_json::{Map, Value};
 
 use self::header_case::HeaderCase;
@@ -31,6 +32,8 @@ use crate::{
         guess::signs::Fields,
     },
 };
+
+const OPEN_STREAM: &str = "the stream of events is still open, so more may follow; to judge the events of a period, write `I begin sending` and `the answer arrives within` that time";
 
 /// A response, or the output of a command.
 pub struct Response {
@@ -169,6 +172,15 @@ impl Response {
 
     /// Why a search for `text` that finds nothing proves nothing.
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
+        self.doubt_of_rest().or(self.doubt_of_encoding(text))
+    }
+
+    /// Why its body refutes nothing, if more of that may follow.
+    pub fn doubt_of_rest(&self) -> Option<String> {
+        self.received.is_open.then(|| OPEN_STREAM.to_owned())
+    }
+
+    fn doubt_of_encoding(&self, text: &str) -> Option<String> {
         (self.received.is_undecoded && !text.is_ascii()).then(|| {
             format!(
                 "cannot search the answer for {text:?}, because it is not valid UTF-8, and no header gives its encoding; search for a part in ASCII"
@@ -282,7 +294,16 @@ impl Response {
             && self.received.is_undecoded
             && condition.holds(part.value.as_ref()) == denies(condition)
         {
-            part.doubt = part.doubt.or(self.doubt_of_absence(&condition.to_string()));
+            part.doubt = part
+                .doubt
+                .or(self.doubt_of_encoding(&condition.to_string()));
+        }
+        if Section::of(&condition.value) == Some(Section::Body)
+            && self.received.is_open
+            && condition.holds(part.value.as_ref())
+            && self.holds_without_events(condition).await
+        {
+            part.doubt = self.doubt_of_rest();
         }
         if matches!(
             Section::of(&condition.value),
@@ -297,6 +318,16 @@ impl Response {
             part.value = Some(typed);
         }
         Ok(part)
+    }
+
+    /// Whether an empty stream would meet `condition` too, which is then a claim of absence.
+    async fn holds_without_events(&self, condition: &Condition) -> bool {
+        let empty = Received::of_response(StatusCode::OK, self.received.headers.clone(), &[]);
+        let Ok(empty) = Self::read(&self.client, &self.request, empty, DONE_WITHIN).await else {
+            return false;
+        };
+        let part = empty.part(&condition.value).await;
+        part.is_ok_and(|part| condition.holds(part.value.as_ref()))
     }
 
     fn whole(&self, section: Section) -> Value {
