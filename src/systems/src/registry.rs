@@ -31,9 +31,6 @@ pub fn applications() -> AppRegistry {
         });
     }
     apps.add_binding("stub", |_, file| Ok(stub::bind(file)));
-    apps.add_with(Shipped, "stub", || {
-        Ok(FileApp::load("stub".as_ref())?.into())
-    });
     add_file(&mut apps, "devchain", devchain::FILE);
     add_file(&mut apps, "litecoin", bitcoin::LITECOIN);
     apps.add_with(Shipped, "logos", logos::from_environment);
@@ -43,6 +40,9 @@ pub fn applications() -> AppRegistry {
     add_file(&mut apps, "ethereum", starter::ETHEREUM);
     add_file(&mut apps, "cometbft", starter::COMETBFT);
     add_file(&mut apps, "substrate", starter::SUBSTRATE);
+    apps.add_with(Shipped, "stub", || {
+        Ok(FileApp::load("stub".as_ref())?.into())
+    });
     apps
 }
 

@@ -67,7 +67,7 @@ fn logs_alarms_and_crashes_count_from_the_beginning_of_a_scenario() {
         .assert(0, &["1 passed"]);
 
     let crash = format!(
-        "When I run \"kill -9 {}\" on NODE_1\nAnd the cluster runs for 30 seconds",
+        "When I run \"sh -c 'kill -9 {}'\" on NODE_1\nAnd the cluster runs for 30 seconds",
         kept.trellis.pid("mine", "NODE_2")
     );
     kept.run(&crash, &[])

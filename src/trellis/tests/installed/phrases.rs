@@ -40,7 +40,7 @@ fn scenarios(page: &str) -> Vec<String> {
         let choice = format!("Given the application is \"{app}\"\n");
         let beginning = if example.starts_with("Given the application is") {
             String::new()
-        } else if example.starts_with("Given") {
+        } else if example.starts_with("Given") && !example.starts_with("Given PAYMENTS") {
             choice
         } else {
             choice + background
