@@ -65,6 +65,7 @@ fn run(address: &str, folder: &Path) -> Result<(), DynError> {
         .route("/_stub", get(async || "stub").delete(clear))
         .route("/_stub/responses", put(add_rule))
         .route("/_stub/requests", get(requests))
+        .route("/_stub/recent", get(recent))
         .fallback(respond)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(record);
@@ -107,7 +108,7 @@ struct Question {
     within_ms: u64,
 }
 
-/// The last matching request and the `count` of those, and the last requests of any kind as `recent`.
+/// The last matching request and the `count` of those.
 async fn requests(State(record): Shared, Query(question): Query<Question>) -> Response {
     let like = question.like.as_deref();
     let mut changes = record.subscribe();
@@ -119,8 +120,11 @@ async fn requests(State(record): Shared, Query(question): Query<Question>) -> Re
         None => (String::new(), json!({})),
     };
     answer["count"] = record.matching(like).count().into();
-    answer["recent"] = record.recent().into();
     ([(RECEIVED_HEADERS, headers)], Json(answer)).into_response()
+}
+
+async fn recent(State(record): Shared) -> Json<Vec<String>> {
+    Json(record.borrow().recent())
 }
 
 async fn respond(

@@ -93,6 +93,16 @@ impl NodeClient {
         Ok(())
     }
 
+    /// Returns a stub to its state after `setup`.
+    ///
+    /// # Errors
+    /// The first request that fails.
+    pub(super) async fn renew_stub(&self, within: Duration) -> Result<(), String> {
+        let forget = Request::parse("DELETE /_stub").expect("the request is valid");
+        self.send_for_setup(&forget, within).await?;
+        self.run_setup(within).await
+    }
+
     /// A report can do without the version, so a failure is only noted there.
     pub(super) async fn ask_release(&self) {
         let Some(request) = &self.file.release else {

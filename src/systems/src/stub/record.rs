@@ -18,6 +18,9 @@ const RECENT_MAX: usize = 10;
 /// Beyond this size of the record, requests are kept without their headers and bodies.
 const BYTES_MAX: usize = 128 << 20;
 
+/// The parameters of a query, or the fields of a form. A name may repeat.
+type Fields = Vec<(String, String)>;
+
 /// The response to the requests that are `like` a method and a path.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -36,7 +39,7 @@ pub(super) struct Rule {
 pub(super) struct Received {
     method: String,
     path: String,
-    query: BTreeMap<String, String>,
+    query: Fields,
     headers: BTreeMap<String, String>,
     /// JSON, the fields of a form, or a text.
     body: Value,
@@ -137,7 +140,7 @@ impl Received {
         // Many clients send JSON under the type of a form.
         let body = serde_json::from_slice(body).unwrap_or_else(|_| {
             if is_form {
-                fields(body).into_iter().collect()
+                as_json(&fields(body))
             } else {
                 text(body).into()
             }
@@ -162,7 +165,7 @@ impl Received {
     /// Its headers in the encoding of a form, and the rest.
     pub(super) fn report(&self) -> (String, Value) {
         let mut headers = form_urlencoded::Serializer::new(String::new());
-        let rest = json!({ "method": self.method, "path": self.path, "query": self.query, "body": self.body });
+        let rest = json!({ "method": self.method, "path": self.path, "query": as_json(&self.query), "body": self.body });
         (headers.extend_pairs(&self.headers).finish(), rest)
     }
 
@@ -173,8 +176,11 @@ impl Received {
         let (wanted, found) = (path.split('/'), self.path.split('/'));
         let decoded = |segment| percent_decode_str(segment).decode_utf8_lossy();
         let is_same = |(wanted, found)| fits(&decoded(wanted), &decoded(found));
-        let has =
-            |(name, value): (_, String)| self.query.get(&name).is_some_and(|it| fits(&value, it));
+        let has = |(name, value): (String, String)| {
+            self.query
+                .iter()
+                .any(|it| it.0 == name && fits(&value, &it.1))
+        };
         method == self.method
             && wanted.clone().count() == found.clone().count()
             && wanted.zip(found).all(is_same)
@@ -194,8 +200,21 @@ fn fits(pattern: &str, text: &str) -> bool {
     rest.is_some_and(|rest| rest.ends_with(last))
 }
 
-fn fields(encoded: &[u8]) -> BTreeMap<String, String> {
+fn fields(encoded: &[u8]) -> Fields {
     form_urlencoded::parse(encoded).into_owned().collect()
+}
+
+/// An object, in which a repeated name has a list of its values.
+fn as_json(fields: &Fields) -> Value {
+    let mut lists = BTreeMap::<&str, Vec<&str>>::new();
+    for (name, value) in fields {
+        lists.entry(name).or_default().push(value);
+    }
+    let entry = |(name, values): (_, Vec<_>)| match values[..] {
+        [one] => (name, json!(one)),
+        _ => (name, json!(values)),
+    };
+    lists.into_iter().map(entry).collect()
 }
 
 #[cfg(test)]
@@ -208,7 +227,11 @@ mod tests {
 
     #[test]
     fn a_pattern_names_a_method_segments_and_some_parameters() {
-        let received = request("/charges/a%20b/refund?mode=test&try=2");
+        let received = request("/charges/a%20b/refund?mode=test&try=2&try=3");
+        assert_eq!(
+            received.report().1["query"],
+            json!({"mode": "test", "try": ["2", "3"]})
+        );
         for (pattern, fits) in [
             ("POST /charges/*/refund", true),
             ("POST /charges/a b/refund?try=2", true),

@@ -66,6 +66,7 @@ fn an_open_stream_proves_no_absence() {
         &format!("{wait}\nAnd the answer does not contain \"lost\""),
         &format!("{wait}\nAnd the answer has / containing \"lost\""),
         r#"Then WEB answers GET /events with `contains("lost") | not` within 1 second"#,
+        r#"Then WEB answers GET /events with `[scan("event:")] | length` = 1 within 1 second"#,
     ] {
         check(EVENTS, steps, 1, &["still open", "kind: inconclusive"]);
     }

@@ -57,27 +57,11 @@ fn the_headers_of_the_answer_are_those_that_the_stub_has_received() {
         When I send POST /a to NODE_1
         Then NODE_1 has received 1 or more requests for POST /a within 1 second
         And the answer has headers/Authorization matching ^t0
-        And the answer has headers`has("authorization")` = false"#;
-    let trellis = assert_on_stub(
-        steps,
-        1,
-        &["at And the answer has headers`", "kind: violation"],
-    );
+        And the answer has:
+          | headers`has("authorization")` = false |
+          | headers/authorization = other         |"#;
+    let trellis = assert_on_stub(steps, 1, &["= false; it is true", "kind: violation"]);
     assert!(!texts_below(&trellis.path("target")).contains("t0ken-value"));
-}
-
-#[test]
-fn a_file_that_extends_the_stub_sets_a_response_before_the_nodes_start() {
-    let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
-    let rule = r#"{"like": "GET /keys", "status": 201, "body": "[]"}"#;
-    let file = format!(
-        "extends = 'stub'\nsetup = [{{ request = 'PUT /_stub/responses', body = '{rule}' }}]"
-    );
-    trellis.write("apps/needs/pay.toml", &file);
-    let steps = format!(
-        "{ONE}\nWhen I send GET /keys to PAY, expecting 201\nThen PAY has received 2 or more requests for GET /keys within 100 ms"
-    );
-    assert_steps(&trellis, &steps, 1, &["it has received 1"]);
 }
 
 #[test]
@@ -117,18 +101,23 @@ fn the_check_refuses_these_steps_for_another_node() {
 }
 
 #[test]
-fn a_kept_stub_forgets_the_last_scenario() {
-    let trellis = with_stub("");
+fn a_kept_stub_returns_to_the_state_after_its_setup() {
+    let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
+    let file = r#"extends = 'stub'
+        setup = [{ request = 'PUT /_stub/responses', body = '{"like": "POST /a", "status": 201}' }]"#;
+    trellis.write("apps/needs/pay.toml", file);
     let up = trellis.up(&["mine", "--nodes", "1"]);
     trellis.write_scenario(&format!(
-        "{ONE}
-        When I send POST /a to PAY
+        r#"{ONE}
+        When I send GET /other to PAY
+        And I send POST /a to PAY, expecting 201
         Then PAY has received exactly 1 request for POST /a within 100 ms
-        Given PAY responds to POST /a with 500"
+        And the answer does not contain "other"
+        Given PAY responds to POST /a with 500"#
     ));
-    for _ in 0..2 {
-        let printed = trellis.call(&["test", "--against", "up:mine"]);
-        printed.assert(0, &["1 passed"]);
+    let against = ["test", "--against", "up:mine"];
+    for arguments in [&against[..1], &against, &against] {
+        trellis.call(arguments).assert(0, &["1 passed"]);
     }
     trellis.ok(&["down"]);
     up.wait();

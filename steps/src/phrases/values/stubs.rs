@@ -223,9 +223,11 @@ async fn has_received(
     if amount.holds(count.into()) {
         return world.passed(Evidence::of(name));
     }
+    let question = Request::parse("GET /_stub/recent").map_err(StepError::mistake)?;
+    let recent = fetch(world, &client, &question, &Variables::new(), ANSWER_WITHIN).await?;
     Err(StepError::violation(format!(
         "expected {name} to receive {amount} of {like}; it has received {count}\nits last requests of any kind: {}",
-        found["recent"]
+        recent.answer.value
     )))
 }
 

@@ -251,14 +251,14 @@ impl Provisioning for FileApp {
         may_change: bool,
         within: Duration,
     ) -> Result<(), DynError> {
-        // A stub has only what scenarios have told it.
-        if !may_change && !is_stub(&self.file) {
-            return Ok(());
-        }
         let mut done = BTreeSet::new();
         for client in nodes.iter().map(|node| self.client(node)) {
+            // A stub has only what scenarios have told it, so it needs no permission.
+            if is_stub(&client.file) {
+                client.renew_stub(within).await?;
+            }
             // Kinds that inherit the list share it.
-            if done.insert(client.file.reset_origin) {
+            if may_change && done.insert(client.file.reset_origin) {
                 client.run_reset(within).await?;
             }
         }

@@ -6,7 +6,10 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use readable::__private::{is_received, joined, without_values};
-use reqwest::StatusCode;
+use reqwest::{
+    StatusCode,
+    header::{HeaderMap, HeaderName},
+};
 use serde_json::{Map, Value};
 
 use self::header_case::HeaderCase;
@@ -22,6 +25,7 @@ use crate::{
         value::ValueRef,
         worker::DONE_WITHIN,
     },
+    file::stub::is_stub,
     request::{
         Request,
         answer::{Answer, Received},
@@ -32,6 +36,9 @@ use crate::{
         guess::signs::Fields,
     },
 };
+
+/// Parts of the names of headers that carry credentials.
+const CREDENTIALS: [&str; 6] = ["auth", "cookie", "token", "secret", "api-key", "apikey"];
 
 const OPEN_STREAM: &str = "the stream of events is still open, so more may follow; to judge the events of a period, write `I begin sending` and `the answer arrives within` that time";
 
@@ -222,6 +229,14 @@ impl Response {
         let all = all.map(|it| it.trim_matches('"').to_owned());
         let mut values = cookie_values(headers);
         values.extend(all.filter(|it| is_received(it)));
+        // A stub reports the headers of a request.
+        let names = headers.keys().map(HeaderName::as_str);
+        let names = names.filter(|name| CREDENTIALS.iter().any(|it| name.contains(it)));
+        values.extend(
+            names
+                .filter_map(|name| self.header(name))
+                .filter(|_| is_stub(&self.client.file)),
+        );
         values
     }
 
@@ -301,7 +316,7 @@ impl Response {
         if Section::of(&condition.value) == Some(Section::Body)
             && self.received.is_open
             && condition.holds(part.value.as_ref())
-            && self.holds_without_events(condition).await
+            && !self.is_lasting_presence(condition).await
         {
             part.doubt = self.doubt_of_rest();
         }
@@ -320,14 +335,19 @@ impl Response {
         Ok(part)
     }
 
-    /// Whether an empty stream would meet `condition` too, which is then a claim of absence.
-    async fn holds_without_events(&self, condition: &Condition) -> bool {
-        let empty = Received::of_response(StatusCode::OK, self.received.headers.clone(), &[]);
-        let Ok(empty) = Self::read(&self.client, &self.request, empty, DONE_WITHIN).await else {
-            return false;
+    /// Whether the events of an open stream prove `condition`: it must not hold without them, and must still hold if they come again.
+    async fn is_lasting_presence(&self, condition: &Condition) -> bool {
+        let holds_for = async |times| {
+            let events = self.received.body().repeat(times);
+            let received =
+                Received::of_response(StatusCode::OK, HeaderMap::new(), events.as_bytes());
+            let other = Self::read(&self.client, &self.request, received, DONE_WITHIN)
+                .await
+                .ok()?;
+            let part = other.part(&condition.value).await.ok()?;
+            Some(condition.holds(part.value.as_ref()))
         };
-        let part = empty.part(&condition.value).await;
-        part.is_ok_and(|part| condition.holds(part.value.as_ref()))
+        holds_for(0).await != Some(true) && holds_for(2).await == Some(true)
     }
 
     fn whole(&self, section: Section) -> Value {
