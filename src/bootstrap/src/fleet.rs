@@ -238,7 +238,8 @@ impl Fleet {
         let image = command.image.clone().filter(|_| self.uses_images);
         let program = image.or_else(|| Some(command.program.as_ref()?.display().to_string()));
         let is_serverless = command.env.contains_key(SERVERLESS);
-        if is_serverless && self.uses_images {
+        let is_local = matches!(&self.origin, Origin::Managed { deployer } if deployer == "local");
+        if is_serverless && !is_local {
             let problem = "its application has neither `program` nor `image`, so it runs only with `--on local`";
             return Err(NodeAction::Configure.failed(node, problem).into());
         }

@@ -1,6 +1,6 @@
 //! Nodes without a server, which consist of the commands or the driver of their clients.
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::{machine::has_docker, trellis_command::TrellisCommand};
 
 use crate::{assert_steps, with_file};
 
@@ -134,5 +134,19 @@ fn what_needs_a_server_is_refused() {
         trellis
             .call(&["test", "--missing", "fail"])
             .assert(2, &[expected]);
+    }
+}
+
+#[test]
+fn containers_are_refused_whether_or_not_images_are_built() {
+    if !has_docker() {
+        return;
+    }
+    let trellis = library();
+    trellis.write_scenario("Given a cluster of 1 node");
+    let arguments = ["test", "--on", "docker", "--build-images"];
+    for arguments in [&arguments[..3], &arguments] {
+        let printed = trellis.call(arguments);
+        printed.assert(1, &["runs only with `--on local`"]);
     }
 }
