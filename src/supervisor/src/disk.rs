@@ -15,6 +15,7 @@ mod log;
 mod mapped;
 mod operation;
 mod outcome;
+mod rollback;
 mod rules;
 
 use std::{
@@ -147,7 +148,8 @@ impl Disk {
                 },
             );
         }
-        let undone = log.undo(cut, loss, &self.folder, folders.is_some())?;
+        let may_return = folders.is_some();
+        let undone = log.undo(cut, loss, &self.folder, may_return, &mut |it| it.apply())?;
         Ok(Undone {
             writes: self.writes,
             names: folders.map_or(Ok(Vec::new()), Folders::undo)?,

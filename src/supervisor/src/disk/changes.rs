@@ -1,12 +1,12 @@
 //! The unsynced changes of one file, in their order. It does no I/O.
 
-use std::{mem, ops::Range, time::Instant};
+use std::{mem, ops::Range, rc::Rc, time::Instant};
 
 use super::blocks::is_zero;
 
 pub(super) const PAGE_BYTES: u64 = 4096;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
     list: Vec<Change>,
     /// The size of the file on the disk. It means nothing while the list is empty.
@@ -23,7 +23,7 @@ pub(super) struct Change {
     /// It may reach beyond what the call has really written.
     pub(super) range: Range<u64>,
     /// The earlier content of the beginning of that range. The rest was zero, or beyond the end of the file.
-    pub(super) earlier: Vec<u8>,
+    pub(super) earlier: Rc<Vec<u8>>,
     pub(super) size_before: u64,
     /// The pages, in order, in which it has replaced written zeros, as opposed to a hole or allocated space.
     pub(super) written_zeros: Vec<u64>,
@@ -192,7 +192,7 @@ impl Change {
     fn part(&self, range: &Range<u64>) -> Option<Self> {
         let range = overlap(&self.range, range);
         (!range.is_empty()).then(|| Self {
-            earlier: self.earlier_in(&range).to_vec(),
+            earlier: self.earlier_in(&range).to_vec().into(),
             written_zeros: pages(&range, self.size_before)
                 .filter(|page| self.had_written_zeros(*page))
                 .collect(),

@@ -1,12 +1,7 @@
-//! One file of the undo log: it saves earlier contents, finds stores through mappings, and restores the file.
+//! One file of the undo log: it saves earlier contents, and finds stores through mappings.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::File,
-    io,
-    ops::Range,
-    os::{fd::OwnedFd, unix::fs::FileExt as _},
-    path::PathBuf,
+    collections::BTreeMap, fs::File, io, ops::Range, os::fd::OwnedFd, path::PathBuf, rc::Rc,
     time::Instant,
 };
 
@@ -95,7 +90,7 @@ impl Entry {
         matches!(self.mapping, Mapping::TooLarge)
     }
 
-    /// Whether it may have unsynced writes that [`Entry::restore`] would leave.
+    /// Whether it may have unsynced writes that an undo would leave.
     pub(super) fn is_incomplete(&self) -> bool {
         self.has_large_mapping() || self.unsaved.is_some()
     }
@@ -114,9 +109,9 @@ impl Entry {
         let mut change = Change {
             written_zeros: Vec::new(),
             earlier: if is_saved {
-                self.read(&saved)?
+                self.read(&saved)?.into()
             } else {
-                Vec::new()
+                Rc::default()
             },
             at: Instant::now(),
             size_before: size,
@@ -188,7 +183,7 @@ impl Entry {
                 number: all.number.max(change.number),
                 at: all.at.max(change.at),
                 range: all.range.start.min(change.range.start)..all.range.end.max(change.range.end),
-                earlier: Vec::new(),
+                earlier: Rc::default(),
                 written_zeros: Vec::new(),
                 ..*change
             })
@@ -258,7 +253,7 @@ impl Entry {
                 at: *seen,
                 kind: Kind::Write,
                 range: store.range,
-                earlier: store.earlier,
+                earlier: store.earlier.into(),
                 written_zeros: Vec::new(),
                 size_before: size,
             };
@@ -288,41 +283,6 @@ impl Entry {
             _ => {}
         }
         links > 0
-    }
-
-    /// Takes back all changes, except the writes to the `kept` pages. Returns the number of bytes that were cut off or changed back.
-    pub(super) fn restore(&self, kept: &BTreeSet<u64>) -> io::Result<u64> {
-        let file = files::open_held(&self.handle, true)?;
-        let present = file.metadata()?.len();
-        let of_kept = kept.last().map_or(0, |it| present.min(it + PAGE_BYTES));
-        let size = self.changes.durable_size.max(of_kept);
-        if size != present {
-            file.set_len(size)?;
-        }
-        let mut by_page = BTreeMap::<u64, Vec<&Change>>::new();
-        for change in self.changes.iter().rev() {
-            for offset in pages(&change.range, size) {
-                if change.kind == Kind::Dropped || !kept.contains(&offset) {
-                    by_page.entry(offset).or_default().push(change);
-                }
-            }
-        }
-        let mut bytes = present.saturating_sub(size);
-        for (offset, changes) in by_page {
-            let now = read(&file, &(offset..size.min(offset + PAGE_BYTES)))?;
-            let mut earlier = now.clone();
-            for change in changes {
-                change.undo_in(&mut earlier, offset);
-            }
-            let changed = earlier.iter().zip(&now).filter(|(old, new)| old != new);
-            let changed = changed.count() as u64;
-            // An unchanged page may be a hole, and the disk may be full.
-            if changed > 0 {
-                file.write_all_at(&earlier, offset)?;
-                bytes += changed;
-            }
-        }
-        Ok(bytes)
     }
 
     fn read(&mut self, range: &Range<u64>) -> io::Result<Vec<u8>> {

@@ -12,6 +12,7 @@ use super::{
     entry::{Counter, Entry, Mapping},
     files::{self, FileId, Folder, Inode, Stamp},
     outcome,
+    rollback::Rollback,
 };
 use crate::{Loss, SupervisorError, Undone, UndoneFile, error::During as _, tracee::if_found};
 
@@ -179,49 +180,51 @@ impl Log {
         names
     }
 
-    /// Restores the files in the data folder, and if they `may_return` the deleted ones.
+    /// What a `loss` at the time `cut` does to the files in the data folder, and if they `may_return` to the deleted ones.
+    ///
+    /// It changes nothing itself. `apply` gets each file, and returns the number of its bytes that are undone.
     pub(super) fn undo(
-        self,
+        &self,
         cut: Instant,
         loss: Loss,
         folder: &Folder,
         may_return: bool,
+        apply: &mut dyn FnMut(&Rollback<'_>) -> io::Result<u64>,
     ) -> Result<Undone, SupervisorError> {
         let mut undone = Undone {
             mapped: self.names(Entry::has_large_mapping),
             incomplete: self.names(Entry::is_incomplete),
             ..Undone::default()
         };
-        let mut entries: Vec<Entry> = self.files.into_values().collect();
-        entries.retain_mut(|entry| {
+        let unsynced = self.files.iter().filter(|(_, it)| !it.changes.is_empty());
+        let files = unsynced.filter_map(|(file, entry)| {
             // The mount may have ended with the node, so a file that seems to be outside keeps its name.
             let name = folder.current_name(&entry.handle).flatten();
-            entry.name = name.or(entry.name.take());
+            let name = name.or_else(|| entry.name.clone())?;
             let is_deleted = Inode::of(&entry.handle).is_ok_and(|it| it.links == 0);
-            (!is_deleted || may_return) && entry.name.is_some() && !entry.changes.is_empty()
+            (!is_deleted || may_return).then(|| Rollback::new(*file, entry, name))
         });
-        entries.sort_by(|left, right| left.name.cmp(&right.name));
-        let unsynced: Vec<_> = entries.iter().map(outcome::unsynced).collect();
-        let kept_pages = outcome::choose(loss, &mut entries);
-        for ((entry, before), kept) in entries.iter().zip(&unsynced).zip(&kept_pages) {
-            undone.ranges.push(outcome::ranges(entry, before, kept));
+        let mut files: Vec<Rollback<'_>> = files.collect();
+        files.sort_by(|left, right| left.name.cmp(&right.name));
+        let before: Vec<_> = files.iter().map(outcome::unsynced).collect();
+        outcome::choose(loss, &mut files);
+        for (file, before) in files.iter().zip(&before) {
+            undone.ranges.push(outcome::ranges(file, before));
         }
         if undone.ranges.iter().all(|it| it.kept.is_empty()) {
             undone.ranges.clear();
         }
-        for (entry, kept) in entries.iter().zip(kept_pages) {
-            let (Some(path), Some(oldest)) =
-                (&entry.name, entry.changes.iter().map(|it| it.at).min())
-            else {
+        for file in &files {
+            let Some(oldest) = file.changes.iter().map(|it| it.at).min() else {
                 continue;
             };
-            let action = format!("undo the writes to {}", path.display());
-            let bytes = entry.restore(&kept).during(&action)?;
+            let action = format!("undo the writes to {}", file.name.display());
+            let bytes = apply(file).during(&action)?;
             if bytes > 0 {
                 undone.files.push(UndoneFile {
-                    path: path.clone(),
+                    path: file.name.clone(),
                     bytes,
-                    is_replacement: entry.is_replacement,
+                    is_replacement: file.entry.is_replacement,
                 });
                 undone.oldest = undone
                     .oldest

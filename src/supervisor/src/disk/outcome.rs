@@ -8,35 +8,33 @@ use fastrand::Rng;
 
 use super::{
     changes::{Kind, PAGE_BYTES, overlap, pages},
-    entry::Entry,
+    rollback::Rollback,
 };
 use crate::{Loss, UnsyncedRanges};
 
 const SECTOR_BYTES: u64 = 512;
 
-/// Commits the writes that survive in their order. Returns the further pages of each file that survive as they are now.
-pub(super) fn choose(loss: Loss, entries: &mut [Entry]) -> Vec<BTreeSet<u64>> {
-    let mut kept = vec![BTreeSet::new(); entries.len()];
+/// Takes the writes that survive out of the rollbacks.
+pub(super) fn choose(loss: Loss, files: &mut [Rollback<'_>]) {
     if loss != Loss::All {
-        for entry in &mut *entries {
-            entry.changes.commit_resizes(|_| true);
+        for file in &mut *files {
+            file.changes.commit_resizes(|_| true);
         }
     }
     match loss {
         Loss::All => {}
-        Loss::Torn(seed) => tear(entries, &mut Rng::with_seed(seed)),
+        Loss::Torn(seed) => tear(files, &mut Rng::with_seed(seed)),
         Loss::Reordered(seed) => {
-            for (file, page) in reorder(entries, &mut Rng::with_seed(seed)) {
-                kept[file].insert(page);
+            for (file, page) in reorder(files, &mut Rng::with_seed(seed)) {
+                files[file].kept.insert(page);
             }
         }
     }
-    kept
 }
 
-/// The bytes of `entry` with writes that are not durable, sorted and joined.
-pub(super) fn unsynced(entry: &Entry) -> Vec<Range<u64>> {
-    let mut all = writes(std::slice::from_ref(entry));
+/// The bytes of `file` with writes that are not durable, sorted and joined.
+pub(super) fn unsynced(file: &Rollback<'_>) -> Vec<Range<u64>> {
+    let mut all = writes(std::slice::from_ref(file));
     all.sort_by_key(|(.., range)| range.start);
     let mut joined: Vec<Range<u64>> = Vec::new();
     for (.., range) in all {
@@ -49,15 +47,11 @@ pub(super) fn unsynced(entry: &Entry) -> Vec<Range<u64>> {
 }
 
 /// What [`choose`] has made of the ranges that were [`unsynced`] `before` it.
-pub(super) fn ranges(
-    entry: &Entry,
-    before: &[Range<u64>],
-    kept_pages: &BTreeSet<u64>,
-) -> UnsyncedRanges {
-    let pages: Vec<_> = kept_pages.iter().map(|it| *it..it + PAGE_BYTES).collect();
-    let dropped = without(&unsynced(entry), &pages);
+pub(super) fn ranges(file: &Rollback<'_>, before: &[Range<u64>]) -> UnsyncedRanges {
+    let pages: Vec<_> = file.kept.iter().map(|it| *it..it + PAGE_BYTES).collect();
+    let dropped = without(&unsynced(file), &pages);
     UnsyncedRanges {
-        path: entry.name.clone().unwrap_or_default(),
+        path: file.name.clone(),
         kept: without(before, &dropped),
         dropped,
     }
@@ -80,11 +74,11 @@ fn without(ranges: &[Range<u64>], holes: &[Range<u64>]) -> Vec<Range<u64>> {
 }
 
 /// The writes of all files in their order, each with its number and the index of its file.
-fn writes(entries: &[Entry]) -> Vec<(u64, usize, Range<u64>)> {
+fn writes(files: &[Rollback<'_>]) -> Vec<(u64, usize, Range<u64>)> {
     let mut all = Vec::new();
-    for (file, entry) in entries.iter().enumerate() {
-        let present = 0..entry.size();
-        let writes = entry.changes.iter().filter(|it| it.kind == Kind::Write);
+    for (file, rollback) in files.iter().enumerate() {
+        let present = 0..rollback.present;
+        let writes = rollback.changes.iter().filter(|it| it.kind == Kind::Write);
         all.extend(writes.map(|it| (it.number, file, overlap(&it.range, &present))));
     }
     all.retain(|(.., range)| !range.is_empty());
@@ -93,17 +87,18 @@ fn writes(entries: &[Entry]) -> Vec<(u64, usize, Range<u64>)> {
 }
 
 /// Keeps a prefix. It ends within a write if any has two sectors, since only that can tear a record.
-fn tear(entries: &mut [Entry], rng: &mut Rng) {
+fn tear(files: &mut [Rollback<'_>], rng: &mut Rng) {
     let inner_bounds = |it: &Range<u64>| it.start / SECTOR_BYTES + 1..it.end.div_ceil(SECTOR_BYTES);
-    let mut writes = writes(entries);
+    let mut writes = writes(files);
     if writes.iter().any(|it| !inner_bounds(&it.2).is_empty()) {
         writes.retain(|it| !inner_bounds(&it.2).is_empty());
     }
     let Some((number, file, range)) = rng.choice(writes) else {
         return;
     };
-    for entry in &mut *entries {
-        entry.commit(|it| it.number < number);
+    for each in &mut *files {
+        each.changes
+            .commit(|it| it.number < number, || each.present);
     }
     if let bounds = inner_bounds(&range)
         && !bounds.is_empty()
@@ -111,17 +106,17 @@ fn tear(entries: &mut [Entry], rng: &mut Rng) {
         let cut = rng.u64(bounds) * SECTOR_BYTES;
         // The new size may have reached the disk before the content.
         let size = if rng.bool() { cut } else { range.end };
-        entries[file]
+        files[file]
             .changes
             .commit_range(&(0..cut), number + 1, size);
     }
 }
 
 /// Any subset of the pages. Of two or more, one is always lost although a later one is kept.
-fn reorder(entries: &[Entry], rng: &mut Rng) -> Vec<(usize, u64)> {
+fn reorder(files: &[Rollback<'_>], rng: &mut Rng) -> Vec<(usize, u64)> {
     let mut seen = BTreeSet::new();
     let mut dirty: Vec<(usize, u64)> = Vec::new();
-    for (_, file, range) in writes(entries) {
+    for (_, file, range) in writes(files) {
         let pages = pages(&range, range.end).map(|page| (file, page));
         dirty.extend(pages.filter(|it| seen.insert(*it)));
     }
