@@ -90,6 +90,8 @@ pub(crate) mod call {
     pub(crate) const FUTEX_WAITV: u32 = 449;
     pub(crate) const FUTEX_WAIT: u32 = 455;
 
+    /// `clone`, `vfork`, `execve`, `execveat` and `clone3`, which may wait for other threads and cannot be interrupted.
+    pub(crate) const FORKS_AND_EXECS: [u32; 5] = [56, 58, 59, 322, 435];
     /// The calls that read the times of a file.
     pub(crate) const STATS: [u32; 5] = [STAT, FSTAT, LSTAT, NEWFSTATAT, STATX];
     /// Those that set them.

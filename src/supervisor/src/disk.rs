@@ -5,7 +5,7 @@
 //!
 //! A call is first [inspected](Disk::inspect), which changes nothing, so that a crash point can stop it. Then it is [entered](Disk::enter), and some are [left](Disk::leave).
 
-mod blocks;
+pub(crate) mod blocks;
 mod changes;
 mod entry;
 mod files;
@@ -17,18 +17,28 @@ mod operation;
 mod outcome;
 mod rollback;
 mod rules;
+mod states;
 
 use std::{
+    collections::HashSet,
     io, mem,
     path::PathBuf,
     time::{Duration, Instant},
 };
 
-use self::{entry::Entry, files::Folder, folders::Folders, log::Log};
 pub(crate) use self::{
+    changes::index,
+    files::FileId,
     inspect::Inspected,
     operation::Operation,
+    rollback::Rollback,
     rules::{Pending, SyncCall},
+};
+use self::{
+    entry::Entry,
+    files::{Folder, Inode},
+    folders::Folders,
+    log::Log,
 };
 use crate::{Loss, SupervisorError, Undone, error::During as _, tracee::Tracee};
 
@@ -49,6 +59,10 @@ pub(crate) struct Disk {
     pub(crate) keeps_power: bool,
     next_writeback: Instant,
     writes: u64,
+    /// The files that have had a shared mapping.
+    mapped: HashSet<FileId>,
+    /// The files with the output of the node.
+    outputs: HashSet<FileId>,
     /// Why the log may lack a sync.
     doubt: Option<SupervisorError>,
 }
@@ -63,12 +77,19 @@ impl Disk {
             keeps_power,
             next_writeback: Instant::now(),
             writes: 0,
+            mapped: HashSet::new(),
+            outputs: HashSet::new(),
             doubt: None,
         }
     }
 
     /// A new process may see other mounts and links.
-    pub(crate) fn on_start(&mut self) {
+    pub(crate) fn on_start(&mut self, process: Tracee) {
+        for descriptor in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
+            let output = Inode::at(&process.descriptor(descriptor)).ok().flatten();
+            self.outputs
+                .extend(output.filter(Inode::is_file).map(|it| it.id));
+        }
         self.folder.forget_location();
         self.log.drop_changed();
     }

@@ -31,6 +31,7 @@ mod error;
 mod filter;
 mod model;
 mod protocol;
+mod states;
 #[cfg(target_os = "linux")]
 mod sys;
 
@@ -45,6 +46,8 @@ mod disk;
 mod notification;
 #[cfg(target_os = "linux")]
 mod points;
+#[cfg(target_os = "linux")]
+mod recorder;
 #[cfg(target_os = "linux")]
 mod restart;
 #[cfg(target_os = "linux")]
@@ -69,5 +72,9 @@ pub use supervisor::Supervisor;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::{model::BlindSpots, supervisor::blind_spots};
+    pub use crate::{
+        model::BlindSpots,
+        states::{Moment, Recorded, Recording, Restored, State, States},
+        supervisor::blind_spots,
+    };
 }

@@ -64,14 +64,17 @@ impl Points {
     }
 
     pub(crate) fn count(&mut self, call: FileCall, path: &Path) {
-        let path = shown(path);
-        let key = (call, pattern_of(&path.to_string_lossy()));
+        let name = name_of(call, path);
+        let key = (call, name.pattern.clone());
         if let Some(known) = self.counts.get_mut(&key) {
             known.count += 1;
         } else if self.counts.len() < NAMES_MAX {
-            let count = CallCount::new(call, key.1.clone(), path.to_owned(), 1);
-            self.counts.insert(key, count);
+            self.counts.insert(key, name);
         }
+    }
+
+    pub(crate) fn counts(&self) -> Vec<CallCount> {
+        self.counts.values().cloned().collect()
     }
 
     pub(crate) fn take_counts(&mut self) -> Vec<CallCount> {
@@ -106,6 +109,13 @@ impl Points {
         armed.fired = (armed.matches >= armed.point.nth).then(|| shown(path).to_owned());
         self.in_effect()
     }
+}
+
+/// One such call.
+pub(crate) fn name_of(call: FileCall, path: &Path) -> CallCount {
+    let path = shown(path);
+    let pattern = pattern_of(&path.to_string_lossy());
+    CallCount::new(call, pattern, path.to_owned(), 1)
 }
 
 /// The data folder itself is `.`.

@@ -1,10 +1,13 @@
 //! The messages between the harness and a supervisor: one line of JSON each.
 
-use std::io::{self, BufRead, Write};
+use std::{
+    io::{self, BufRead, Write},
+    path::PathBuf,
+};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{CrashPoint, Loss, Scope, Syncs};
+use crate::{CrashPoint, Loss, Scope, Syncs, states::Recording};
 
 /// The answer to each request is a `Result` with a [`SupervisorError`](crate::SupervisorError).
 #[derive(Debug, Serialize, Deserialize)]
@@ -21,6 +24,11 @@ pub(crate) enum Request {
     Disarm,
     TakeCalls,
     BlindSpots,
+    Record(Recording),
+    HeldFor,
+    EndRecording,
+    Restore(usize),
+    Export(usize, PathBuf),
     SetSyncs(Syncs),
     DisturbedSyncs,
     SetClock(i64),

@@ -68,6 +68,7 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
             answer(&mut tracer, protocol::receive(&mut requests)?, &output)?;
         }
         tracer.release_syncs()?;
+        tracer.end_due_stall()?;
         tracer.tick();
     }
 }
@@ -101,6 +102,11 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
         Request::Disarm => protocol::send(output, &Answer::Ok(tracer.disarm()?)),
         Request::TakeCalls => protocol::send(output, &Answer::Ok(tracer.points.take_counts())),
         Request::BlindSpots => protocol::send(output, &Answer::Ok(&tracer.blind_spots)),
+        Request::Record(recording) => protocol::send(output, &tracer.record(recording)),
+        Request::HeldFor => protocol::send(output, &Answer::Ok(tracer.held_for())),
+        Request::EndRecording => protocol::send(output, &Answer::Ok(tracer.end_recording()?)),
+        Request::Restore(number) => protocol::send(output, &tracer.restore(number)),
+        Request::Export(number, target) => protocol::send(output, &tracer.export(number, &target)),
         Request::Forget => {
             tracer.forget();
             protocol::send(output, &Answer::Ok(()))

@@ -178,7 +178,7 @@ impl Supervisor {
         Ok(Self { connection, hook })
     }
 
-    fn ask<T: DeserializeOwned>(
+    pub(crate) fn ask<T: DeserializeOwned>(
         &self,
         action: &str,
         request: &Request,

@@ -1,6 +1,7 @@
 //! The state of a node under its supervisor, and the harness's requests about it.
 
 mod file_calls;
+mod recording;
 mod stops;
 
 use std::{
@@ -26,6 +27,7 @@ use crate::{
     model::BlindSpots,
     notification::Mark,
     points::Points,
+    recorder::Recorder,
     restart,
     syncs::SyncQueue,
     sys::{self, Control},
@@ -48,6 +50,8 @@ pub(crate) struct Tracer {
     clock: Option<Clock>,
     syncs: SyncQueue,
     pub(crate) points: Points,
+    /// From its first recording on.
+    recorder: Option<Recorder>,
     pub(crate) blind_spots: BlindSpots,
     /// When the power was cut, until the undo.
     frozen: Option<Instant>,
@@ -57,6 +61,8 @@ pub(crate) struct Tracer {
 struct Thread {
     /// Stopped by a signal.
     is_paused: bool,
+    /// Interrupted for a recording, which it must not notice.
+    is_interrupted: bool,
     state: State,
     /// From the entry of a marked call to its exit.
     mark: Option<Mark>,
@@ -86,6 +92,7 @@ impl Tracer {
             clock: clock.during("prepare a clock")?,
             syncs: SyncQueue::default(),
             points: Points::default(),
+            recorder: None,
             blind_spots: BlindSpots::default(),
             frozen: None,
         })
@@ -98,7 +105,7 @@ impl Tracer {
         sys::control(process, Control::Seize, OPTIONS)?;
         self.threads.insert(Tracee(process), Thread::default());
         if let Some(disk) = &mut self.disk {
-            disk.on_start();
+            disk.on_start(Tracee(process));
         }
         Ok(())
     }
@@ -128,12 +135,14 @@ impl Tracer {
         self.points.arm(point)
     }
 
-    /// The time until [`release_syncs`](Self::release_syncs) or [`tick`](Self::tick) has work.
+    /// The time until [`release_syncs`](Self::release_syncs), [`end_due_stall`](Self::end_due_stall) or [`tick`](Self::tick) has work.
     pub(crate) fn next_work(&self) -> Option<Duration> {
         let release = self.syncs.next_due().filter(|_| !self.holds_syncs());
         let disk = self.disk.as_ref().filter(|_| self.frozen.is_none());
+        let stall = self.recorder.as_ref().and_then(Recorder::stall);
         release
             .into_iter()
+            .chain(stall.map(|(_, end)| end.saturating_duration_since(Instant::now())))
             .chain(disk.and_then(Disk::next_tick))
             .min()
     }

@@ -20,7 +20,7 @@ use crate::sys;
 pub(super) static ZEROS: [u8; 4096] = [0; 4096];
 
 /// Shorter than `range` if another thread is truncating the file.
-pub(super) fn read(file: &File, range: &Range<u64>) -> io::Result<Vec<u8>> {
+pub(crate) fn read(file: &File, range: &Range<u64>) -> io::Result<Vec<u8>> {
     let mut content = vec![0; index(range.end - range.start)];
     let mut length = 0;
     while length < content.len() {
@@ -38,7 +38,7 @@ pub(super) fn is_zero(page: &[u8]) -> bool {
 }
 
 /// The runs of pages in `range` that may have data, on the disk or in the cache. All other pages read as zeros.
-pub(super) fn with_data(file: &File, range: &Range<u64>) -> Vec<Range<u64>> {
+pub(crate) fn with_data(file: &File, range: &Range<u64>) -> Vec<Range<u64>> {
     let mut runs = Vec::new();
     let mut next = range.start;
     while next < range.end {

@@ -228,6 +228,6 @@ pub(super) fn pages(range: &Range<u64>, size: u64) -> impl Iterator<Item = u64> 
     pages.step_by(index(PAGE_BYTES))
 }
 
-pub(super) fn index(offset: u64) -> usize {
+pub(crate) fn index(offset: u64) -> usize {
     usize::try_from(offset).unwrap_or(usize::MAX)
 }

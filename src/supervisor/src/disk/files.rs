@@ -2,19 +2,19 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, File, Permissions},
+    fs::{self, File, Metadata, Permissions},
     io::{self, ErrorKind},
     os::{
         fd::{AsFd, AsRawFd as _, OwnedFd},
-        unix::fs::PermissionsExt as _,
+        unix::fs::{MetadataExt as _, PermissionsExt as _},
     },
     path::{Path, PathBuf},
 };
 
 use rustix::{
     fs::{
-        AtFlags, CWD, FileType, Mode, OFlags, ResolveFlags, StatxFlags, open, openat, openat2,
-        statx,
+        AtFlags, CWD, FileType, Mode, OFlags, ResolveFlags, StatxFlags, major, minor, open, openat,
+        openat2, statx,
     },
     io::Errno,
 };
@@ -29,6 +29,15 @@ const DELETED: &str = " (deleted)";
 pub(crate) struct FileId {
     device: (u32, u32),
     pub(super) inode: u64,
+}
+
+impl FileId {
+    pub(crate) fn of(metadata: &Metadata) -> Self {
+        Self {
+            device: (major(metadata.dev()), minor(metadata.dev())),
+            inode: metadata.ino(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -201,6 +210,13 @@ impl Folder {
 
     pub(super) fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Whether the node has it at the same path as the supervisor. That is taken for granted until it has been located.
+    pub(super) fn is_shared(&self) -> bool {
+        let own = fs::metadata(&self.path).map(|it| FileId::of(&it));
+        let location = self.location.as_ref();
+        location.is_none_or(|(_, id)| own.is_ok_and(|own| own == *id))
     }
 
     pub(super) fn forget_location(&mut self) {

@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -58,7 +58,7 @@ impl Log {
     pub(super) fn add(
         &mut self,
         file: FileId,
-        link: &str,
+        link: impl AsRef<Path>,
         name: Option<PathBuf>,
     ) -> io::Result<bool> {
         if self.files.len() >= self.release_at {

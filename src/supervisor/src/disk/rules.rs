@@ -59,6 +59,11 @@ impl Disk {
             return None;
         }
         let is_inside = call.point.is_some();
+        match &call.action {
+            Action::Map(files) => self.mapped.extend(files),
+            Action::MapReadOnly(file) => self.mapped.extend([file]),
+            _ => {}
+        }
         let exit = match call.action {
             Action::Write(..) | Action::Map(_) | Action::MapReadOnly(_) if self.keeps_power => {
                 Ok(None)

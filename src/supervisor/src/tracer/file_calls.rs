@@ -2,7 +2,7 @@
 
 use std::{io, mem, path::PathBuf};
 
-use super::{State, Tracer, stops::unless_killed};
+use super::{State, Tracer, recording::Entered, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
     abi::{Call, Register},
@@ -19,6 +19,8 @@ pub(super) struct Exit {
     pending: Option<Pending>,
     /// Its name, if the crash point waits for its end.
     point: Option<(FileCall, PathBuf)>,
+    /// Set if a recording does.
+    recorded: Option<Entered>,
 }
 
 /// Where a crash point holds a thread.
@@ -46,8 +48,12 @@ impl Tracer {
     /// Records a call, unless it may be held or its exit must be seen. Returns whether it may run.
     fn enter_without_stop(&mut self, tracee: Tracee, call: &Call) -> bool {
         let is_held = self.frozen.is_some() || self.is_crashing();
-        let disk = self.disk.as_mut().filter(|_| !is_held);
-        let Some((disk, operation)) = disk.zip(Operation::of(call)) else {
+        let is_recording = self.active_recorder().is_some();
+        let Some(operation) = Operation::of(call).filter(|_| !is_held) else {
+            return false;
+        };
+        self.note_write(tracee, &operation);
+        let Some(disk) = &mut self.disk else {
             return false;
         };
         let call = match disk.try_inspect(tracee, operation) {
@@ -58,7 +64,7 @@ impl Tracer {
             return false;
         }
         if let Some((kind, path)) = &call.point {
-            if self.points.may_hold(*kind, path) {
+            if is_recording || self.points.may_hold(*kind, path) {
                 return false;
             }
             self.points.count(*kind, path);
@@ -73,6 +79,7 @@ impl Tracer {
         if self.is_crashing() {
             return State::AtPoint(AtPoint::Entry);
         }
+        self.note_write(tracee, &operation);
         let Some(call) = self
             .disk
             .as_mut()
@@ -82,7 +89,11 @@ impl Tracer {
         };
         if let Some((kind, path)) = &call.point {
             // Sockets work during a stall, so that an early answer can leave.
-            if self.points.in_effect() == Some(PointAction::Stall) {
+            if self.points.in_effect() == Some(PointAction::Stall)
+                || self
+                    .active_recorder()
+                    .is_some_and(|it| it.stalls(tracee, *kind, path))
+            {
                 return State::AtPoint(AtPoint::Entry);
             }
             self.points.count(*kind, path);
@@ -109,6 +120,9 @@ impl Tracer {
             pending => (None, pending),
         };
         self.leave(tracee, change, result);
+        if let Some(entered) = exit.recorded.filter(|_| result >= 0) {
+            self.record_exit(tracee, &entered);
+        }
         if let Some((kind, path)) = exit.point.filter(|_| result >= 0)
             && self.holds_at(kind, &path, true)
         {
@@ -133,6 +147,11 @@ impl Tracer {
     /// Ends the crash point, and lets the threads go on that it holds.
     pub(crate) fn disarm(&mut self) -> io::Result<()> {
         self.points.disarm();
+        self.release_held(None)
+    }
+
+    /// Lets the threads go on that wait at a point, beginning with `first`.
+    pub(super) fn release_held(&mut self, first: Option<Tracee>) -> io::Result<()> {
         let mut held = Vec::new();
         for (tracee, thread) in &mut self.threads {
             match mem::take(&mut thread.state) {
@@ -140,6 +159,7 @@ impl Tracer {
                 other => thread.state = other,
             }
         }
+        held.sort_by_key(|(tracee, _)| Some(*tracee) != first);
         for (tracee, place) in held {
             let state = match place {
                 _ if self.frozen.is_some() => Ok(State::Held),
@@ -175,8 +195,14 @@ impl Tracer {
 
     fn enter(&mut self, tracee: Tracee, call: Inspected) -> State {
         let point = self.awaited_after(call.point.as_ref());
+        let recorded = self.record_entry(tracee, &call);
         let pending = self.disk.as_mut().and_then(|it| it.enter(tracee, call));
-        Exit { pending, point }.into()
+        Exit {
+            pending,
+            point,
+            recorded,
+        }
+        .into()
     }
 
     fn leave(&mut self, tracee: Tracee, pending: Option<Pending>, result: i64) {
@@ -203,8 +229,12 @@ impl Tracer {
                 return Ok(write.map_or(State::Running, |it| self.enter(tracee, it)));
             }
         }
-        let pending = None;
-        Ok(Exit { pending, point }.into())
+        Ok(Exit {
+            pending: None,
+            point,
+            recorded: None,
+        }
+        .into())
     }
 
     fn awaited_after(&self, point: Option<&(FileCall, PathBuf)>) -> Option<(FileCall, PathBuf)> {
@@ -215,7 +245,7 @@ impl Tracer {
 
 impl From<Exit> for State {
     fn from(exit: Exit) -> Self {
-        if exit.pending.is_none() && exit.point.is_none() {
+        if exit.pending.is_none() && exit.point.is_none() && exit.recorded.is_none() {
             Self::Running
         } else {
             Self::Disk(Box::new(exit))

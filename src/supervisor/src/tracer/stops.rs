@@ -74,7 +74,7 @@ impl Tracer {
             (PTRACE_EVENT_SECCOMP, _) if matches!(state, State::Clock(_)) => (state, 0),
             (PTRACE_EVENT_SECCOMP, _) => (self.on_intercepted(tracee)?, 0),
             (PTRACE_EVENT_EXEC, _) => (self.on_exec(tracee), 0),
-            (PTRACE_EVENT_STOP, _) => (self.on_interrupt(tracee, state), 0),
+            (PTRACE_EVENT_STOP, _) => (self.on_interrupt(tracee, state)?, 0),
             (0, CALL_TRAP) => (self.advance(tracee, state)?, 0),
             (0, signal) => (self.on_signal(tracee, signal, state)?, signal),
             _ => (state, 0),
@@ -115,14 +115,22 @@ impl Tracer {
         State::Clock(clock::Pending::Exec)
     }
 
-    fn on_interrupt(&mut self, tracee: Tracee, state: State) -> State {
+    fn on_interrupt(&mut self, tracee: Tracee, state: State) -> io::Result<State> {
+        let thread = self.threads.entry(tracee).or_default();
+        let is_of_recording = mem::take(&mut thread.is_interrupted);
         let clock = self
             .clock
             .as_mut()
             .filter(|_| !matches!(state, State::Clock(_)));
-        clock
-            .and_then(|it| it.on_interrupt(tracee))
-            .map_or(state, State::Clock)
+        if let Some(pending) = clock.and_then(|it| it.on_interrupt(tracee)) {
+            return Ok(State::Clock(pending));
+        }
+        let wait = match state {
+            State::Running if is_of_recording => None,
+            State::Restart(wait) if is_of_recording => Some(wait),
+            other => return Ok(other),
+        };
+        Ok(restart::on_signal(tracee, 0, wait)?.map_or(State::Running, State::Restart))
     }
 
     fn on_signal(&mut self, tracee: Tracee, signal: i32, state: State) -> io::Result<State> {
@@ -154,7 +162,12 @@ impl Tracer {
 
     pub(super) fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
         let is_moving = matches!(state, State::Clock(clock::Pending::MoveTimer(_)));
-        if !is_moving && self.must_move_timer(tracee) {
+        let must_restart = matches!(state, State::Restart(_))
+            && self
+                .threads
+                .get(&tracee)
+                .is_some_and(|it| it.is_interrupted);
+        if must_restart || !is_moving && self.must_move_timer(tracee) {
             // Any other stop ends an earlier interruption.
             sys::control(tracee.0, Control::Interrupt, 0)?;
         }

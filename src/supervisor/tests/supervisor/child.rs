@@ -51,6 +51,12 @@ pub(crate) enum Action {
     Openat2,
     /// Runs the action on a thread of its own, which answers when it is done.
     Background(Box<Action>),
+    /// Runs these actions, whatever their results are.
+    All(Vec<Action>),
+    /// After a first answer, keeps storing a rising number at the beginning of a mapped file, and then at its end.
+    CountInMapping,
+    /// After a first answer, waits in `epoll_wait` for an hour.
+    PollForever,
     /// Appends and syncs one byte at a time, and answers after each.
     Acknowledge(String, usize),
     ReadClocks,
@@ -147,6 +153,15 @@ fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
             ResolveFlags::empty(),
         )?),
         Action::Background(_) => unreachable!("it is not nested"),
+        Action::All(actions) => {
+            for action in actions {
+                drop(run(action, socket));
+            }
+        }
+        Action::CountInMapping => {
+            sys::count_in_mapping(&open("counters", 0)?, || answer(socket, Ok(vec![])))?;
+        }
+        Action::PollForever => sys::poll_for_an_hour(|| answer(socket, Ok(vec![])))?,
         Action::Acknowledge(path, count) => {
             let mut file = open(&path, libc::O_APPEND)?;
             for _ in 0..count {

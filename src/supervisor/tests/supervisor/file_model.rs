@@ -45,7 +45,7 @@ fn a_power_loss_leaves_exactly_the_durable_contents() {
     );
 }
 
-fn action(random: &mut Rng) -> Action {
+pub(crate) fn action(random: &mut Rng) -> Action {
     let [name, other] = [(); 2].map(|()| random.choice(NAMES).unwrap().to_owned());
     let offset = random.u16(..14_000);
     let mut bytes = vec![0; random.usize(1..6000)];

@@ -11,6 +11,7 @@ mod outcomes;
 mod power_loss;
 mod rig;
 mod signals;
+mod states;
 mod strict;
 mod syncs;
 mod sys;

@@ -206,3 +206,41 @@ pub(crate) fn wait_for_posix_timer(deadline: Timespec) -> Result<(), Errno> {
     };
     (signal == libc::SIGUSR1).then_some(()).ok_or(Errno::INTR)
 }
+
+/// Never returns, unless `file` cannot be resized. The two ends of the file are far apart, so reading it takes a while.
+pub(crate) fn count_in_mapping(file: &File, on_start: impl FnOnce()) -> io::Result<()> {
+    const WORDS: usize = 1 << 17;
+    file.set_len(8 * WORDS as u64)?;
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let descriptor = file.as_raw_fd();
+    // SAFETY: the mapping is new and never removed, and the file has its size.
+    unsafe {
+        let words = libc::mmap(
+            ptr::null_mut(),
+            8 * WORDS,
+            access,
+            libc::MAP_SHARED,
+            descriptor,
+            0,
+        );
+        assert_ne!(words, libc::MAP_FAILED);
+        on_start();
+        for count in 1.. {
+            words.cast::<u64>().write_volatile(count);
+            words.cast::<u64>().add(WORDS - 1).write_volatile(count);
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the wait is interrupted.
+pub(crate) fn poll_for_an_hour(on_start: impl FnOnce()) -> io::Result<()> {
+    let mut event = libc::epoll_event { events: 0, u64: 0 };
+    on_start();
+    // SAFETY: the buffer has room for the one event that is asked for.
+    let result = unsafe { libc::epoll_wait(libc::epoll_create1(0), &raw mut event, 1, 3_600_000) };
+    if result < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(())
+}

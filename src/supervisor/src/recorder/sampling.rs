@@ -1,0 +1,114 @@
+//! Chooses the calls at which a recording saves states.
+
+use std::{
+    collections::HashMap,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use crate::{CallCount, FileCall, points::name_of, tracee::Tracee};
+
+/// Long enough for a node to answer its client, if it does so before it has stored the write.
+pub(super) const STALL: Duration = Duration::from_millis(100);
+/// The numbers of the calls of a name that are held back. The first finds little data to harm.
+const STALLED_CALLS: [u64; 3] = [2, 8, 32];
+const STALLS_MAX: usize = 30;
+/// The further calls of a name that are chosen for their unsynced pages.
+const LARGE_CALLS_MAX: usize = 4;
+
+#[derive(Debug, Default)]
+pub(crate) struct Sampler {
+    names: HashMap<(FileCall, String), Progress>,
+    stalls_left: usize,
+    /// The thread that has begun the current stall, and its end.
+    pub(super) stall: Option<(Tracee, Instant)>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    calls: u64,
+    /// A crash point after a call counts only these.
+    successes: u64,
+    /// The number of the last call that was held back.
+    stalled: u64,
+    /// The most unsynced pages at a chosen call.
+    pages: u64,
+    large_calls: usize,
+}
+
+/// A chosen call.
+#[derive(Debug)]
+pub(crate) struct Sample {
+    pub(super) call: CallCount,
+    pub(super) is_after: bool,
+    pub(super) has_stalled: bool,
+}
+
+impl Sampler {
+    pub(super) fn new(stalls: bool) -> Self {
+        Self {
+            stalls_left: if stalls { STALLS_MAX } else { 0 },
+            ..Self::default()
+        }
+    }
+
+    /// Begins a stall, if the next call of this name gets one. Returns whether it does.
+    pub(super) fn begin_stall(&mut self, tracee: Tracee, call: FileCall, path: &Path) -> bool {
+        let name = name_of(call, path);
+        let progress = self.names.entry((call, name.pattern)).or_default();
+        let next = progress.calls + 1;
+        if self.stalls_left == 0 || !STALLED_CALLS.contains(&next) || progress.stalled == next {
+            return false;
+        }
+        progress.stalled = next;
+        self.stalls_left -= 1;
+        self.stall = Some((tracee, Instant::now() + STALL));
+        true
+    }
+
+    /// Counts a call that makes so many `pages` durable, and returns it if it is chosen.
+    ///
+    /// Beside those that are due, a few are chosen for having more pages, since one page can be neither torn far nor reordered.
+    pub(crate) fn before(&mut self, call: FileCall, path: &Path, pages: u64) -> Option<Sample> {
+        let mut name = name_of(call, path);
+        let progress = self.names.entry((call, name.pattern.clone())).or_default();
+        progress.calls += 1;
+        let number = progress.calls;
+        let is_due = is_due(number);
+        let is_large = pages > progress.pages.max(1) && progress.large_calls < LARGE_CALLS_MAX;
+        if !is_due && !is_large {
+            return None;
+        }
+        progress.large_calls += usize::from(!is_due);
+        progress.pages = progress.pages.max(pages);
+        name.count = number;
+        Some(Sample {
+            call: name,
+            is_after: false,
+            has_stalled: progress.stalled == number,
+        })
+    }
+
+    /// Counts a call that has succeeded, and returns it if it is due or `was_chosen` before it began.
+    pub(crate) fn after(
+        &mut self,
+        call: FileCall,
+        path: &Path,
+        was_chosen: bool,
+    ) -> Option<Sample> {
+        let mut name = name_of(call, path);
+        let progress = self.names.entry((call, name.pattern.clone())).or_default();
+        progress.successes += 1;
+        name.count = progress.successes;
+        (was_chosen || is_due(name.count)).then_some(Sample {
+            call: name,
+            is_after: true,
+            has_stalled: false,
+        })
+    }
+}
+
+/// The 1st, 2nd, 8th, 32nd, 128th and so on.
+fn is_due(number: u64) -> bool {
+    number == 1 || number.is_power_of_two() && number.ilog2() % 2 == 1
+}

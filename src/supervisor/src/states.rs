@@ -1,0 +1,129 @@
+//! Crash states: what a crash at some moment of a running node would leave in its folder.
+//!
+//! The folder is the parent of the data folder, which is also the home of a local node.
+
+use std::{
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use rustix::time::{ClockId, clock_gettime};
+use serde::{Deserialize, Serialize};
+
+use crate::{CallCount, Loss, Supervisor, SupervisorError, Undone, protocol::Request};
+
+/// The requests about the crash states of one node. All of them block.
+pub struct States<'a>(pub &'a Supervisor);
+
+/// What a recording saves, beside the states of kills.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Recording {
+    /// If set, also those of power losses. It is the seed of their torn and reordered writes.
+    pub losses: Option<u64>,
+    /// Whether some calls are held back for a moment, so that an early acknowledgement can leave.
+    pub stalls: bool,
+    /// Whether it is that of a start from a restored state. It then has only plain power losses.
+    pub is_recovery: bool,
+}
+
+/// The result of a recording.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Recorded {
+    /// In their order. There is none if a state might not be one that a crash could leave.
+    pub moments: Vec<Moment>,
+    /// The calls since the last [list](Supervisor::take_calls).
+    pub calls: Vec<CallCount>,
+    /// Why it has ended early.
+    pub obstacle: Option<String>,
+}
+
+/// A time just before or after a call, at which all threads of the node stood still.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Moment {
+    /// Its name and path. Its count is its number among the calls of that name, from 1.
+    pub call: CallCount,
+    /// Whether the call had succeeded, instead of not having begun.
+    pub is_after: bool,
+    /// Whether the call had been held back.
+    pub has_stalled: bool,
+    /// When the node went on, by the monotonic clock.
+    pub at: Duration,
+    /// The state of a kill comes first.
+    pub states: Vec<State>,
+}
+
+/// One kind of crash at one moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct State {
+    /// No other state of its supervisor has it.
+    pub number: usize,
+    /// `None` for a kill.
+    pub loss: Option<Loss>,
+    /// It is the same for states with equal files.
+    pub content: usize,
+}
+
+/// The result of [`States::restore`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Restored {
+    /// With the effect of its power loss.
+    Done(Option<Undone>),
+    /// Nothing has changed. Another process has an id that the node had, and would seem to hold its lock file.
+    IdInUse,
+}
+
+impl States<'_> {
+    /// Begins to save states at the first calls of each name, and at some later ones.
+    ///
+    /// # Errors
+    /// A supervisor without a data folder.
+    pub fn record(&self, recording: Recording) -> Result<(), SupervisorError> {
+        self.0.ask("record states", &Request::Record(recording))
+    }
+
+    /// For how long the current recording has held the node.
+    pub fn held_for(&self) -> Result<Duration, SupervisorError> {
+        self.0.ask("report on a recording", &Request::HeldFor)
+    }
+
+    /// Ends the recording. Its states stay until the supervisor ends.
+    pub fn finish(&self) -> Result<Recorded, SupervisorError> {
+        self.0.ask("end a recording", &Request::EndRecording)
+    }
+
+    /// Gives the folder of an ended node the state with this `number`. What a kill has left unsynced is unsynced again.
+    ///
+    /// # Errors
+    /// A file that cannot be read or written.
+    pub fn restore(&self, number: usize) -> Result<Restored, SupervisorError> {
+        self.0.ask("restore a state", &Request::Restore(number))
+    }
+
+    /// Writes the data folder of that state to the new folder `target`.
+    ///
+    /// # Errors
+    /// As for [`States::restore`].
+    pub fn export(&self, number: usize, target: PathBuf) -> Result<(), SupervisorError> {
+        self.0.ask("copy a state", &Request::Export(number, target))
+    }
+}
+
+impl Moment {
+    /// Its time, or a few microseconds before that.
+    pub fn instant(&self) -> Instant {
+        const ERROR_MAX: Duration = Duration::from_micros(50);
+        loop {
+            let before = Instant::now();
+            let age = monotonic_time().saturating_sub(self.at);
+            // Otherwise this thread was preempted between the two clocks.
+            if before.elapsed() <= ERROR_MAX {
+                return before.checked_sub(age).unwrap_or(before);
+            }
+        }
+    }
+}
+
+/// Unlike an [`Instant`], it can be sent to another process.
+pub(crate) fn monotonic_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
+}
