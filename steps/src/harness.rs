@@ -27,6 +27,7 @@ mod run;
 mod screen;
 mod signals;
 mod situation;
+pub(crate) mod states;
 mod subset;
 mod summary;
 mod tracker;

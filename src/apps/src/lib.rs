@@ -86,10 +86,11 @@ pub mod __private {
             response::{Part, Response, Section},
             shown::Sent,
         },
+        driver::renew_drivers,
         keys::{
             answerers::with_answerers,
             doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
-            operands::broken_statement,
+            operands::{broken_statement, shown_read},
             padding::{LARGEST_VALUE, pad_values},
         },
         ports::takes_request,

@@ -113,6 +113,8 @@ pub mod __private {
         copy::{in_order, with_needed_copies},
         document::Document,
     };
+    pub use trellis_supervisor::__private::{Moment, Recorded, Recording, Restored, State, States};
+
     use crate::{DynError, Loss, Supervisor};
 
     /// The variable that makes a copy of this program the process of a node without a server.
@@ -121,6 +123,11 @@ pub mod __private {
     /// The folder that all local nodes of a cluster share. It lies beside the folder of the node that has this `data`.
     pub fn shared_folder(data: &std::path::Path) -> std::path::PathBuf {
         data.parent().unwrap_or(data).with_file_name(".shared")
+    }
+
+    /// The effect of a power loss, in words.
+    pub fn describe_undone(undone: &trellis_supervisor::Undone) -> String {
+        crate::backend::supervision::describe(undone)
     }
 
     /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.

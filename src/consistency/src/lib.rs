@@ -55,4 +55,5 @@ pub mod __private {
     pub use crate::coverage::complete_claim;
     pub use crate::history::{CLIENT_KINDS, words_of};
     pub use crate::judge::{Claim, Found, Judgement, anomalies, judge};
+    pub use crate::operation::as_of_crash;
 }

@@ -157,6 +157,29 @@ pub struct FaultSpan {
     pub excused: Option<Vec<String>>,
 }
 
+/// `operation` as its client would have recorded it if its node had crashed at `at_us`, which is after its begin.
+pub fn as_of_crash(operation: &Operation, at_us: u64) -> Operation {
+    if operation.end_us.is_some_and(|end_us| end_us <= at_us) {
+        return operation.clone();
+    }
+    let mut action = operation.action.clone();
+    match &mut action {
+        Action::Read { value } | Action::Dequeue { value } => *value = None,
+        Action::Send { offset, .. } => *offset = None,
+        Action::Poll { messages, .. } => messages.clear(),
+        Action::Transaction { ops } => {
+            for op in ops {
+                if let ListAction::Read { value, .. } = op {
+                    value.clear();
+                }
+            }
+        }
+        Action::Write { .. } | Action::Cas { .. } | Action::Delete | Action::Enqueue { .. } => {}
+    }
+    let begun = Operation::new(&operation.node, &operation.key, action, operation.begin_us);
+    begun.by(operation.client).ended(Outcome::Unknown, at_us)
+}
+
 impl Operation {
     /// An operation that has just begun, so its outcome is unknown.
     pub fn new(node: &str, key: &str, action: Action, begin_us: u64) -> Self {

@@ -57,6 +57,26 @@ impl Cluster {
         });
     }
 
+    /// Replaces all records by the crashes that have led to a saved state.
+    pub(crate) fn replace_crashes(&self, node: &NodeName, texts: &[String]) {
+        self.crash_records().all.clear();
+        for text in texts {
+            self.record_crash(node, text.clone());
+        }
+        self.set_crash_data(Err("its state has passed".to_owned()));
+    }
+
+    pub(crate) fn set_crash_data(&self, data: Result<PathBuf, String>) {
+        if let Some(last) = self.crash_records().all.last_mut() {
+            last.data = Some(data);
+        }
+    }
+
+    /// The place for the data of the crash of `node` with this `number`, from 1.
+    pub(crate) fn crash_folder(&self, node: &NodeName, number: usize) -> PathBuf {
+        log_file(self.logs_folder(), node).with_file_name(format!("crash-{number}"))
+    }
+
     /// Call before a start of `node`.
     pub(crate) async fn copy_crash_data(&self, node: &NodeName) {
         let (indices, is_due) = {
@@ -71,8 +91,7 @@ impl Cluster {
         if !is_due {
             return;
         }
-        let name = format!("crash-{}", indices.len());
-        let target = log_file(self.logs_folder(), node).with_file_name(name);
+        let target = self.crash_folder(node, indices.len());
         let copied = self.copy_data(node, target).await;
         let mut stale = Vec::new();
         {

@@ -1,6 +1,7 @@
 //! Faults: each is injected, confirmed and healed. A new fault is one public type in the file of its subject, and is exported from there.
 
 mod crash_point;
+pub(crate) mod crash_states;
 mod damage;
 mod declared;
 mod disk;

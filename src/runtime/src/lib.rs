@@ -51,7 +51,7 @@ pub mod __private {
         crash_data::{CrashRecord, crash_records, keep_crash_data},
         dependencies::Dependencies,
         excuses::{Excuses, Symptom},
-        faults::file_calls::BLIND_SPOT,
+        faults::{crash_states::CrashStates, file_calls::BLIND_SPOT},
         journal::operations_on,
         kept::{is_ours, network_to_lend},
         operations::require_all,

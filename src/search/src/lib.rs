@@ -1,6 +1,6 @@
 //! The searches of `trellis explore`. Only that command uses this crate, which can change in any release.
 //!
-//! A strategy, of `seeds` or of crash `points`, chooses trials. The loop in `search` runs each as a call of `trellis test`, and enters its outcome into the `table`.
+//! A strategy, of `seeds` or of crash `points`, chooses trials. The loop in `search` runs each as a call of `trellis test`, or as the check of a saved state, and enters its outcome into the `table`.
 //! In the end, the first failure of each symptom is shrunk. A `series` does all that for each scenario of a feature, such as the `standard` one.
 
 mod arguments;
@@ -36,7 +36,7 @@ use self::{
     search::{Search, Strategy, without_result},
     seeds::Seeds,
     series::Totals,
-    table::{Outcome, Row, Subject, Table},
+    table::{Outcome, Row, Runs, Subject, Table},
     trial::{Trials, unique_name},
 };
 
@@ -152,11 +152,10 @@ fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchErr
     let seed = first_seed(arguments.seed, arguments.resume.iter().cloned());
     let others = arguments.resume.get(1..).unwrap_or_default();
     let table = Table::open(&trials.folder, others, &subject, seed)?;
-    let earlier = table.rows().iter().filter(|row| !row.is_profile());
     trials.say(format_args!(
         "the table of this search is in {}, and has {} so far",
         trials.folder.display(),
-        counted(earlier.count(), "trial")
+        Runs::of(table.rows())
     ));
     Ok(table)
 }
@@ -184,7 +183,7 @@ fn end(
     };
     let rows = table.rows();
     let conclusion = strategy.conclude(rows)?;
-    totals.trials += rows.iter().filter(|row| !row.is_profile()).count();
+    totals.runs.add(rows);
     totals.points += conclusion.points;
     if let Some((count, reason)) = without_result(rows) {
         trials.say(format_args!(

@@ -1,4 +1,6 @@
 //! The search with crash points: it profiles the file calls of a scenario, and tries each on a new cluster.
+//!
+//! For a single local node, the profiles also save the `states` of its crashes, which are much quicker to check. The `queue` keeps the trials that those cannot replace.
 
 mod choice;
 mod coverage;
@@ -7,6 +9,7 @@ mod paths;
 mod plan;
 mod queue;
 mod share;
+mod states;
 mod turns;
 
 use std::{
@@ -17,21 +20,22 @@ use std::{
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_runtime::Listing;
+use trellis_steps::__private::{Offer, keeps_trials};
 
 pub(crate) use self::{
     choice::Choice,
     coverage::Covered,
-    plan::{Actions, Aim, Crashes, named},
+    plan::{Actions, Aim, Crash, Crashes, named},
 };
-use self::{coverage::Coverage, plan::Plan, queue::Queue};
+use self::{coverage::Coverage, plan::Plan, queue::Queue, states::States};
 use crate::{
     Arguments, SearchError,
     scenario::Faults as _,
-    search::{Conclusion, Planned, Strategy},
+    search::{Conclusion, Planned, Strategy, Time},
     shrink::Shrinker,
-    subject::stable_hash,
-    table::{Calls, Outcome, Peers, Phase, Row, Trial},
-    trial::{Ended, Trials},
+    subject::{System, stable_hash},
+    table::{Calls, Outcome, Peers, Phase, Row, Runs, Trial},
+    trial::{Ended, Job, JobEnd, Trials},
     verdict::Record,
 };
 
@@ -39,6 +43,12 @@ use crate::{
 const PROFILES: usize = 2;
 /// After so many trials in which the cluster took no write with lagging nodes, and none in which it did, its victim keeps healthy peers.
 const HELPED_MAX: usize = 2;
+/// After so many states that gave no verdict although a trial of their crash passed, only trials are run.
+const UNDECIDED_MAX: usize = 3;
+/// Failing disks, which need trials, get one part of the time for so many that states get.
+const PARTS_OF_STATES: u32 = 2;
+/// The least time between two lines about states that have passed.
+const SHOWN_EVERY: Duration = Duration::from_secs(1);
 
 pub(crate) struct Points<'a> {
     trials: &'a Trials,
@@ -52,6 +62,24 @@ pub(crate) struct Points<'a> {
     running: HashSet<Crashes>,
     /// The victims without whose peers the cluster does not work.
     helped: HashSet<String>,
+    /// The highest number of a profile so far.
+    last_profile: usize,
+    /// `None` if each crash needs a trial.
+    states: Option<States>,
+    undecided: usize,
+    /// All that the table has.
+    runs: Runs,
+    effort: Effort,
+}
+
+/// What this call of the search has done.
+#[derive(Default)]
+struct Effort {
+    states: u32,
+    of_states: Duration,
+    of_trials: Duration,
+    /// When the last line about a state was shown.
+    shown: Option<Duration>,
 }
 
 impl<'a> Points<'a> {
@@ -74,7 +102,16 @@ impl<'a> Points<'a> {
                 "listing the file calls of {work}, with the seed {seed}"
             ));
         }
+        let numbers = rows.iter().filter_map(|row| match row.trial {
+            Trial::Profile(number) => Some(number),
+            _ => None,
+        });
         let mut points = Self {
+            last_profile: numbers.fold(PROFILES, usize::max),
+            states: states_for(trials, actions, rows),
+            undecided: 0,
+            runs: Runs::of(rows),
+            effort: Effort::default(),
             trials,
             arguments,
             actions,
@@ -129,6 +166,17 @@ impl<'a> Points<'a> {
                 choice.text
             ));
         }
+        if let Some(states) = &mut self.states {
+            states.take_offers(queue);
+            if let left @ 1.. = states.left() {
+                self.trials.say(format_args!(
+                    "{} so far, with {}; the recoveries will add more of both",
+                    counted(points, "point"),
+                    counted(left, "saved state")
+                ));
+            }
+            return Ok(());
+        }
         let count = queue.first_round();
         if count == 0 {
             return Ok(());
@@ -146,18 +194,137 @@ impl<'a> Points<'a> {
         ));
         Ok(())
     }
+
+    /// A profile, which a worker records if there can be states.
+    fn profile(&mut self, number: usize) -> Planned {
+        let Some(states) = &mut self.states else {
+            return self.plan(Trial::Profile(number), self.seed);
+        };
+        states.add_worker(number);
+        let seed = self.seed.wrapping_add(number as u64 - 1);
+        let plan = Plan::new(self.trials, self.arguments, self.actions.window, None, None);
+        let (feature, script) =
+            plan.for_worker(self.trials, self.actions.power_losses.then_some(seed));
+        Planned {
+            job: Some(Job::Record(number, feature, script)),
+            ..self.plan(Trial::Profile(number), seed)
+        }
+    }
+
+    fn next_trial(&mut self) -> Option<Planned> {
+        let states_go_on = self.states.as_ref().is_some_and(States::go_on);
+        let crashes = self
+            .queue
+            .as_ref()?
+            .next(&self.running, states_go_on)?
+            .clone();
+        self.running.insert(crashes.clone());
+        Some(self.plan_crashes(crashes))
+    }
+
+    fn next_state(&mut self) -> Option<Planned> {
+        let states = self.states.as_mut()?;
+        states.take_offers(self.queue.as_ref()?);
+        let next = states.next();
+        for number in states.dismissed.drain(..) {
+            self.trials.dismiss(number);
+        }
+        let (job, crashes) = next?;
+        Some(Planned {
+            job: Some(job),
+            ..self.plan_crashes(crashes)
+        })
+    }
+
+    fn plan_crashes(&self, crashes: Crashes) -> Planned {
+        // Seeds of 32 bits are easier to read.
+        let seed = stable_hash(&format!("{} {crashes} {}", self.seed, crashes.is_again)) >> 32;
+        self.plan(Trial::Crashes(crashes), seed)
+    }
+
+    /// The `job` has led to this `row`. Gives up on states if they decide nothing.
+    fn learn_job(&mut self, job: &Job, end: JobEnd, row: &Row) {
+        let Some(states) = &mut self.states else {
+            let (Job::Record(number, ..) | Job::Check(number, ..)) = job;
+            return self.trials.dismiss(*number);
+        };
+        let has_no_states = match (job, &end) {
+            (_, JobEnd::Passed(offer)) => {
+                offer.notes.iter().for_each(|it| self.trials.say_once(it));
+                false
+            }
+            (Job::Record(..), _) => true,
+            (_, JobEnd::Ended) if row.outcome == Outcome::Passed => {
+                self.undecided += 1;
+                false
+            }
+            _ => false,
+        };
+        states.learn(job, end, row);
+        if self.undecided >= UNDECIDED_MAX {
+            self.trials
+                .say_once(&keeps_trials("its saved states give no verdict"));
+        } else if !has_no_states {
+            return;
+        }
+        states.workers().for_each(|it| self.trials.dismiss(it));
+        self.states = None;
+    }
+
+    /// The beginning of the line about a state, unless it has passed soon after the last such line.
+    fn progress_of_states(&mut self, row: &Row, time: Time) -> Option<String> {
+        let effort = &mut self.effort;
+        let is_soon = effort.shown.is_some_and(|it| time.spent < it + SHOWN_EVERY);
+        if is_soon && row.outcome == Outcome::Passed {
+            return None;
+        }
+        effort.shown = Some(time.spent);
+        let left = self.states.as_ref().map_or(0, States::left);
+        let each = (effort.of_states + effort.of_trials) / effort.states;
+        let rounds = left.div_ceil(self.trials.jobs).try_into();
+        let needed = each
+            .saturating_mul(rounds.unwrap_or(u32::MAX))
+            .min(time.left);
+        Some(format!(
+            "{} of {} states, {} left",
+            self.runs.states,
+            self.runs.states + left,
+            humantime::format_duration(Duration::from_secs(needed.as_secs()))
+        ))
+    }
+}
+
+/// `None` if each crash needs a trial. A worker finds the other reasons for that.
+fn states_for(trials: &Trials, actions: Actions, rows: &[Row]) -> Option<States> {
+    actions.crashes().next()?;
+    let reason = match &trials.system.nodes[..] {
+        [node] if trials.template.allows_restart() => {
+            return Some(States::new(node.clone(), actions, trials.jobs, rows));
+        }
+        [_] => "not all steps after the random one are writes or assertions",
+        _ => "it is not the only node",
+    };
+    trials.say_once(&keeps_trials(reason));
+    None
 }
 
 impl Strategy for Points<'_> {
     fn next(&mut self) -> Option<Planned> {
         if let Some(number) = self.profiles.pop() {
-            return Some(self.plan(Trial::Profile(number), self.seed));
+            return Some(self.profile(number));
         }
-        let crashes = self.queue.as_ref()?.next(&self.running)?.clone();
-        self.running.insert(crashes.clone());
-        // Seeds of 32 bits are easier to read.
-        let seed = stable_hash(&format!("{} {crashes} {}", self.seed, crashes.is_again)) >> 32;
-        Some(self.plan(Trial::Crashes(crashes), seed))
+        let is_turn_of_disks = self.actions.failing_disks
+            && self.running.is_empty()
+            && self.effort.of_trials * PARTS_OF_STATES < self.effort.of_states;
+        let of_disks = is_turn_of_disks.then(|| self.next_trial()).flatten();
+        if let Some(planned) = of_disks.or_else(|| self.next_state()) {
+            return Some(planned);
+        }
+        if self.states.as_ref().is_some_and(States::wants_worker) {
+            self.last_profile += 1;
+            return Some(self.profile(self.last_profile));
+        }
+        self.next_trial()
     }
 
     fn plan(&self, trial: Trial, seed: u64) -> Planned {
@@ -180,22 +347,54 @@ impl Strategy for Points<'_> {
             trial,
             seed,
             peers,
+            job: None,
         }
     }
 
-    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
+    fn learn(
+        &mut self,
+        rows: &[Row],
+        job: Option<(Job, JobEnd)>,
+        time: Time,
+    ) -> Result<(), SearchError> {
         let row = rows.last().expect("a trial has ended");
-        let (Trial::Crashes(crashes), Some(queue)) = (&row.trial, &mut self.queue) else {
+        if let Some((job, end)) = job {
+            self.learn_job(&job, end, row);
+        }
+        self.runs.add(std::slice::from_ref(row));
+        let Some(queue) = &mut self.queue else {
             return self.begin(rows);
         };
-        self.running.remove(crashes);
-        self.helped = helped_victims(rows);
+        let checked = queue.checked();
         queue.learn(rows);
-        Coverage::of(queue, rows).write(&self.trials.folder)?;
-        let ended = ended(rows);
+        let Trial::Crashes(crashes) = &row.trial else {
+            return Ok(());
+        };
+        // Most states add no point, and a long search has many.
+        if !row.is_of_state() || row.outcome != Outcome::Passed || queue.checked() != checked {
+            Coverage::of(queue, rows).write(&self.trials.folder)?;
+        }
+        let took = Duration::from_millis(row.took_ms);
+        let progress = if row.is_of_state() {
+            self.effort.states += 1;
+            self.effort.of_states += took;
+            self.progress_of_states(row, time)
+        } else {
+            self.effort.of_trials += took;
+            self.running.remove(crashes);
+            self.helped = helped_victims(rows);
+            let left = queue.left(self.states.as_ref().is_some_and(States::go_on));
+            Some(format!(
+                "{} of {}",
+                self.runs.trials,
+                self.runs.trials + left
+            ))
+        };
+        let Some(progress) = progress else {
+            return Ok(());
+        };
         self.trials.say(format_args!(
-            "{time}  {ended} of {}: {}: {}{}",
-            ended + queue.left(),
+            "{time}  {progress}: {}: {}{}",
             readable::line(&crashes.to_string()),
             match &row.outcome {
                 Outcome::Passed => "passed",
@@ -213,7 +412,7 @@ impl Strategy for Points<'_> {
     }
 
     fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError> {
-        let trials = counted(ended(rows), "trial");
+        let trials = Runs::of(rows).to_string();
         let Some(queue) = &self.queue else {
             return Ok(Conclusion {
                 covered: trials,
@@ -238,7 +437,9 @@ impl Strategy for Points<'_> {
                 counted(helped, "trial")
             ));
         }
-        let rest = match queue.left() {
+        let states = self.states.as_ref().filter(|_| self.effort.states > 0);
+        let states = states.filter(|it| it.go_on());
+        let rest = match states.map_or(0, States::left) + queue.left(states.is_some()) {
             0 => String::new(),
             left => format!(", and --resume can run {left} more"),
         };
@@ -268,10 +469,19 @@ fn helped_victims(rows: &[Row]) -> HashSet<String> {
     peers.into_keys().cloned().collect()
 }
 
-fn ended(rows: &[Row]) -> usize {
-    rows.iter()
-        .filter(|row| matches!(row.trial, Trial::Crashes(_)))
-        .count()
+/// The same as [`calls_of`] for the `offer` of a worker.
+pub(crate) fn offered_calls(trial: &Trial, offer: &Offer, system: &System) -> Vec<Calls> {
+    let phase = match crashes_of(trial) {
+        None => Phase::Workload,
+        Some(crashes) if crashes.second.is_none() => Phase::Recovery,
+        Some(_) => return Vec::new(),
+    };
+    vec![Calls {
+        node: system.nodes[0].clone(),
+        kind: None,
+        phase,
+        counts: offer.calls.clone(),
+    }]
 }
 
 /// The file calls that the run of `trial` has shown, of all victims or only of that of an `aim`.

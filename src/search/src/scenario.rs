@@ -34,7 +34,7 @@ pub(crate) trait Faults: Clone + Eq + Hash {
         None
     }
 
-    /// A step that follows the claims.
+    /// The steps that follow the claims.
     fn last_step(&self) -> Option<String> {
         None
     }
@@ -304,6 +304,24 @@ impl Template {
             add("    ", LINE_BREAK_EXAMPLE);
         }
         text
+    }
+
+    /// The number of the steps before its last random step, and that of the steps after it.
+    pub(crate) fn steps_around_faults(&self) -> (usize, usize) {
+        let later = self.last_steps().count();
+        (self.steps.len() - later - 1, later)
+    }
+
+    /// The steps that check a saved state of `node`, as the end of a trial would.
+    pub(crate) fn check_of_state(&self, node: &str) -> String {
+        let mut steps = vec![format!("When I kill {node}\nAnd I start {node}")];
+        let mut previous = Some(StepType::Action);
+        steps.extend(
+            self.last_steps()
+                .map(|it| it.after(previous.replace(it.kind))),
+        );
+        steps.push(self.second_start(node));
+        steps.join("\n")
     }
 
     /// The steps that kill and start `node` in the end, and repeat the claims about data.

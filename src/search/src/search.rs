@@ -1,6 +1,10 @@
 //! The loop of both searches: it runs trials, decides their outcomes, and enters them into the table.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    time::{Duration, Instant},
+};
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::__private::counted;
@@ -11,10 +15,10 @@ use trellis_sessions::__private::Trial as Phase;
 use crate::{
     Arguments, SearchError,
     error::Extent,
-    points::{Aim, Covered, calls_of},
+    points::{Aim, Covered, calls_of, offered_calls},
     table::{Entry, Outcome, Peers, Row, Table, Trial},
     tags::NO_FAULT,
-    trial::{Ended, Trials},
+    trial::{Ended, Job, JobEnd, Trials},
     verdict::{Record, Verdict, is_same_symptom},
 };
 
@@ -30,8 +34,13 @@ pub(crate) trait Strategy {
     /// How any `trial` of this strategy runs with this `seed`.
     fn plan(&self, trial: Trial, seed: u64) -> Planned;
 
-    /// Takes note of the last of the `rows`, and reports it with the prefix `time`.
-    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError>;
+    /// Takes note of the last of the `rows`, which may have had a `job`, and reports it.
+    fn learn(
+        &mut self,
+        rows: &[Row],
+        job: Option<(Job, JobEnd)>,
+        time: Time,
+    ) -> Result<(), SearchError>;
 
     /// Prints the details of what the `rows` have covered, and returns that in a few words.
     fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError>;
@@ -43,6 +52,28 @@ pub(crate) struct Planned {
     /// The text of its feature, unless it runs the scenario as it is.
     pub(crate) feature: Option<String>,
     pub(crate) peers: Option<Peers>,
+    /// If it has one, the feature runs only if that job decides nothing.
+    pub(crate) job: Option<Job>,
+}
+
+/// The time of a search. It is shown as the beginning of a line of progress.
+#[derive(Clone, Copy)]
+pub(crate) struct Time {
+    pub(crate) spent: Duration,
+    pub(crate) left: Duration,
+}
+
+impl fmt::Display for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:>5} s", self.spent.as_secs())
+    }
+}
+
+/// How a trial has ended.
+struct Attempt {
+    outcome: Outcome,
+    ended: Ended,
+    job: Option<JobEnd>,
 }
 
 pub(crate) struct Conclusion {
@@ -67,7 +98,7 @@ pub(crate) struct Search<'a> {
     table: &'a mut Table,
     strategy: &'a mut dyn Strategy,
     began: Instant,
-    /// When the last profile ended. They cover nothing, so the time of the search counts from then.
+    /// When the last profile before any other trial ended. They cover nothing, so the time of the search counts from then.
     profiled: Instant,
     /// The number of rows from before.
     earlier: usize,
@@ -112,10 +143,11 @@ impl<'a> Search<'a> {
             }
             // After the stop, the others are awaited, so that they release their nodes.
             let Some((ended, planned)) = running.next().await else {
+                trials.end_workers().await;
                 return result;
             };
             if !stop.is_cancelled() {
-                result = ended.and_then(|(outcome, ended)| self.enter(planned, outcome, ended));
+                result = ended.and_then(|attempt| self.enter(planned, attempt));
                 if result.is_err() || !self.found.is_empty() && !self.arguments.keep_going {
                     stop.cancel();
                 }
@@ -135,7 +167,7 @@ impl<'a> Search<'a> {
             }
             trials.say(format_args!("repeating an earlier failure: {symptom}"));
             let planned = self.strategy.plan(rows[0].trial.clone(), rows[0].seed);
-            let (_, mut ended) = attempt(trials, self.arguments, &planned, stop).await?;
+            let mut ended = attempt(trials, self.arguments, &planned, stop).await?.ended;
             if ended.record.verdict.fails_as(symptom) {
                 ended.keep();
                 self.found.push(Found {
@@ -155,20 +187,19 @@ impl<'a> Search<'a> {
         is_new || self.profiled.elapsed() < self.arguments.search_for
     }
 
-    fn enter(
-        &mut self,
-        planned: Planned,
-        outcome: Outcome,
-        mut ended: Ended,
-    ) -> Result<(), SearchError> {
+    fn enter(&mut self, planned: Planned, attempt: Attempt) -> Result<(), SearchError> {
         let Planned { trial, peers, .. } = planned;
+        let Attempt {
+            outcome, mut ended, ..
+        } = attempt;
+        let job = planned.job.zip(attempt.job);
+        let own_rows = &self.table.rows()[self.earlier..];
         if matches!(trial, Trial::Profile(_)) {
-            self.profiled = Instant::now();
-        }
-        let aim = Aim::of(&self.trials.system, self.arguments);
-        if trial == Trial::Profile(1) {
+            if own_rows.iter().all(Row::is_profile) {
+                self.profiled = Instant::now();
+            }
             for note in &ended.record.blind_spots {
-                self.trials.say(readable::line(note));
+                self.trials.say_once(note);
             }
         }
         // One run of each kind is enough to look at, and a night of them could fill the disk.
@@ -183,8 +214,19 @@ impl<'a> Search<'a> {
             }
             Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
         };
+        let calls = if let Some((_, JobEnd::Passed(offer))) = &job {
+            offered_calls(&trial, offer, &self.trials.system)
+        } else {
+            let aim = Aim::of(&self.trials.system, self.arguments);
+            calls_of(&trial, &ended.record, aim.as_ref())
+        };
+        let same = match &job {
+            Some((Job::Check(.., same), _)) if ended.is_of_state => Some(same.clone()),
+            _ => None,
+        };
         self.table.add(Entry::Trial(Row {
-            calls: calls_of(&trial, &ended.record, aim.as_ref()),
+            calls,
+            same,
             reach: ended.record.reach,
             faults: faults_of(&trial, &ended.record, self.trials),
             peers: peers.map(|it| {
@@ -200,8 +242,14 @@ impl<'a> Search<'a> {
             trial: trial.clone(),
             outcome: outcome.clone(),
         }))?;
-        let time = format!("{:>5} s", self.began.elapsed().as_secs());
-        self.strategy.learn(self.table.rows(), &time)?;
+        let time = Time {
+            spent: self.began.elapsed(),
+            left: self
+                .arguments
+                .search_for
+                .saturating_sub(self.profiled.elapsed()),
+        };
+        self.strategy.learn(self.table.rows(), job, time)?;
         match outcome {
             Outcome::Failed { symptom } if is_first => {
                 let report = match trial {
@@ -255,8 +303,71 @@ pub(crate) fn without_result(rows: &[Row]) -> Option<(usize, String)> {
     Some((count, format!("{reason}{}", place.unwrap_or_default())))
 }
 
-/// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
+/// Runs the job of a trial, or the trial itself unless that job passes or shows a violation.
 async fn attempt(
+    trials: &Trials,
+    arguments: &Arguments,
+    planned: &Planned,
+    stop: &CancellationToken,
+) -> Result<Attempt, SearchError> {
+    let mut job_end = None;
+    if let Some(job) = &planned.job {
+        // A trial will meet an error again, unless only the worker had it.
+        let (end, ended) = match trials.run_job(job, planned.seed, stop).await {
+            Ok((end, ended)) => (end, Some(ended)),
+            Err(_) => (JobEnd::Ended, None),
+        };
+        if let Some(mut ended) = ended {
+            if let Trial::Crashes(crashes) = &planned.trial {
+                ended.record.injected = crashes.count();
+            }
+            if let Some(outcome) = outcome_of_job(job, &end, &ended.record.verdict) {
+                let job = Some(end);
+                return Ok(Attempt {
+                    outcome,
+                    ended,
+                    job,
+                });
+            }
+        }
+        job_end = Some(end);
+    }
+    let (outcome, ended) = run_trial(trials, arguments, planned, stop).await?;
+    let job = job_end;
+    Ok(Attempt {
+        outcome,
+        ended,
+        job,
+    })
+}
+
+/// `None` if a trial must decide.
+fn outcome_of_job(job: &Job, end: &JobEnd, verdict: &Verdict) -> Option<Outcome> {
+    match (job, end, verdict) {
+        // A worker without any state to offer is a plain profile.
+        (_, JobEnd::Passed(_), _) | (Job::Record(..), _, Verdict::Passed) => Some(Outcome::Passed),
+        (
+            Job::Check(..),
+            _,
+            Verdict::Failed {
+                symptom,
+                is_inconclusive: false,
+                ..
+            },
+        ) => {
+            let symptom = symptom.clone();
+            Some(Outcome::Failed { symptom })
+        }
+        (.., Verdict::Interrupted) => {
+            let reason = INTERRUPTED.to_owned();
+            Some(Outcome::NoResult { reason })
+        }
+        _ => None,
+    }
+}
+
+/// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
+async fn run_trial(
     trials: &Trials,
     arguments: &Arguments,
     planned: &Planned,

@@ -15,11 +15,11 @@ use crate::{
     outages::Outage,
     points::Covered,
     scenario::{Faults, RandomStep},
-    search::{Conclusion, Planned, Strategy},
+    search::{Conclusion, Planned, Strategy, Time},
     shrink::{RUNS, Shrinker, cancel_after},
     table::{Outcome, Row, Trial},
     tags::NO_FAULT,
-    trial::{Ended, Trials},
+    trial::{Ended, Job, JobEnd, Trials},
 };
 
 /// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
@@ -103,10 +103,16 @@ impl Strategy for Seeds<'_> {
             seed,
             feature,
             peers: None,
+            job: None,
         }
     }
 
-    fn learn(&mut self, rows: &[Row], time: &str) -> Result<(), SearchError> {
+    fn learn(
+        &mut self,
+        rows: &[Row],
+        _: Option<(Job, JobEnd)>,
+        time: Time,
+    ) -> Result<(), SearchError> {
         let row = rows.last().expect("a trial has ended");
         let (name, faults) = match &row.trial {
             Trial::Outage(outage) => (outage.to_string(), String::new()),
@@ -139,8 +145,7 @@ impl Strategy for Seeds<'_> {
     }
 
     fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError> {
-        let has_result =
-            |row: &&Row| matches!(row.outcome, Outcome::Passed | Outcome::Failed { .. });
+        let has_result = |row: &&Row| row.has_result();
         let runs = rows.iter().filter(has_result).count();
         let faults = rows.iter().filter(has_result).map(|row| row.faults).sum();
         let rest = match rows.len() - runs {

@@ -15,6 +15,7 @@ use crate::{
     plan::Plans,
     points::Covered,
     scenario::Template,
+    table::Runs,
     tags::{CRASH_POINTS, NO_FAULT},
     trial::Trials,
 };
@@ -27,7 +28,7 @@ const WEIGHT_OF_SEARCH: u32 = 5;
 pub(crate) struct Totals {
     /// The time of their trials, without that of shrinking.
     pub(crate) spent: Duration,
-    pub(crate) trials: usize,
+    pub(crate) runs: Runs,
     pub(crate) points: Covered,
     /// The scenarios whose faults have met no write.
     pub(crate) uncovered: usize,
@@ -43,7 +44,7 @@ impl fmt::Display for Totals {
         if self.unsearched > 0 {
             write!(f, ", {} not searched", self.unsearched)?;
         }
-        write!(f, "; {}", counted(self.trials, "trial"))?;
+        write!(f, "; {}", self.runs)?;
         if self.points.all > 0 {
             write!(f, ", covering {}", self.points)?;
         }

@@ -118,6 +118,9 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         if let Some(hit) = &mut hit {
             let _ = write!(text, "\na failed run of it: {}", hit.keep().display());
         }
+        if hit.is_none() && self.found.is_of_state {
+            text.push_str("\nno real crash has failed in this way, so the saved folder that the report names is the reproduction");
+        }
         if let Some(report) = hit.as_ref().unwrap_or(&self.found).report() {
             add_hit_rate(&report, &rate).map_err(cannot_write(&report))?;
             let _ = write!(text, "\nits report: {}", report.display());

@@ -4,6 +4,7 @@
 
 use std::{
     collections::HashSet,
+    fmt,
     fs::{self, File, OpenOptions, TryLockError},
     io::{BufRead as _, BufReader, Read as _, Write as _},
     path::{Path, PathBuf},
@@ -18,7 +19,7 @@ use crate::{
     SearchError,
     error::{Extent, cannot_write},
     outages::Outage,
-    points::Crashes,
+    points::{Crash, Crashes},
     verdict::is_same_symptom,
 };
 
@@ -107,6 +108,9 @@ pub(crate) struct Row {
     pub(crate) folder: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) calls: Vec<Calls>,
+    /// Set if a saved state was checked in place of the last crash: the other crashes that leave the same files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) same: Option<Vec<Crash>>,
 }
 
 /// The file calls of one node in one phase of a trial.
@@ -131,6 +135,7 @@ pub(crate) enum Phase {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "nearly all entries are trials")]
 pub(crate) enum Entry {
     Trial(Row),
     /// A failure was shrunk, with this result.
@@ -164,6 +169,24 @@ impl Row {
         matches!(self.trial, Trial::Profile(_))
     }
 
+    pub(crate) fn is_of_state(&self) -> bool {
+        self.same.is_some()
+    }
+
+    pub(crate) fn has_result(&self) -> bool {
+        matches!(self.outcome, Outcome::Passed | Outcome::Failed { .. })
+    }
+
+    /// The crashes of its trial, and those for which its state stands too.
+    pub(crate) fn all_crashes(&self) -> Vec<Crashes> {
+        let Trial::Crashes(crashes) = &self.trial else {
+            return Vec::new();
+        };
+        let others = self.same.iter().flatten();
+        let others = others.map(|it| crashes.with_last(it.clone()));
+        [crashes.clone()].into_iter().chain(others).collect()
+    }
+
     /// What a passed trial has reached, for the end of its line.
     pub(crate) fn reached(&self) -> String {
         let Some(reach) = self.reach.filter(|_| self.outcome == Outcome::Passed) else {
@@ -177,6 +200,41 @@ impl Row {
         match reach.leader_changes {
             0 => format!("; {writes}"),
             changes => format!("; {writes}, {} of leader", counted(changes, "change")),
+        }
+    }
+}
+
+/// How many runs a search has made, without its profiles.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Runs {
+    pub(crate) states: usize,
+    pub(crate) trials: usize,
+}
+
+impl Runs {
+    pub(crate) fn of(rows: &[Row]) -> Self {
+        let mut runs = Self::default();
+        runs.add(rows);
+        runs
+    }
+
+    pub(crate) fn add(&mut self, rows: &[Row]) {
+        for row in rows.iter().filter(|it| !it.is_profile()) {
+            self.states += usize::from(row.is_of_state());
+            self.trials += usize::from(!row.is_of_state());
+        }
+    }
+}
+
+/// Such as `20 states and 1 trial`.
+impl fmt::Display for Runs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let states = counted(self.states, "state");
+        let trials = counted(self.trials, "trial");
+        match (self.states, self.trials) {
+            (0, _) => write!(f, "{trials}"),
+            (_, 0) => write!(f, "{states}"),
+            _ => write!(f, "{states} and {trials}"),
         }
     }
 }

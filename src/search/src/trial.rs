@@ -1,23 +1,28 @@
 //! Trials: each is one call of `trellis test`, in a process and a folder of its own.
 
+mod workers;
+
 use std::{
     cell::{Cell, RefCell},
+    collections::HashSet,
     env, fmt,
     fs::{self, File},
     io,
     num::NonZeroUsize,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::{ExitStatus, Stdio},
     thread,
     time::{Duration, Instant, SystemTime},
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 use tokio_util::sync::CancellationToken;
 use trellis_os::__private::{children, reap};
 use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE, Trial};
 
+use self::workers::Workers;
+pub(crate) use self::workers::{Job, JobEnd};
 use crate::{
     Arguments, SearchError, Surroundings,
     call::{Call, Options},
@@ -26,6 +31,9 @@ use crate::{
     subject::System,
     verdict::{Record, Verdict},
 };
+
+/// The file with what a run has printed.
+const OUTPUT: &str = "output.txt";
 
 /// What all trials of one call have in common.
 pub(crate) struct Trials {
@@ -36,6 +44,8 @@ pub(crate) struct Trials {
     pub(crate) jobs: usize,
     pub(crate) interrupt: CancellationToken,
     progress: fn(&str),
+    /// Those that were printed.
+    notes: RefCell<HashSet<String>>,
     options: Options,
     /// Has the table, and a folder for each run.
     pub(crate) folder: PathBuf,
@@ -46,6 +56,7 @@ pub(crate) struct Trials {
     count: Cell<usize>,
     /// The trials that have not been waited for.
     running: RefCell<Vec<Pid>>,
+    workers: RefCell<Workers>,
     /// Whether a run has passed after a likely loss. All later ones then wait as usual.
     pub(crate) has_late_writes: Cell<bool>,
 }
@@ -57,8 +68,22 @@ pub(crate) struct Ended {
     pub(crate) took: Duration,
     /// Whether it has stopped waiting for writes that looked lost.
     pub(crate) was_hasty: bool,
+    /// Whether it is the check of a saved state.
+    pub(crate) is_of_state: bool,
     folder: PathBuf,
     removal: Temporary,
+}
+
+/// A call of `trellis test` that has not been waited for.
+struct Running {
+    child: Child,
+    seed: u64,
+    began: Instant,
+    may_hurry: bool,
+    folder: PathBuf,
+    removal: Temporary,
+    /// Its feature, if that exists only for this call.
+    feature: Option<Temporary>,
 }
 
 /// A file or a folder that is removed when this is dropped.
@@ -88,8 +113,10 @@ impl Trials {
             interrupt: surroundings.interrupt.clone(),
             progress: surroundings.progress,
             state: surroundings.state.clone(),
+            notes: RefCell::default(),
             count: Cell::new(0),
             running: RefCell::default(),
+            workers: RefCell::default(),
             has_late_writes: Cell::new(false),
         };
         // Found now, and not after the search.
@@ -101,6 +128,13 @@ impl Trials {
     /// Prints a line of progress.
     pub(crate) fn say(&self, text: impl fmt::Display) {
         (self.progress)(&text.to_string());
+    }
+
+    /// Prints a `note` that many runs may have.
+    pub(crate) fn say_once(&self, note: &str) {
+        if self.notes.borrow_mut().insert(note.to_owned()) {
+            self.say(readable::line(note));
+        }
     }
 
     /// The output of a dry run of the scenario.
@@ -130,12 +164,8 @@ impl Trials {
         phase: Trial,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
-        let file = self.write_feature(feature)?;
-        let path = file.0.as_deref().expect("it is not kept");
-        let mut ended = self.run(&self.call(path, seed), phase, stop).await?;
-        let report = &mut ended.record.report_without_command;
-        *report = report.replace(&*path.to_string_lossy(), TRIAL_COPY);
-        Ok(ended)
+        let running = self.start_feature(feature, seed, phase, |_| {})?;
+        self.finish(running, stop).await
     }
 
     pub(crate) fn call<'a>(&'a self, feature: &'a Path, seed: u64) -> Call<'a> {
@@ -166,27 +196,61 @@ impl Trials {
         phase: Trial,
         stop: &CancellationToken,
     ) -> Result<Ended, SearchError> {
-        let path = self
+        self.finish(self.start(call, phase, |_| {})?, stop).await
+    }
+
+    fn start_feature(
+        &self,
+        feature: &str,
+        seed: u64,
+        phase: Trial,
+        adjust: impl FnOnce(&mut Command),
+    ) -> Result<Running, SearchError> {
+        let file = self.write_feature(feature)?;
+        let path = file.0.as_deref().expect("it is not kept");
+        let mut running = self.start(&self.call(path, seed), phase, adjust)?;
+        running.feature = Some(file);
+        Ok(running)
+    }
+
+    fn start(
+        &self,
+        call: &Call<'_>,
+        phase: Trial,
+        adjust: impl FnOnce(&mut Command),
+    ) -> Result<Running, SearchError> {
+        let folder = self
             .folder
             .join(format!("{}{}", self.prefix, self.next_number()));
         let is_kept = self.options.keep_all_runs();
-        let removal = Temporary(Some(path.clone()).filter(|_| !is_kept));
-        let log = path.join("output.txt");
-        let output = fs::create_dir(&path).and_then(|()| File::create(&log));
+        let removal = Temporary(Some(folder.clone()).filter(|_| !is_kept));
+        let log = folder.join(OUTPUT);
+        let output = fs::create_dir(&folder).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;
         let began = Instant::now();
-        let may_hurry = phase != Trial::Patient && !self.has_late_writes.get();
-        let mut child = self
-            .command(call, phase)?
+        let mut command = self.command(call, phase)?;
+        command
             .args(["--missing", "fail", "--out"])
-            .arg(&path)
+            .arg(&folder)
             .stdout(output.try_clone()?)
-            .stderr(output)
-            .spawn()
-            .map_err(cannot_run)?;
-        let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-        let pid = pid.expect("it was not waited for");
-        self.running.borrow_mut().push(pid);
+            .stderr(output);
+        adjust(&mut command);
+        let child = command.spawn().map_err(cannot_run)?;
+        self.running.borrow_mut().extend(pid_of(&child));
+        Ok(Running {
+            child,
+            seed: call.seed,
+            began,
+            may_hurry: phase != Trial::Patient && !self.has_late_writes.get(),
+            folder,
+            removal,
+            feature: None,
+        })
+    }
+
+    /// Waits for the end of `child`, which the `stop` hastens.
+    async fn wait(&self, child: &mut Child, stop: &CancellationToken) -> io::Result<ExitStatus> {
+        let pid = pid_of(child).expect("it was not waited for");
         let status = if let Some(status) = stop.run_until_cancelled(child.wait()).await {
             status?
         } else {
@@ -195,6 +259,17 @@ impl Trials {
             child.wait().await?
         };
         self.reap_after(pid);
+        Ok(status)
+    }
+
+    async fn finish(
+        &self,
+        mut running: Running,
+        stop: &CancellationToken,
+    ) -> Result<Ended, SearchError> {
+        let status = self.wait(&mut running.child, stop).await?;
+        let path = running.folder;
+        let log = path.join(OUTPUT);
         let record = match status.code() {
             _ if stop.is_cancelled() => Some(Record::default()),
             Some(code @ (0 | 1)) if path.join("latest").exists() => {
@@ -203,7 +278,7 @@ impl Trials {
             }
             _ => None,
         };
-        let record = record.ok_or_else(|| {
+        let mut record = record.ok_or_else(|| {
             let printed = fs::read_to_string(&log).unwrap_or_default();
             let text = format!("`trellis test` gave no verdict on one scenario ({status}):");
             let printed = match printed.trim_end() {
@@ -215,13 +290,18 @@ impl Trials {
         if record.has_likely_loss && record.verdict == Verdict::Passed {
             self.has_late_writes.set(true);
         }
+        if let Some(Temporary(Some(feature))) = &running.feature {
+            let report = &mut record.report_without_command;
+            *report = report.replace(&*feature.to_string_lossy(), TRIAL_COPY);
+        }
         Ok(Ended {
-            seed: call.seed,
-            was_hasty: may_hurry && record.has_likely_loss,
+            seed: running.seed,
+            was_hasty: running.may_hurry && record.has_likely_loss,
             record,
-            took: began.elapsed(),
+            took: running.began.elapsed(),
+            is_of_state: false,
             folder: path,
-            removal,
+            removal: running.removal,
         })
     }
 
@@ -262,6 +342,10 @@ pub(crate) fn command_for(
         // Ctrl-C would reach it twice, and the second signal skips its cleanup.
         .process_group(0);
     Ok(command)
+}
+
+fn pid_of(child: &Child) -> Option<Pid> {
+    child.id().and_then(|id| Pid::from_raw(id.cast_signed()))
 }
 
 fn cannot_run(error: io::Error) -> SearchError {

@@ -16,6 +16,7 @@ pub(crate) mod probe;
 pub(crate) mod progress;
 mod recorder;
 mod retry;
+pub(crate) mod rewind;
 mod session;
 mod single;
 mod store;

@@ -48,6 +48,7 @@ pub mod __private {
         findings::{lack_of_success, too_few_successes, wrong_read},
         probe::spread_probe,
         progress::{delete_until_acknowledged, is_unused, try_writes},
+        rewind::Past,
         trial::{LASTING_ERROR, LIKELY_LOSS, Reach, TRIAL_COPY, TRIAL_FILE, Trial, lasting_error},
         writer::{Overwrites, start_overwriting},
     };

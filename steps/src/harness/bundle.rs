@@ -26,6 +26,8 @@ use crate::world::{ScenarioKey, TrellisWorld};
 
 const COMMAND: &str = "trellis test";
 const POWER_LOSSES: &str = "## Crashes\n\nPower losses are simulated: the node is killed, and its writes that no sync had made durable are undone, as far as Linux may lose them.";
+const WITHOUT_TRELLIS: &str = "## To reproduce without Trellis\n\nRun this in the attached folder. It starts the system on the files that the last crash has left. If a file in its `config` folder names the data folder, correct that path first.";
+const WITH_TRELLIS: &str = "## To reproduce\n\nTrellis is the test harness that has started the nodes and injected the faults. Run this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.";
 /// Trackers limit the size of a report.
 const BLOCK_BYTES_MAX: usize = 8_000;
 
@@ -239,11 +241,15 @@ impl Bundle {
         for schedule in &self.schedules {
             section("## Random faults", "gherkin", schedule);
         }
-        section(
-            "## To reproduce\n\nTrellis is the test harness that has started the nodes and injected the faults. Run this in the attached folder, with the variables of any secrets set. If the failure depends on timing, add `--repeat 10`.",
-            "sh",
-            &self.command,
-        );
+        if let Some(script) = self.start_on_data(&report.bundle, &paths) {
+            section(WITHOUT_TRELLIS, "sh", &script);
+            let request = self.circumstances.wrong_read.as_deref();
+            let request = paths.shortened(request.unwrap_or_default());
+            section("This read then has the wrong result:", "text", &request);
+        }
+        if !self.circumstances.is_of_state {
+            section(WITH_TRELLIS, "sh", &self.command);
+        }
         section(
             "Steps and applications in Rust need their own crate. There, run:",
             "text",
@@ -268,7 +274,8 @@ impl Bundle {
         let lines =
             commands.map(|(node, line)| format!("{node}: {}", paths.shortened_command(line)));
         section("## Command lines", "text", &joined(lines, "\n"));
-        for (index, file) in self.shown.iter().enumerate() {
+        let features = usize::from(self.circumstances.is_of_state);
+        for (index, file) in self.shown.iter().enumerate().skip(features) {
             let content = fs::read_to_string(report.bundle.join(file)).unwrap_or_default();
             let title = format!("## {}", code(&file.to_string_lossy()));
             section(
@@ -278,6 +285,18 @@ impl Bundle {
             );
         }
         fs::write(report.bundle.join("report.md"), text)
+    }
+
+    /// The commands that start the only node on the data of its last crash. `folder` is that of the failure.
+    fn start_on_data(&self, folder: &Path, paths: &LocalPaths) -> Option<String> {
+        let [(node, line)] = &self.command_lines[..] else {
+            return None;
+        };
+        let copy = self.circumstances.crashes.last()?.data.clone()?.ok()?;
+        let copy = quoted(&copy.strip_prefix(folder).ok()?.to_string_lossy());
+        let data = quoted(&format!("nodes/{node}/data"));
+        let start = paths.shortened_command(line);
+        Some(format!("rm -rf {data} && cp -a {copy} {data}\n{start}"))
     }
 
     /// Such as `etcd: a lost write, following the kill of NODE_1`.

@@ -20,6 +20,7 @@ use super::{
     bundle::{Bundle, Bundler},
     pause::Pauser,
     situation::Situation,
+    states,
     transcript::{Look, Transcript},
 };
 use crate::world::{SERIAL, ScenarioKey, ScenarioRef, Suite, TrellisWorld};
@@ -230,6 +231,7 @@ impl Context {
             Transcript::begin(Arc::clone(&self.board), key, target, &suffix, self.look);
         world.attempt.progress = Arc::new(transcript.clone());
         world.add_extension(transcript);
+        states::prepare(world, target);
         if let Err(error) = self.create_folder(&folder).await {
             panic!("cannot create {}: {error}", folder.display());
         }

@@ -15,7 +15,7 @@ use trellis_bootstrap::Progress;
 use trellis_report::{ClusterEvent, Fact};
 use trellis_sessions::StepResult;
 
-use super::{board::Board, hooks::AttemptKey, log_lines};
+use super::{board::Board, hooks::AttemptKey, log_lines, states};
 use crate::world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts};
 
 /// The kind of the fact that the failed step was to start nodes. A search tells failures apart by it.
@@ -198,11 +198,11 @@ pub(super) fn run_and_show(
 
 /// Runs a step of a feature, or the steps that it stands for.
 async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let ran = run_expanded(world, step).await;
+    let ran = states::run_step(world, step).await;
     ran.inspect_err(|error| world.attempt.failed_as = error.kind())
 }
 
-async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
+pub(super) async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let _running = begin_step(world, step)?;
     let attempt = &world.attempt;
     let Some(expansion) = attempt.plan.expansions.get(&attempt.steps.begun).cloned() else {

@@ -50,6 +50,8 @@ pub(crate) struct ClusterState {
     pub(crate) lent: OnceLock<String>,
     /// The drivers that answer watches.
     pub(crate) drivers: Drivers,
+    /// Each rise replaces all drivers and consoles of the cluster.
+    pub(crate) driver_renewals: AtomicU64,
     pub(crate) reader: ValueReader,
     guess: Mutex<Guess>,
     /// Whether a response had the keys that the filter `error` reads, so that they are not misspelt.
@@ -95,6 +97,7 @@ impl ClusterState {
             tls: OnceLock::new(),
             lent: OnceLock::new(),
             drivers: Drivers::default(),
+            driver_renewals: AtomicU64::default(),
             reader: ValueReader::default(),
             guess: Mutex::default(),
             has_error_keys: AtomicBool::default(),

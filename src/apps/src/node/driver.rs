@@ -6,10 +6,11 @@ mod errors;
 mod pool;
 mod process;
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use serde_json::{Value, json};
 use trellis_clock::timeout;
+use trellis_domain::NodeHandle;
 
 pub(super) use self::process::Launch;
 pub(crate) use self::{
@@ -22,9 +23,16 @@ use crate::{
         template::{self, Variables},
     },
     file::keys::{DriverCommand, KeyAccess},
-    node::{client::NodeClient, keys::KeyError},
+    node::{client::NodeClient, cluster::ClusterState, keys::KeyError},
     request::{Request, answer::Received, error::RequestError},
 };
+
+/// Gives later operations in the cluster of `node` new drivers, since the old ones may remember data that is gone.
+pub fn renew_drivers(node: &NodeHandle) {
+    if let Some(cluster) = node.context.get::<ClusterState>() {
+        cluster.driver_renewals.fetch_add(1, Ordering::Relaxed);
+    }
+}
 
 /// The program and the arguments of `command`.
 pub(super) fn words(command: &Request, variables: &Variables) -> Result<Vec<String>, String> {

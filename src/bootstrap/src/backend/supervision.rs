@@ -95,7 +95,7 @@ pub(crate) fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<Stri
     }
 }
 
-fn describe(undone: &Undone) -> String {
+pub(crate) fn describe(undone: &Undone) -> String {
     let bytes: u64 = undone.files.iter().map(|it| it.bytes).sum();
     let mut text = match undone.oldest.filter(|_| !undone.files.is_empty()) {
         None => "no unsynced write was undone".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -10,13 +10,14 @@ use std::{
 use futures::future::join_all;
 use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{CrashPoint, Loss, PointAction, Supervisor, Syncs};
+use trellis_bootstrap::{CrashPoint, FileCall, Loss, PointAction, Supervisor, Syncs};
 use trellis_clock::{sleep, timeout};
 use trellis_domain::{NodeName, NodeState, Operation};
 
 use super::{
     file_calls::{FileCalls, Listing, shown_calls},
     interference::{TOUCHED_WITHIN, kind_of_delay},
+    power::CAUSE,
 };
 use crate::{Cluster, Fault, FaultKind, OperationError};
 
@@ -192,12 +193,7 @@ impl AimedFault {
 
     async fn act(&self, cluster: &Cluster, path: PathBuf) -> Result<(), OperationError> {
         let (name, timeline) = (&self.node, cluster.timeline());
-        let side = if self.point.is_after {
-            "after"
-        } else {
-            "before"
-        };
-        let place = format!("{side} it {} {}", self.point.call, path.display());
+        let place = place_of(self.point.is_after, self.point.call, &path);
         // An earlier slow disk outlasts it.
         let delayed = Some(kind_of_delay(self.delay))
             .filter(|it| !self.delay.is_zero() && timeline.view().open_on(*it, name).is_none());
@@ -273,7 +269,25 @@ impl AimedFault {
     }
 }
 
+/// Such as `after it renames wal.tmp`.
+pub(super) fn place_of(is_after: bool, call: FileCall, path: &Path) -> String {
+    let side = if is_after { "after" } else { "before" };
+    format!("{side} it {call} {}", path.display())
+}
+
 impl Crash {
+    /// Such as `kill of NODE_1`, with its `place`.
+    pub(super) fn describe(self, node: &NodeName, place: Option<&str>) -> String {
+        let (cause, kind) = match self {
+            Self::Kill => ("kill", ""),
+            Self::PowerLoss(Loss::Torn(_)) => (CAUSE, " with torn writes"),
+            Self::PowerLoss(Loss::Reordered(_)) => (CAUSE, " with reordered writes"),
+            Self::PowerLoss(_) => (CAUSE, ""),
+        };
+        let place = place.map(|it| format!(" {it}")).unwrap_or_default();
+        format!("{cause} of {node}{kind}{place}")
+    }
+
     fn operation(self) -> Operation {
         match self {
             Self::Kill => Operation::Kill,
@@ -383,7 +397,7 @@ impl Cluster {
         let failed = OperationError::provider(&permit);
         let Crash::PowerLoss(loss) = crash else {
             control.kill(&permit).await.map_err(failed)?;
-            self.record_crash(name, format!("kill of {name} {place}"));
+            self.record_crash(name, crash.describe(name, Some(place)));
             return self.record_state(&permit, Duration::ZERO, NodeState::Stopped, place);
         };
         control.freeze_writes(&permit).await.map_err(failed)?;

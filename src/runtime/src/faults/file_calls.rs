@@ -79,8 +79,18 @@ impl Cluster {
 
     /// A node that falls back to other calls is tested on another path than in production.
     pub(crate) async fn show_refused_calls(&self) {
+        for note in self.blind_spots().await {
+            self.journal()
+                .observe(|| vec![Fact::new(BLIND_SPOT, None, &note)]);
+            self.tell(note);
+        }
+    }
+
+    /// A note for each kind of call that the supervisor of a node could not follow.
+    pub(super) async fn blind_spots(&self) -> Vec<String> {
+        let mut notes = Vec::new();
         let Some(fleet) = &self.inner.fleet else {
-            return;
+            return notes;
         };
         let inventory = self.inventory().snapshot();
         for node in inventory.nodes() {
@@ -88,12 +98,10 @@ impl Cluster {
             let refused = refused_calls(control, node).await;
             let refused = refused.map(|it| format!("{it}; the code that uses them was not tested"));
             for spot in refused.into_iter().chain(unseen_calls(control, node).await) {
-                let note = format!("note: {}: {spot}", node.name());
-                self.journal()
-                    .observe(|| vec![Fact::new(BLIND_SPOT, None, &note)]);
-                self.tell(note);
+                notes.push(format!("note: {}: {spot}", node.name()));
             }
         }
+        notes
     }
 
     pub(super) async fn record_calls(

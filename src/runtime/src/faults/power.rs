@@ -14,11 +14,11 @@ use trellis_bootstrap::{
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
 
-use crate::{Cluster, Fault, FaultKind, OperationError};
+use crate::{Cluster, Crash, Fault, FaultKind, OperationError};
 
 const WRITTEN_BACK_AFTER_US: u64 = 30_000_000;
 /// The cause of the downtime in the timeline.
-const CAUSE: &str = "power loss";
+pub(super) const CAUSE: &str = "power loss";
 
 /// Cuts the power of a node; healing starts it with the data that is left.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -179,13 +179,8 @@ impl Cluster {
         };
         self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
         self.timeline().explain_downtime(name, CAUSE);
-        let place = place.map(|it| format!(" {it}")).unwrap_or_default();
-        let kind = match loss {
-            Loss::Torn(_) => " with torn writes",
-            Loss::Reordered(_) => " with reordered writes",
-            _ => "",
-        };
-        self.record_crash(name, format!("{CAUSE} of {name}{kind}{place}\n{result}"));
+        let text = Crash::PowerLoss(loss).describe(name, place);
+        self.record_crash(name, format!("{text}\n{result}"));
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
             self.incomplete_losses().push(IncompleteLoss {

@@ -1,7 +1,7 @@
 //! What a search has tried at each point.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt, fs,
     ops::AddAssign,
     path::{Path, PathBuf},
@@ -15,7 +15,7 @@ use super::{names::Name, queue::Queue};
 use crate::{
     SearchError,
     error::cannot_write,
-    table::{Outcome, Phase, Row, Trial},
+    table::{Outcome, Phase, Row},
 };
 
 /// The number of points that are listed as not reached.
@@ -58,22 +58,22 @@ impl Coverage {
     pub(super) fn of(queue: &Queue<'_>, rows: &[Row]) -> Self {
         let mut tried = BTreeMap::<(Name, bool), Vec<State>>::new();
         for row in rows {
-            let Trial::Crashes(crashes) = &row.trial else {
-                continue;
-            };
             let state = match row.outcome {
                 Outcome::Passed => State::Passed,
                 Outcome::Failed { .. } => State::Failed,
                 Outcome::NotReached => State::NotReached,
                 Outcome::NoResult { .. } => State::NotTried,
             };
-            let (crash, phase) = match crashes.last() {
+            let points = row.all_crashes().into_iter().map(|mut crashes| {
                 // Only a crash that has happened is blamed.
-                _ if state == State::Failed && row.faults < 2 => (&crashes.first, Phase::Workload),
-                last => last,
-            };
-            let point = (Name::of(&crashes.node, phase, crash), crash.is_after);
-            tried.entry(point).or_default().push(state);
+                crashes
+                    .second
+                    .take_if(|_| state == State::Failed && row.faults < 2);
+                crashes.point()
+            });
+            for point in points.collect::<BTreeSet<_>>() {
+                tried.entry(point).or_default().push(state);
+            }
         }
         let points = queue.points().map(|point| {
             let states = tried.remove(point).unwrap_or_default();

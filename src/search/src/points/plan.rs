@@ -3,10 +3,11 @@
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_bootstrap::{CrashPoint, FileCall};
+use trellis_bootstrap::{__private::Recording, CrashPoint, FileCall};
 use trellis_scenario::FaultKind;
+use trellis_steps::__private::Script;
 
-use super::names::Names;
+use super::names::{Name, Names};
 use crate::{
     Arguments, SearchError,
     outages::{KILL_ALL, LAG, START_VICTIM_FIRST, VICTIM},
@@ -45,7 +46,7 @@ pub(super) enum Action {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) struct Crash {
+pub(crate) struct Crash {
     pub(super) call: FileCall,
     /// A glob.
     pub(super) path: String,
@@ -54,6 +55,14 @@ pub(super) struct Crash {
     pub(super) nth: u32,
     pub(super) action: Action,
     pub(super) stalls: bool,
+    /// Tells apart the saved states with other torn or reordered writes at one call.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) variant: usize,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes one")]
+fn is_zero(number: &usize) -> bool {
+    *number == 0
 }
 
 /// The faults of one trial.
@@ -78,6 +87,8 @@ pub(crate) struct Plan {
     /// Whether the victim is started a second time in the end.
     restarts: bool,
     lists_recovery: bool,
+    /// For a worker, the steps that check a state.
+    check: Option<String>,
 }
 
 /// Rare work of one node, whose calls are tried in place of those of the steady workload.
@@ -139,10 +150,16 @@ impl Actions {
     }
 }
 
+impl Action {
+    pub(super) fn fails_disk(self) -> bool {
+        matches!(self, Self::DiskFailure | Self::DiskError(_))
+    }
+}
+
 impl Crash {
     /// Whether the node keeps running for a while after its point. No step can arm such a crash.
     pub(super) fn waits(&self) -> bool {
-        self.stalls || self.action >= Action::DiskFailure
+        self.stalls || self.action.fails_disk()
     }
 
     /// Whether it is a kill or a power loss, without torn writes or a failing disk.
@@ -214,6 +231,22 @@ impl Crashes {
         }
     }
 
+    pub(crate) fn with_last(&self, last: Crash) -> Self {
+        let mut crashes = self.clone();
+        *crashes.second.as_mut().unwrap_or(&mut crashes.first) = last;
+        crashes
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        1 + usize::from(self.second.is_some())
+    }
+
+    /// The name of its last call, and whether the crash comes after that.
+    pub(super) fn point(&self) -> (Name, bool) {
+        let (crash, phase) = self.last();
+        (Name::of(&self.node, phase, crash), crash.is_after)
+    }
+
     /// Each differs in one respect.
     fn simpler(&self, names: &Names) -> Vec<Self> {
         let with_second = |second| Self {
@@ -259,9 +292,29 @@ impl Plan {
             aim: Aim::of(&trials.system, arguments),
             lags: peers == Some(Peers::Lagging),
             restarts: trials.template.allows_restart(),
+            check: None,
             crashes,
             window,
         }
+    }
+
+    /// The feature and the script of a worker that records this profile of the only node.
+    pub(super) fn for_worker(mut self, trials: &Trials, losses: Option<u64>) -> (String, Script) {
+        let template = &trials.template;
+        self.check = Some(template.check_of_state(&named(&trials.system.nodes[0])));
+        let (before, after) = template.steps_around_faults();
+        let script = Script {
+            // It follows the first list of calls.
+            recorded: before as u64 + 2,
+            check: (before + self.profile_steps().len() + after) as u64 + 1,
+            recording: Recording {
+                losses,
+                // No step can confirm a stall during a request.
+                stalls: self.aim.is_none(),
+                is_recovery: false,
+            },
+        };
+        (template.with(&self, ""), script)
     }
 
     /// For a feature that people read: without lists, and without a second start that the failure has come before.
@@ -393,16 +446,15 @@ impl Faults for Plan {
         Some(self.victim(crashes))
     }
 
-    /// The claims wait until the node has caught up, however long that takes.
+    /// A node that catches up lists its calls last, since the claims wait until it has caught up.
     fn last_step(&self) -> Option<String> {
         let is_profile = self.crashes.is_none();
-        (is_profile && self.catches_up()).then(|| format!("When {LIST} {VICTIM}"))
+        let list = (is_profile && self.catches_up()).then(|| format!("When {LIST} {VICTIM}"));
+        list.or_else(|| self.check.clone())
     }
 
     fn count(&self) -> usize {
-        self.crashes
-            .as_ref()
-            .map_or(0, |it| 1 + usize::from(it.second.is_some()))
+        self.crashes.as_ref().map_or(0, Crashes::count)
     }
 
     fn summary(&self) -> String {

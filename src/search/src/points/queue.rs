@@ -1,6 +1,6 @@
 //! The trials that are left, in the order in which they find most. It follows from the rows of the table alone.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use trellis_bootstrap::{CallCount, FileCall};
 
@@ -21,8 +21,6 @@ use crate::{
 const NTH_MAX: u64 = 30;
 /// A name with so many calls in one run has two in any run.
 const REPEATED_MIN: u64 = 4;
-/// A trial without a result gets one more run.
-const RUNS_MAX: usize = 2;
 
 /// Within each, and for each kind of fault, rare calls come before frequent ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +31,6 @@ enum Round {
     Recovery,
     /// A power loss in the start after a kill.
     Mixed,
-    /// The trials without a result.
-    Repeats,
     /// Crashes before calls, and the recovery from rare crashes.
     Before,
     /// The second and the third call of a name.
@@ -58,14 +54,15 @@ pub(super) struct Queue<'a> {
     data: Folder,
     pub(super) names: Names,
     waiting: Vec<Waiting>,
-    /// How often each trial has run; [`RUNS_MAX`] once it has a result.
-    ended: HashMap<Crashes, usize>,
+    ended: HashSet<Crashes>,
     /// The points that have trials: each a name, and whether it is after the call.
     points: BTreeSet<(Name, bool)>,
     /// The names that have got their trials.
     planned: HashSet<Name>,
     /// Those with a power loss after a kill, each with the name of that kill if it leaves unsynced writes.
     mixed: HashSet<(Name, Option<Name>)>,
+    /// The points at which a saved state was checked, each with whether that was of a kill.
+    checked: HashSet<((Name, bool), bool)>,
     share: Share,
 }
 
@@ -91,15 +88,14 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// The best trial that is not `running`.
-    pub(super) fn next(&self, running: &HashSet<Crashes>) -> Option<&Crashes> {
-        let turns = Turns::after(self.ended.keys().chain(running));
+    /// The best trial that is not `running`. While `states_go_on`, only a failing disk needs one.
+    pub(super) fn next(&self, running: &HashSet<Crashes>, states_go_on: bool) -> Option<&Crashes> {
+        let turns = Turns::after(self.ended.iter().chain(running));
         let rank = |waiting: &&Waiting| {
             let facts = self.names.get(&waiting.name).expect("its name was learnt");
             let (crash, _) = waiting.crashes.last();
             let is_new = turns.has_new_point(&waiting.crashes);
             let round = match waiting.round {
-                _ if self.ended.contains_key(&waiting.crashes) => Round::Repeats,
                 Round::Recovery => Round::First,
                 Round::Before if is_new => Round::First,
                 round => round,
@@ -124,27 +120,64 @@ impl<'a> Queue<'a> {
             )
         };
         let free = self
-            .due()
+            .due(states_go_on)
             .filter(|waiting| !running.contains(&waiting.crashes));
         free.min_by_key(rank).map(|waiting| &waiting.crashes)
     }
 
     pub(super) fn first_round(&self) -> usize {
-        self.due()
+        self.due(false)
             .filter(|waiting| waiting.round == Round::First)
             .count()
     }
 
-    /// It grows with each new name.
-    pub(super) fn left(&self) -> usize {
-        self.due().count()
+    /// It grows with each new name. While `states_go_on`, it has only the failing disks.
+    pub(super) fn left(&self, states_go_on: bool) -> usize {
+        self.due(states_go_on).count()
+    }
+
+    /// It grows with each point that gets a checked state.
+    pub(super) fn checked(&self) -> usize {
+        self.checked.len()
+    }
+
+    /// The name of a `call` of `node` that a row has shown.
+    pub(super) fn name_of(&self, node: &str, phase: Phase, call: &CallCount) -> Option<Name> {
+        Some(Name {
+            node: node.to_owned(),
+            phase,
+            call: call.call,
+            path: self.data.glob_of(call)?.text,
+        })
+    }
+
+    pub(super) fn is_in_shard(&self, (name, is_after): &(Name, bool)) -> bool {
+        self.share.has(name, *is_after)
+    }
+
+    /// Whether `--only`, `--skip` and the application file allow these crashes.
+    pub(super) fn allows(&self, crashes: &Crashes) -> bool {
+        let first = Name::of(&crashes.node, Phase::Workload, &crashes.first);
+        let names = [first, crashes.point().0];
+        let is_named = |choice: &super::Choice| {
+            let mut known = names
+                .iter()
+                .filter_map(|name| Some((name, self.names.get(name)?)));
+            known.any(|(name, facts)| choice.matches(name, facts))
+        };
+        let Arguments {
+            only,
+            skip,
+            known_failures,
+            ..
+        } = self.arguments;
+        (only.is_empty() || only.iter().any(is_named))
+            && !skip.iter().chain(known_failures).any(is_named)
     }
 
     /// The points that this search is to try.
     pub(super) fn points(&self) -> impl Iterator<Item = &(Name, bool)> {
-        self.points
-            .iter()
-            .filter(|(name, is_after)| self.share.has(name, *is_after))
+        self.points.iter().filter(|point| self.is_in_shard(point))
     }
 
     fn empty(actions: Actions, arguments: &'a Arguments) -> Self {
@@ -155,21 +188,25 @@ impl<'a> Queue<'a> {
             data: Folder::default(),
             names: Names::default(),
             waiting: Vec::new(),
-            ended: HashMap::new(),
+            ended: HashSet::new(),
             points: BTreeSet::new(),
             planned: HashSet::new(),
             mixed: HashSet::new(),
+            checked: HashSet::new(),
             share: Share::new(arguments.shard),
         }
     }
 
-    fn due(&self) -> impl Iterator<Item = &Waiting> {
-        self.waiting.iter().filter(|waiting| {
-            let runs = self.ended.get(&waiting.crashes);
-            runs.is_none_or(|runs| *runs < RUNS_MAX)
-                && self
-                    .share
-                    .has(&waiting.name, waiting.crashes.last().0.is_after)
+    fn due(&self, states_go_on: bool) -> impl Iterator<Item = &Waiting> {
+        self.waiting.iter().filter(move |waiting| {
+            let (crash, _) = waiting.crashes.last();
+            let is_checked = || {
+                let kind = (waiting.crashes.point(), crash.action == Action::Kill);
+                states_go_on || self.checked.contains(&kind)
+            };
+            (crash.action.fails_disk() || !is_checked())
+                && !self.ended.contains(&waiting.crashes)
+                && self.share.has(&waiting.name, crash.is_after)
         })
     }
 
@@ -209,7 +246,7 @@ impl<'a> Queue<'a> {
     }
 
     fn ensure_work(&mut self) {
-        while self.left() == 0 && self.share.borrow(&self.points) {}
+        while self.due(false).next().is_none() && self.share.borrow(&self.points) {}
     }
 
     fn add_row(&mut self, row: &Row) {
@@ -217,10 +254,11 @@ impl<'a> Queue<'a> {
             Trial::Crashes(crashes) => Some(crashes),
             _ => None,
         };
-        if let Some(crashes) = crashes {
-            let has_result = matches!(row.outcome, Outcome::Passed | Outcome::Failed { .. });
-            *self.ended.entry(crashes.clone()).or_default() +=
-                if has_result { RUNS_MAX } else { 1 };
+        if row.is_of_state() {
+            let kind = |it: Crashes| (it.point(), it.last().0.action == Action::Kill);
+            self.checked.extend(row.all_crashes().into_iter().map(kind));
+        } else {
+            self.ended.extend(crashes.cloned());
         }
         // After a crash that fails by itself, each point of the recovery would be blamed for that.
         let is_sound = matches!(row.outcome, Outcome::Passed | Outcome::NotReached);
@@ -325,7 +363,7 @@ impl<'a> Queue<'a> {
 
     /// The start after the crash `first` has shown `name`.
     fn add_recovery(&mut self, name: &Name, first: &Crash) {
-        if matches!(first.action, Action::DiskFailure | Action::DiskError(_)) {
+        if first.action.fails_disk() {
             return;
         }
         if first.action == Action::Kill && self.actions.power_losses {
@@ -381,33 +419,17 @@ impl<'a> Queue<'a> {
 
     /// Adds a trial whose last crash is at `name`, and returns whether the options allow it.
     fn add(&mut self, round: Round, name: &Name, first: Crash, second: Option<Crash>) -> bool {
-        let names = [&Name::of(&name.node, Phase::Workload, &first), name];
-        let is_named = |choice: &super::Choice| {
-            let mut known = names
-                .iter()
-                .filter_map(|name| Some((name, self.names.get(name)?)));
-            known.any(|(name, facts)| choice.matches(name, facts))
+        let crashes = Crashes {
+            node: name.node.clone(),
+            first,
+            second,
+            is_again: round == Round::Again,
         };
-        let Arguments {
-            only,
-            skip,
-            known_failures,
-            ..
-        } = self.arguments;
         // No step can set such a fault for a later request or start.
         let is_aimed = self.arguments.during.is_some() || self.arguments.catches_up;
-        let is_chosen = (only.is_empty() || only.iter().any(is_named))
-            && !skip.iter().chain(known_failures).any(is_named)
-            && !(is_aimed && first.waits());
+        let is_chosen = self.allows(&crashes) && !(is_aimed && crashes.first.waits());
         if is_chosen {
-            let crashes = Crashes {
-                node: name.node.clone(),
-                first,
-                second,
-                is_again: round == Round::Again,
-            };
-            self.points
-                .insert((name.clone(), crashes.last().0.is_after));
+            self.points.insert(crashes.point());
             self.waiting.push(Waiting {
                 round,
                 name: name.clone(),
@@ -426,6 +448,7 @@ fn crash_at(name: &Name, is_after: bool, action: Action) -> Crash {
         nth: 1,
         action,
         stalls: false,
+        variant: 0,
     }
 }
 

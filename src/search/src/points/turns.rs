@@ -39,7 +39,7 @@ impl Turns {
             *turns.taken.entry(kind_of(crashes)).or_default() += 1;
             turns
                 .tried
-                .insert((point_of(crashes), crashes.last().0.is_late()));
+                .insert((crashes.point(), crashes.last().0.is_late()));
         }
         turns
     }
@@ -63,7 +63,7 @@ impl Turns {
     }
 
     fn has_tried(&self, crashes: &Crashes, is_late: bool) -> bool {
-        self.tried.contains(&(point_of(crashes), is_late))
+        self.tried.contains(&(crashes.point(), is_late))
     }
 }
 
@@ -75,11 +75,6 @@ fn kind_of(crashes: &Crashes) -> Kind {
         is_late: crash.is_late(),
         phase,
     }
-}
-
-fn point_of(crashes: &Crashes) -> Point {
-    let (crash, phase) = crashes.last();
-    (Name::of(&crashes.node, phase, crash), crash.is_after)
 }
 
 #[cfg(test)]
@@ -96,6 +91,7 @@ mod tests {
             nth: 1,
             action,
             stalls: false,
+            variant: 0,
         };
         Crashes {
             node: "A".to_owned(),

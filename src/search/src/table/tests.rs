@@ -34,6 +34,7 @@ fn trial(seed: u64, symptom: Option<&str>) -> Entry {
         peers: None,
         reach: None,
         folder: None,
+        same: None,
         calls: Vec::new(),
     })
 }

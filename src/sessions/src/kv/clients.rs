@@ -57,7 +57,7 @@ struct State {
 }
 
 #[derive(Clone)]
-struct Layout {
+pub(super) struct Layout {
     clients: usize,
     /// The number of nodes that share these clients. Each later one gets clients of its own.
     nodes: usize,
@@ -85,6 +85,20 @@ impl Layout {
 impl Clients {
     pub(super) fn give_up_after(&self) -> Duration {
         self.state().give_up_after.unwrap_or(GIVE_UP_AFTER)
+    }
+
+    pub(super) fn layout(&self) -> Option<Layout> {
+        self.state().layout.clone()
+    }
+
+    /// Returns to an earlier `layout`, whose clients forget what they have seen.
+    pub(super) fn rewind(&self, layout: Option<Layout>) {
+        if let Some(layout) = &layout {
+            layout.model.forget();
+        }
+        let mut state = self.state();
+        state.layout = layout;
+        state.last_errors.clear();
     }
 
     /// Counts an answer.

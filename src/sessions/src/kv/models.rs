@@ -49,6 +49,9 @@ pub(super) trait ClientModel: Send + Sync {
     /// Learns that the write of that turn is acknowledged.
     fn written(&self, _turn: usize) {}
 
+    /// Forgets what the clients know about the data, which has returned to an earlier state.
+    fn forget(&self) {}
+
     /// The preflight: tries each operation on `node`. `key` has not been used yet.
     async fn try_on(&self, store: &Store, node: &NodeHandle, key: &str) -> Result<(), KvError>;
 

@@ -311,6 +311,11 @@ impl KvSession {
         self.state().may_keep_failing
     }
 
+    /// Those of the background writer; `None` if there is none.
+    pub(super) fn overwrites(&self) -> Option<Overwrites> {
+        self.state().writer.as_ref().map(|it| it.overwrites)
+    }
+
     pub(super) fn hold_writer(&self) -> Option<OwnedRwLockReadGuard<()>> {
         self.state().writer.as_ref()?.hold()
     }

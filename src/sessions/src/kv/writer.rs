@@ -28,6 +28,7 @@ pub struct WriteCounts {
 /// A background task that writes.
 pub(super) struct Writer {
     stop: CancellationToken,
+    pub(super) overwrites: Overwrites,
     pub(super) counts: watch::Receiver<WriteCounts>,
     /// Held for reading by each write that runs beside the task.
     beside: Arc<RwLock<()>>,
@@ -44,6 +45,7 @@ impl Writer {
         });
         Self {
             stop,
+            overwrites,
             counts,
             beside: Arc::default(),
         }

@@ -1,7 +1,7 @@
 //! Saves a folder as it is now. It reads only the files that may have changed since the last time.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet, btree_map::Entry},
     fs::{self, File, Metadata},
     io,
     os::unix::fs::MetadataExt as _,
@@ -140,10 +140,10 @@ impl Scan<'_> {
         for run in blocks::with_data(&file, &(0..size)) {
             let first = run.start - run.start % CHUNK_BYTES;
             for offset in (first..run.end).step_by(index(CHUNK_BYTES)) {
-                if !chunks.contains_key(&offset) {
+                if let Entry::Vacant(chunk) = chunks.entry(offset) {
                     let content = blocks::read(&file, &(offset..size.min(offset + CHUNK_BYTES)))?;
                     self.count(content.len() as u64)?;
-                    chunks.insert(offset, self.archive.add_chunk(&content)?);
+                    chunk.insert(self.archive.add_chunk(&content)?);
                 }
             }
         }

@@ -13,7 +13,7 @@ use super::{State, Tracer};
 use crate::{
     FileCall, SupervisorError,
     abi::call,
-    disk::{Inspected, Operation},
+    disk::{Disk, Inspected, Operation},
     error::During as _,
     recorder::{Recorder, Sample},
     states::{Recorded, Recording, Restored},
@@ -174,7 +174,7 @@ impl Tracer {
     }
 
     fn give_up_if_unsure(&mut self) {
-        let of_disk = self.disk.as_ref().and_then(|it| it.why_not_recorded());
+        let of_disk = self.disk.as_ref().and_then(Disk::why_not_recorded);
         let of_syncs = (!self.syncs.is_normal()).then_some("its disk is slow or fails");
         let unseen = self.blind_spots.unseen.first();
         let of_calls = unseen.map(|call| format!("it has called {call}"));

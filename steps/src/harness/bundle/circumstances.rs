@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use readable::__private::joined;
-use trellis_apps::__private::releases_of;
+use trellis_apps::__private::{releases_of, shown_read};
 use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
 use trellis_runtime::{
@@ -15,7 +15,7 @@ use trellis_runtime::{
 use trellis_sessions::__private::lasting_error;
 
 use super::logs::has_secret_below;
-use crate::world::TrellisWorld;
+use crate::{harness::states::has_failed_state, world::TrellisWorld};
 
 #[derive(Default)]
 pub(in crate::harness) struct Circumstances {
@@ -26,6 +26,10 @@ pub(in crate::harness) struct Circumstances {
     /// The last crash, or else the last fault, with the faults that were active beside it.
     pub(super) fault: Option<String>,
     pub(super) crashes: Vec<CrashRecord>,
+    /// The request that reads a lost key, and the value that it should give.
+    pub(super) wrong_read: Option<String>,
+    /// Whether a search has restored a saved state in place of a crash.
+    pub(super) is_of_state: bool,
     /// A line for each version that nodes have reported.
     pub(super) releases: Vec<String>,
 }
@@ -40,9 +44,10 @@ impl Circumstances {
         let events = entries.iter().map(|entry| &entry.event).rev();
         let unexpected = events.take_while(|it| !matches!(it, ClusterEvent::Passed { .. }));
         let anomalies = unexpected.filter_map(|event| match event {
-            ClusterEvent::Anomaly { anomaly, .. } => Some(anomaly.clone()),
+            ClusterEvent::Anomaly { anomaly, key, .. } => Some((anomaly.clone(), key)),
             _ => None,
         });
+        let (anomaly, key) = anomalies.last().unzip();
         let clusters = all_clusters(cluster);
         let crashes: Vec<CrashRecord> = clusters.flat_map(crash_records).collect();
         let mut incidents = world.attempt.journal.incidents();
@@ -55,7 +60,9 @@ impl Circumstances {
             releases.extend(of_node.map(|release| format!("{}: {release}", node.name())));
         }
         Self {
-            anomaly: anomalies.last(),
+            anomaly,
+            wrong_read: key.and_then(|key| wrong_read(world, &crashes.last()?.node, key)),
+            is_of_state: has_failed_state(world),
             own_words: logged.or_else(|| lasting_error(world.kv().ok()?)),
             fault: whole_fault(&cluster.timeline().view(), &crashes),
             crashes,
@@ -93,6 +100,14 @@ impl Circumstances {
         });
         paragraphs.collect::<Vec<_>>().join("\n")
     }
+}
+
+fn wrong_read(world: &TrellisWorld, node: &NodeName, key: &str) -> Option<String> {
+    let request = shown_read(&world.values().ok()?.client(node).ok()?, key)?;
+    let value = world.kv().ok()?.acknowledged().remove(key)?;
+    Some(format!(
+        "{request}\n\nthe last acknowledged value, without any padding: {value:?}"
+    ))
 }
 
 /// Such as `power loss of all nodes`, or `kill of NODE_1 after it renames wal.tmp and the kill of NODE_2, NODE_3`.

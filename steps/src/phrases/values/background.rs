@@ -76,6 +76,12 @@ impl Extension for InFlight {
     }
 }
 
+/// Whether no step has seen the end of some request.
+pub(crate) fn has_requests_in_flight(world: &TrellisWorld) -> bool {
+    let in_flight = world.extension::<InFlight>();
+    in_flight.is_some_and(|it| !it.0.is_empty())
+}
+
 /// A crash point that is set for a command shows that the command has reached `node`.
 pub(crate) fn confirm_commands_to(world: &mut TrellisWorld, node: &NodeName) {
     for pending in &mut world.extension_mut::<InFlight>().0 {

@@ -60,6 +60,12 @@ impl Extension for Invariants {
     }
 }
 
+/// Whether the scenario has any such claim.
+pub(crate) fn has_invariants(world: &TrellisWorld) -> bool {
+    let invariants = world.extension::<Invariants>();
+    invariants.is_some_and(|it| !it.guards.is_empty())
+}
+
 /// Sets how long later invariants tolerate nodes that do not respond.
 /// Use it if your nodes stop responding during an election, or while they have no quorum.
 /// It also applies to invariants about a chain.

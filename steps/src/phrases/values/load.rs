@@ -1,7 +1,12 @@
 //! Load: These steps send requests at a constant rate in the background, and check their latency and errors.
 
+mod restart;
+
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
@@ -21,6 +26,7 @@ use trellis_scenario::{
 use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
+pub(crate) use self::restart::Senders;
 use super::{
     ValueState,
     last_answer::keep_answer,
@@ -58,6 +64,8 @@ struct Load {
     /// Cancelled when a step has failed because of the load, so that the same failure is not awaited and reported again.
     reported: CancellationToken,
     senders: Arc<Mutex<Vec<RunningSender>>>,
+    /// How often a step has used it.
+    uses: Arc<AtomicUsize>,
 }
 
 /// The workload of one `I keep sending`.
@@ -132,13 +140,19 @@ impl Load {
 
 fn current_load(world: &mut TrellisWorld) -> StepResult<Load> {
     if let Ok(load) = world.session::<Load>(VALUE) {
+        load.uses.fetch_add(1, Ordering::Relaxed);
         return Ok(load.clone());
     }
+    begin_load(world)
+}
+
+fn begin_load(world: &mut TrellisWorld) -> StepResult<Load> {
     let load = Load {
         context: Arc::new(world.observations()?.context(SEED)),
         running: TaskTracker::new(),
         reported: CancellationToken::new(),
         senders: Arc::default(),
+        uses: Arc::default(),
     };
     world.add_session(load.clone());
     Ok(load)

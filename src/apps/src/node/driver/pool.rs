@@ -23,7 +23,14 @@ const BUSY_FOR: Duration = Duration::from_millis(500);
 
 /// Drivers by their commands. They are killed when the last clone is dropped.
 #[derive(Clone, Default)]
-pub(crate) struct Drivers(Arc<Mutex<HashMap<Vec<String>, Arc<Pool>>>>);
+pub(crate) struct Drivers(Arc<Mutex<Pools>>);
+
+#[derive(Default)]
+struct Pools {
+    by_command: HashMap<Vec<String>, Arc<Pool>>,
+    /// How often the drivers of the cluster had been renewed when these began.
+    renewals: u64,
+}
 
 /// The drivers with one command.
 struct Pool {
@@ -52,11 +59,16 @@ impl Drivers {
         launch: &Launch<'_>,
         within: Duration,
     ) -> Result<Lease, KeyError> {
-        let pool = Arc::clone(
-            lock(&self.0)
-                .entry(launch.words.clone())
-                .or_insert_with(Pool::new),
-        );
+        let pool = {
+            let mut pools = lock(&self.0);
+            let cluster = launch.client.map(|it| &it.cluster);
+            let renewals = cluster.map_or(0, |it| it.driver_renewals.load(Ordering::Relaxed));
+            if std::mem::replace(&mut pools.renewals, renewals) != renewals {
+                pools.by_command.clear();
+            }
+            let entry = pools.by_command.entry(launch.words.clone());
+            Arc::clone(entry.or_insert_with(Pool::new))
+        };
         let Ok(driver) = timeout(within, pool.take(launch)).await else {
             let state = if pool.is_starting.load(Ordering::Relaxed) {
                 "has not answered since its start"
@@ -73,7 +85,7 @@ impl Drivers {
 
     /// Kills each driver as soon as no operation uses its command.
     pub(crate) fn end(&self) {
-        lock(&self.0).clear();
+        lock(&self.0).by_command.clear();
     }
 }
 

@@ -29,6 +29,24 @@ impl KeyConnection {
     }
 }
 
+/// What `client` sends to read `key`: a request with its body, or a driver with its line.
+pub fn shown_read(client: &NodeClient, key: &str) -> Option<String> {
+    let call = Call::Read {
+        key,
+        is_local: false,
+    };
+    let (line, body) = match client.file.client.as_ref()? {
+        KeyAccess::Requests(keys) => {
+            client.rendered_with_body(keys.read.as_ref()?, &call.operands())
+        }
+        KeyAccess::Driver(driver) => {
+            let (line, _) = client.rendered_with_body(&driver.command, &Variables::new());
+            (line, Some(call.to_json().to_string()))
+        }
+    };
+    Some(line + &body.map(|it| format!("\n{it}")).unwrap_or_default())
+}
+
 impl NodeClient {
     /// Why a write may have reached its node with another key or value than these.
     pub fn quoting_doubt(&self, key: &str, value: &str) -> Option<String> {

@@ -38,6 +38,7 @@ fn row(trial: Trial, outcome: Outcome, calls: Vec<Calls>) -> Row {
         reach: None,
         folder: None,
         calls,
+        same: None,
     }
 }
 
@@ -60,7 +61,7 @@ fn the_first_trials_have_different_points_and_a_late_call_of_a_rare_name() {
     let queue = Queue::of(&profiles(), KILLS, &arguments);
     let mut running = HashSet::new();
     let next = |_| {
-        let crashes = queue.next(&running).unwrap().clone();
+        let crashes = queue.next(&running, false).unwrap().clone();
         running.insert(crashes.clone());
         crashes.first
     };
@@ -81,7 +82,7 @@ fn a_shard_borrows_points_only_until_it_has_seen_a_recovery() {
     let points_after = |calls: Vec<Calls>| {
         let mut rows = profiles();
         let mut queue = Queue::of(&rows, KILLS, &arguments);
-        while let Some(crashes) = queue.next(&HashSet::new()) {
+        while let Some(crashes) = queue.next(&HashSet::new(), false) {
             let trial = Trial::Crashes(crashes.clone());
             rows.push(row(trial, Outcome::Passed, calls.clone()));
             queue.learn(&rows);
@@ -119,8 +120,8 @@ fn a_recovery_is_tried_only_after_a_crash_that_passes_by_itself() {
     let mut rows = profiles();
     let mut queue = Queue::of(&rows, KILLS, &arguments);
     for outcome in [failed, Outcome::Passed] {
-        assert!(queue.due().all(|it| it.crashes.second.is_none()));
-        let crashes = queue.next(&HashSet::new()).unwrap().clone();
+        assert!(queue.due(false).all(|it| it.crashes.second.is_none()));
+        let crashes = queue.next(&HashSet::new(), false).unwrap().clone();
         rows.push(row(
             Trial::Crashes(crashes),
             outcome,
@@ -132,7 +133,7 @@ fn a_recovery_is_tried_only_after_a_crash_that_passes_by_itself() {
     let Trial::Crashes(passed) = &rows[3].trial else {
         unreachable!()
     };
-    let recoveries = queue.due().filter(|it| it.crashes.second.is_some());
+    let recoveries = queue.due(false).filter(|it| it.crashes.second.is_some());
     let firsts: Vec<_> = recoveries.map(|it| &it.crashes.first).collect();
     assert_eq!(firsts, [&passed.first; 2]);
 }

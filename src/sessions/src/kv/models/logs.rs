@@ -15,7 +15,7 @@ use super::{
     ClientModel, EMPTY_POLLS_MAX, FinalReads, Generator, Purpose, Query, Store, usual_purpose,
 };
 use crate::StepResult;
-use crate::kv::{KvError, retry::Retry};
+use crate::kv::{KvError, locked, retry::Retry};
 
 pub(super) struct Logs {
     names: Vec<String>,
@@ -47,6 +47,10 @@ impl ClientModel for Logs {
 
     fn key_to_write(&self, _: &Store, turn: usize) -> String {
         self.names[turn % self.names.len()].clone()
+    }
+
+    fn forget(&self) {
+        locked(&self.positions).clear();
     }
 
     /// Two sends, a poll from the beginning, and one between their offsets.

@@ -47,6 +47,12 @@ impl ClientModel for Queues {
         self.change_length(turn, 1);
     }
 
+    fn forget(&self) {
+        for (_, length) in &self.0 {
+            length.store(0, Ordering::Relaxed);
+        }
+    }
+
     async fn try_on(&self, store: &Store, node: &NodeHandle, _: &str) -> Result<(), KvError> {
         let (queue, _) = &self.0[0];
         let sent = enqueue_new(store, node, queue).await?;

@@ -1,0 +1,76 @@
+//! Takes a session back to an earlier time, for a node that gets the files of that time.
+
+use trellis_consistency::{__private::as_of_crash, History, Operation};
+
+use super::{KvSession, checkpoint::Unsettled, clients::Layout, locked, writer::Overwrites};
+use crate::StepResult;
+
+/// The operations and the background work of a session, up to some time.
+pub struct Past {
+    kv: KvSession,
+    /// In the order of their begin.
+    operations: Vec<Operation>,
+    /// The times at which they ended, sorted.
+    ends_us: Vec<u64>,
+    writer: Option<Overwrites>,
+    layout: Option<Layout>,
+    had_running_clients: bool,
+}
+
+impl Past {
+    /// Up to now.
+    pub fn of(kv: &KvSession) -> Self {
+        let operations: Vec<Operation> = kv.store.history().operations().collect();
+        let mut ends_us: Vec<u64> = operations.iter().filter_map(|it| it.end_us).collect();
+        ends_us.sort_unstable();
+        Self {
+            kv: kv.clone(),
+            operations,
+            ends_us,
+            writer: kv.overwrites(),
+            layout: kv.clients.layout(),
+            had_running_clients: kv.store.recorder.has_running_clients(),
+        }
+    }
+
+    /// The number of operations that had ended by `at_us`.
+    pub fn ended_by(&self, at_us: u64) -> usize {
+        self.ends_us.partition_point(|end_us| *end_us <= at_us)
+    }
+
+    /// Stops the writer and the clients of the session.
+    ///
+    /// # Errors
+    /// The writer no longer succeeds, which would fail a scenario at its end.
+    pub async fn stop_work(&self) -> StepResult {
+        self.kv.confirm_writer_works().await?;
+        self.kv.stop_writing().await;
+        self.kv.stop_clients().await;
+        Ok(())
+    }
+
+    /// Gives the session the history that a crash at `at_us` would have left. Its work must have been stopped.
+    pub fn rewind_to(&self, at_us: u64) {
+        let mut history = History::default();
+        for operation in self.operations.iter().take_while(|it| it.begin_us <= at_us) {
+            history.push(&as_of_crash(operation, at_us));
+        }
+        self.kv.store.recorder.rewind(history, at_us);
+        self.kv.clients.rewind(self.layout.clone());
+        *locked(&self.kv.unsettled) = Unsettled::default();
+    }
+
+    /// Starts the writer and the clients that ran then.
+    ///
+    /// # Errors
+    /// Work that has not been stopped.
+    pub fn resume_work(&self) -> StepResult {
+        if let Some(overwrites) = self.writer {
+            self.kv.start_writer(overwrites)?;
+        }
+        if self.had_running_clients {
+            self.kv.resume_clients()?;
+        }
+        Ok(())
+    }
+}

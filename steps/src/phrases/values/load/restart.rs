@@ -1,0 +1,63 @@
+//! Ends the load of a scenario and begins it again, for each crash state that a search checks.
+
+use std::sync::atomic::Ordering;
+
+use trellis_scenario::Requests;
+use trellis_sessions::StepResult;
+
+use super::{Load, begin_load};
+use crate::{
+    phrase::VALUE,
+    world::{Ending, Extension as _, TrellisWorld},
+};
+
+/// The requests of each `I keep sending`.
+#[derive(Default)]
+pub(crate) struct Senders {
+    requests: Vec<Requests>,
+    /// How often steps had used the load.
+    uses: usize,
+}
+
+impl Senders {
+    /// Those that run now. `None` if the load also has other work, which may remember what it has done.
+    pub(crate) fn of(world: &TrellisWorld) -> Option<Self> {
+        let Ok(load) = world.session::<Load>(VALUE) else {
+            return Some(Self::default());
+        };
+        let requests: Vec<_> = load
+            .senders()
+            .iter()
+            .map(|it| it.requests.clone())
+            .collect();
+        (load.running.len() == requests.len()).then(|| Self {
+            requests,
+            uses: load.uses.load(Ordering::Relaxed),
+        })
+    }
+
+    /// Whether a later step has looked at the load. The few requests of one check would give it another result.
+    pub(crate) fn are_judged(&self, world: &TrellisWorld) -> bool {
+        let load = world.session::<Load>(VALUE);
+        load.is_ok_and(|it| it.uses.load(Ordering::Relaxed) != self.uses)
+    }
+
+    /// Ends and judges them, as the end of a scenario does.
+    pub(crate) async fn stop(world: &TrellisWorld) {
+        if let Ok(load) = world.session::<Load>(VALUE) {
+            let ending = Ending {
+                cluster: load.context.cluster.clone(),
+                steps_passed: true,
+            };
+            load.clone().finish(&ending).await;
+        }
+    }
+
+    pub(crate) fn start(&self, world: &mut TrellisWorld) -> StepResult {
+        if !self.requests.is_empty() {
+            let load = begin_load(world)?;
+            self.requests.iter().for_each(|it| load.send(it.clone()));
+        }
+        Ok(())
+    }
+}
