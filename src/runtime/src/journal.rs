@@ -232,6 +232,11 @@ impl Journal {
         self.0.state.borrow().entries.iter().cloned().collect()
     }
 
+    /// Drops those events, which no longer explain what follows.
+    pub(crate) fn forget_entries(&self) {
+        self.0.state.send_modify(|state| state.entries.clear());
+    }
+
     /// The summaries of the nodes' logs.
     pub fn logs(&self) -> BTreeMap<NodeName, LogDigest> {
         self.0.state.borrow().logs.clone()

@@ -120,6 +120,11 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         }
         if hit.is_none() && self.found.is_of_state {
             text.push_str("\nno real crash has failed in this way, so the saved folder that the report names is the reproduction");
+            if self.found.record.has_restart {
+                text.push_str(
+                    "; the failure came only after the node was killed and started once more",
+                );
+            }
         }
         if let Some(report) = hit.as_ref().unwrap_or(&self.found).report() {
             add_hit_rate(&report, &rate).map_err(cannot_write(&report))?;

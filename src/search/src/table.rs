@@ -220,8 +220,12 @@ impl Runs {
 
     pub(crate) fn add(&mut self, rows: &[Row]) {
         for row in rows.iter().filter(|it| !it.is_profile()) {
-            self.states += usize::from(row.is_of_state());
-            self.trials += usize::from(!row.is_of_state());
+            let is_repeated = matches!(&row.trial, Trial::Crashes(it) if it.is_again);
+            if !row.is_of_state() {
+                self.trials += 1;
+            } else if !is_repeated || row.outcome != Outcome::Passed {
+                self.states += 1;
+            }
         }
     }
 }

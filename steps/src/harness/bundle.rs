@@ -289,13 +289,14 @@ impl Bundle {
 
     /// The commands that start the only node on the data of its last crash. `folder` is that of the failure.
     fn start_on_data(&self, folder: &Path, paths: &LocalPaths) -> Option<String> {
-        let [(node, line)] = &self.command_lines[..] else {
-            return None;
-        };
-        let copy = self.circumstances.crashes.last()?.data.clone()?.ok()?;
+        let crash = self.circumstances.crashes.last();
+        let crash = crash.filter(|_| self.circumstances.has_one_node)?;
+        let copy = crash.data.clone()?.ok()?;
         let copy = quoted(&copy.strip_prefix(folder).ok()?.to_string_lossy());
-        let data = quoted(&format!("nodes/{node}/data"));
-        let start = paths.shortened_command(line);
+        let data = quoted(&format!("nodes/{}/data", crash.node));
+        // A command-line tool has no start.
+        let line = self.command_lines.last().map(|(_, line)| line);
+        let start = line.map_or_else(String::new, |it| paths.shortened_command(it));
         Some(format!("rm -rf {data} && cp -a {copy} {data}\n{start}"))
     }
 

@@ -97,9 +97,9 @@ impl CrashStates {
             self.cluster.timeline().explain_downtime(&self.node, CAUSE);
             text = format!("{text}\n{}", describe_undone(&undone));
         }
-        self.cluster
-            .journal()
-            .note(format!("restored the saved state of the {text}"));
+        let journal = self.cluster.journal();
+        journal.forget_entries();
+        journal.note(format!("restored the saved state of the {text}"));
         let texts = [earlier, &[text]].concat();
         self.cluster.replace_crashes(&self.node, &texts);
         Ok(Some(texts))

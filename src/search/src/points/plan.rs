@@ -73,8 +73,8 @@ pub(crate) struct Crashes {
     pub(super) first: Crash,
     /// In the start after that.
     pub(super) second: Option<Crash>,
-    /// Whether another trial may have the same faults, with another seed.
-    pub(super) is_again: bool,
+    /// Whether another trial may have the same faults, with another seed. For a saved state: whether its start is recorded.
+    pub(crate) is_again: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

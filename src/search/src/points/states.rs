@@ -167,7 +167,10 @@ impl States {
                 state: member.state,
                 records,
             };
-            let crashes = member.crashes.clone();
+            let crashes = Crashes {
+                is_again: records,
+                ..member.crashes.clone()
+            };
             worker.job = Some(Some(member));
             worker.checks += 1;
             return Some((Job::Check(number, order, same), crashes));

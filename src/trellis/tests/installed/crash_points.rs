@@ -260,7 +260,7 @@ fn a_killed_search_leaves_no_stopped_or_held_process() {
     for _ in 0..2 * number("TRELLIS_TEST_ROUNDS").unwrap_or(1) {
         let trellis = with_kills(REPLACER);
         let mut search = trellis.start(&SEARCH);
-        search.wait_for("the first round has");
+        search.wait_for("saved states");
         thread::sleep(Duration::from_millis(random.u64(..3000)));
         search.signal("KILL");
         search.wait();

@@ -11,6 +11,7 @@ mod checkpoints;
 mod clusters;
 mod consoles;
 mod crash_points;
+mod crash_states;
 mod culprits;
 mod damage;
 mod debugging;

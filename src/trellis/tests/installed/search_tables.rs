@@ -18,11 +18,17 @@ const BRIEFLY: &str = "--shrink-for 0s --confirm 1";
 const REPLACES: &str = "echo x >new; rm -f state; mv new state";
 const NEEDS_STATE: &str = "[ -e state ] || [ ! -e new ] || exit 3";
 
+/// A write outside the folder of the node, for which each crash needs a trial.
+const ELSEWHERE: &str = "echo >$0.elsewhere";
+
 /// A node that runs `start` in its data folder, and then `work` again and again. `$runs` counts the clusters before its own.
+///
+/// It works only in its first start, since the kill before a second start could hit any point.
 fn node(start: &str, work: &str) -> TrellisCommand {
     let script = format!(
         "cd {{{{ node.data }}}}; [ -e ../runs ] || (touch $0; wc -l <$0 >../runs; echo >>$0); runs=$(cat ../runs)
-        {start}; echo up; while :; do {work}; sleep 0.05; done"
+        {start}; [ -e ../again ] && echo up && exec sleep 1000; touch ../again
+        echo up; while :; do {work}; sleep 0.05; done"
     );
     let trellis = with_file(&format!(
         "program = 'sh'\nargs = ['-c', '''{script}''', '{{{{ app.dir }}}}/clusters']\nready = ['log up']"
@@ -75,8 +81,9 @@ fn a_bug_in_a_folder_with_a_random_name_is_found_and_stays_in_the_table() {
         "1 finding in",
     ];
     explore(&trellis, &options).assert(1, &found);
+    let rows = trials(&trellis, "table");
     explore(&trellis, &format!("{options} --for 0s")).assert(1, &found);
-    assert_eq!(trials(&trellis, "table").len(), 1);
+    assert_eq!(trials(&trellis, "table"), rows);
 }
 
 #[test]
@@ -107,7 +114,7 @@ fn a_failure_in_a_run_without_a_crash_is_not_blamed_on_its_point() {
     // After the two profiles, it ends before it makes a call.
     let trellis = node(
         "true",
-        "[ $runs -lt 2 ] || { sleep 1; exit 3; }; echo x >state",
+        &format!("{ELSEWHERE}; [ $runs -lt 2 ] || {{ sleep 1; exit 3; }}; echo x >state"),
     );
     let printed = explore(&trellis, "--crash-points -j1");
     printed.assert(2, &["no node has crashed", "exit code 3"]);
@@ -116,7 +123,10 @@ fn a_failure_in_a_run_without_a_crash_is_not_blamed_on_its_point() {
 
 #[test]
 fn a_search_that_reaches_no_point_gives_no_verdict() {
-    let trellis = node("true", "[ $runs -ge 2 ] || echo x >>log");
+    let trellis = node(
+        "true",
+        &format!("{ELSEWHERE}; [ $runs -ge 2 ] || echo x >>log"),
+    );
     let printed = explore(&trellis, "--crash-points -j1 --only writes --for 0s");
     printed.assert(
         2,
@@ -193,13 +203,7 @@ fn a_search_that_keeps_going_reports_each_symptom_once() {
     );
     printed.assert(
         1,
-        &[
-            "exit code 3.",
-            "exit code 4.",
-            "failed in this way",
-            "2 findings in",
-            "(100 %)",
-        ],
+        &["exit code 3.", "exit code 4.", "2 findings in", "(100 %)"],
     );
     assert_eq!(
         printed.err.matches("Found in").count(),
@@ -217,14 +221,18 @@ fn four_shards_cover_the_same_as_a_search_that_is_killed_and_resumed() {
     let trellis = node("echo x >started", "echo x >new; mv new state");
     let whole = "--crash-points --resume whole";
     let mut killed = trellis.start(&arguments(whole));
-    killed.wait_for("  3 of ");
+    killed.wait_for(": passed");
     killed.signal("KILL");
     killed.wait();
     let before = trials(&trellis, "whole");
     explore(&trellis, whole).assert(0, &["(100 %)"]);
     let after = trials(&trellis, "whole");
-    assert!(before.len() >= 3 && after.starts_with(&before));
-    let passed = after.iter().filter(|row| row["outcome"] == "passed");
+    assert!(!before.is_empty() && after.starts_with(&before));
+    // A resumed search records the recoveries again.
+    let checks = after
+        .iter()
+        .filter(|row| row["trial"]["crashes"]["is_again"] == false);
+    let passed = checks.filter(|row| row["outcome"] == "passed");
     let passed: Vec<String> = passed.map(|row| row["trial"].to_string()).collect();
     assert_eq!(BTreeSet::from_iter(&passed).len(), passed.len());
 

@@ -28,6 +28,7 @@ pub(in crate::harness) struct Circumstances {
     pub(super) crashes: Vec<CrashRecord>,
     /// The request that reads a lost key, and the value that it should give.
     pub(super) wrong_read: Option<String>,
+    pub(super) has_one_node: bool,
     /// Whether a search has restored a saved state in place of a crash.
     pub(super) is_of_state: bool,
     /// A line for each version that nodes have reported.
@@ -62,6 +63,7 @@ impl Circumstances {
         Self {
             anomaly,
             wrong_read: key.and_then(|key| wrong_read(world, &crashes.last()?.node, key)),
+            has_one_node: all_nodes(cluster).len() == 1,
             is_of_state: has_failed_state(world),
             own_words: logged.or_else(|| lasting_error(world.kv().ok()?)),
             fault: whole_fault(&cluster.timeline().view(), &crashes),
