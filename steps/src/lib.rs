@@ -44,7 +44,7 @@ pub mod __private {
     pub use crate::harness::{
         editor::{EDITOR_FILE, editor_file},
         play::play,
-        states::protocol::{Answer, Offer, Order, Script, keeps_trials},
+        states::protocol::{Answer, FORGOTTEN_FAILURE, Offer, Order, Script, keeps_trials},
         transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
     };
     pub use crate::phrase::{Composite, PlannedScenario, PlannedStep, RandomFaults, StepRole};

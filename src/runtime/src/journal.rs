@@ -237,6 +237,13 @@ impl Journal {
         self.0.state.send_modify(|state| state.entries.clear());
     }
 
+    /// Drops all incidents, for a scenario that goes back to a time before them. Each fact is then written once more.
+    pub(crate) fn forget_incidents(&self) {
+        self.0.state.send_modify(|state| state.incidents.clear());
+        let facts = self.0.facts.lock();
+        facts.unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
     /// The summaries of the nodes' logs.
     pub fn logs(&self) -> BTreeMap<NodeName, LogDigest> {
         self.0.state.borrow().logs.clone()

@@ -117,6 +117,14 @@ impl NodeLogs {
         .await;
     }
 
+    /// Drops the alarms of nodes that have all ended.
+    pub(crate) async fn forget_alarms(&self) {
+        self.catch_up().await;
+        self.readers()
+            .values_mut()
+            .for_each(LogReader::forget_alarms);
+    }
+
     /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
     pub(crate) async fn note_teardown(&self, nodes: &[NodeHandle]) {
         self.catch_up().await;

@@ -151,6 +151,11 @@ impl Timeline {
         });
     }
 
+    /// Forgets the faults that have ended since `at_us`, for nodes that return to that time.
+    pub(crate) fn rewind(&self, at_us: u64) {
+        self.change(|view, _| view.rewind(at_us));
+    }
+
     /// Opens those of `faults` that are new.
     pub(crate) fn open_links(&self, faults: &[NetworkFault]) {
         self.change(|view, now_us| view.open_links(faults, now_us));

@@ -86,6 +86,9 @@ pub struct Arguments {
     /// Whether the crash points are those of a node that catches up.
     #[arg(skip)]
     pub(crate) catches_up: bool,
+    /// Whether the scenarios are the standard ones for a single node.
+    #[arg(skip)]
+    pub(crate) has_one_node: bool,
     /// The crash points that the application file leaves out.
     #[arg(skip)]
     pub(crate) known_failures: Vec<Choice>,

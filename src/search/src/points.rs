@@ -43,7 +43,9 @@ use crate::{
 const PROFILES: usize = 2;
 /// After so many trials in which the cluster took no write with lagging nodes, and none in which it did, its victim keeps healthy peers.
 const HELPED_MAX: usize = 2;
-/// After so many states that gave no verdict although a trial of their crash passed, only trials are run.
+/// A worker that has made so many checks has saved more time than its recording has taken.
+const USEFUL_CHECKS: usize = 10;
+/// Only trials are run after so many other workers have ended at a state whose trial has passed.
 const UNDECIDED_MAX: usize = 3;
 /// Failing disks, which need trials, get one part of the time for so many that states get.
 const PARTS_OF_STATES: u32 = 2;
@@ -254,8 +256,8 @@ impl<'a> Points<'a> {
                 false
             }
             (Job::Record(..), _) => true,
-            (_, JobEnd::Ended) if row.outcome == Outcome::Passed => {
-                self.undecided += 1;
+            (Job::Check(number, ..), JobEnd::Ended) if row.outcome == Outcome::Passed => {
+                self.undecided += usize::from(states.checks_of(*number) < USEFUL_CHECKS);
                 false
             }
             _ => false,
@@ -531,7 +533,15 @@ pub(crate) async fn shrink(
     // Only a crash that has happened is blamed.
     if let Some(crashes) = &mut crashes {
         crashes.second.take_if(|_| found.record.injected < 2);
+        // The node may have answered while its state was saved. A real crash comes too soon for that, unless it stalls.
+        let first = &mut crashes.first;
+        first.stalls |= found.is_of_state
+            && first.is_plain()
+            && !first.is_after
+            && crashes.second.is_none()
+            && arguments.during.is_none();
     }
+    let needs_seed = found.is_of_state && crashes.as_ref().is_some_and(|it| !it.first.is_plain());
     let actions = Actions::of(&trials.template, arguments)?;
     let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
@@ -539,6 +549,9 @@ pub(crate) async fn shrink(
     let plan = plan.for_finding(found.record.has_restart);
     let shrinker = Shrinker::new(trials, found, plan, progress)?;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
+        if needs_seed {
+            it.take_seed(stop).await?;
+        }
         while it.take_reliable(it.best.simpler(&names), stop).await? {}
         Ok(())
     };

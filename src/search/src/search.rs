@@ -216,6 +216,9 @@ impl<'a> Search<'a> {
         };
         let calls = if let Some((_, JobEnd::Passed(offer))) = &job {
             offered_calls(&trial, offer, &self.trials.system)
+        } else if ended.is_of_state {
+            // The lists of its worker are those of the recording.
+            Vec::new()
         } else {
             let aim = Aim::of(&self.trials.system, self.arguments);
             calls_of(&trial, &ended.record, aim.as_ref())

@@ -66,7 +66,9 @@ pub(crate) async fn explore_all(
     let plans = Plans::of(feature, arguments, surroundings).await?;
     let templates = Template::load_all(feature, &plans)?;
     let weight = |it: &Template| {
-        if it.is_directed() {
+        // On one node, a random crash is one of its crash points by chance.
+        let is_minor = arguments.has_one_node && !it.has_tag(CRASH_POINTS);
+        if it.is_directed() || is_minor {
             1
         } else {
             WEIGHT_OF_SEARCH

@@ -27,6 +27,9 @@ use crate::{
 /// The runs that decide on simpler faults. At a hit rate of 60 %, all of them pass in 3 % of the cases.
 pub(crate) const RUNS: usize = 4;
 
+/// The seeds that are tried for a real crash that fails like a saved state.
+const SEEDS_MAX: u64 = 10;
+
 pub(crate) struct Shrinker<'a, F> {
     pub(crate) trials: &'a Trials,
     pub(crate) found: Ended,
@@ -134,6 +137,22 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             }
         }
         Ok(Some(text))
+    }
+
+    /// Looks for a seed with which the best faults fail, since the seed chooses which writes are torn or reordered.
+    pub(crate) async fn take_seed(&mut self, stop: &CancellationToken) -> Result<(), SearchError> {
+        let first = self.found.seed;
+        let best = self.best.clone();
+        for offset in 0..SEEDS_MAX {
+            self.found.seed = first.wrapping_add(offset);
+            let due = vec![Some(&best); self.trials.jobs.min(RUNS)];
+            let runs = self.repeat(due, |is_hit| is_hit, stop).await?;
+            if self.take(runs)? {
+                return Ok(());
+            }
+        }
+        self.found.seed = first;
+        Ok(())
     }
 
     /// Makes the first of the `candidates` that fails the best. Each gets one run before any gets another. Returns whether there is one.

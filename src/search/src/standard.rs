@@ -81,6 +81,10 @@ pub(crate) async fn explore(
     if arguments.print {
         return Ok(Ending::Clean(text.trim_end().to_owned()));
     }
+    let arguments = &Arguments {
+        has_one_node: system.nodes.len() == 1,
+        ..arguments.clone()
+    };
     let search = async |text: &str| {
         let path = folder.join(FILE);
         let saved = fs::create_dir_all(folder).and_then(|()| fs::write(&path, text));

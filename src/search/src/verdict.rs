@@ -13,7 +13,7 @@ use trellis_runtime::{
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS, Reach};
 use trellis_steps::__private::{
-    FAILED_INNER_STEP, FAILED_START, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
+    FAILED_INNER_STEP, FAILED_START, FORGOTTEN_FAILURE, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };
 
 use crate::{SearchError, scenario::Template};
@@ -234,6 +234,10 @@ impl Record {
             match recorded.event {
                 Event::Observed(fact) if fact.kind == RecordedRound::KIND => {
                     rounds.push((at_us, fact.value));
+                }
+                Event::Observed(fact) if fact.kind == FORGOTTEN_FAILURE => {
+                    (anomaly, inner_step, has_failed_start) = (None, None, false);
+                    record.lasting_error.clear();
                 }
                 Event::Observed(fact) if fact.kind == FAILED_START => has_failed_start = true,
                 Event::Observed(fact) if fact.kind == FAILED_INNER_STEP => {

@@ -87,6 +87,9 @@ pub struct UnsyncedRanges {
     pub kept: Vec<Range<u64>>,
     /// Those that have not.
     pub dropped: Vec<Range<u64>>,
+    /// The size of the file afterwards. Dropped bytes within it have their earlier content, or are zero.
+    #[serde(default)]
+    pub size: u64,
 }
 
 /// What a supervisor could not follow.

@@ -3,6 +3,7 @@
 //! The folder as it is gives the state of a kill. The model of the disk gives those of power losses.
 
 mod archive;
+mod attributes;
 mod restore;
 mod sampling;
 mod scan;
@@ -254,7 +255,11 @@ impl Recorder {
         }
         for loss in losses {
             let (root, undone) = self.save_loss(disk, *loss)?;
-            if *loss == Loss::All || all.iter().all(|(_, other, _)| *other != root) {
+            if *loss == Loss::All
+                || all
+                    .iter()
+                    .all(|(_, other, _)| self.archive.digest(*other) != self.archive.digest(root))
+            {
                 all.push((Some(*loss), root, Some(undone)));
             }
         }
@@ -271,7 +276,7 @@ impl Recorder {
             State {
                 number: self.states.len() - 1,
                 loss,
-                content: root,
+                content: self.archive.digest(root),
             }
         });
         Ok(states.collect())

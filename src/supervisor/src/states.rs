@@ -59,8 +59,8 @@ pub struct State {
     pub number: usize,
     /// `None` for a kill.
     pub loss: Option<Loss>,
-    /// It is the same for states with equal files.
-    pub content: usize,
+    /// It is the same for states with equal files, whatever their times are.
+    pub content: u64,
 }
 
 /// The result of [`States::restore`].

@@ -245,7 +245,11 @@ impl Bundle {
             section(WITHOUT_TRELLIS, "sh", &script);
             let request = self.circumstances.wrong_read.as_deref();
             let request = paths.shortened(request.unwrap_or_default());
-            section("This read then has the wrong result:", "text", &request);
+            section(
+                "This read then has the wrong result. A second line is its body or its input:",
+                "text",
+                &request,
+            );
         }
         if !self.circumstances.is_of_state {
             section(WITH_TRELLIS, "sh", &self.command);
@@ -296,7 +300,7 @@ impl Bundle {
         let data = quoted(&format!("nodes/{}/data", crash.node));
         // A command-line tool has no start.
         let line = self.command_lines.last().map(|(_, line)| line);
-        let start = line.map_or_else(String::new, |it| paths.shortened_command(it));
+        let start = line.map_or_else(String::new, |it| paths.command_from_here(it));
         Some(format!("rm -rf {data} && cp -a {copy} {data}\n{start}"))
     }
 

@@ -3,13 +3,13 @@
 //! Cucumber runs each step once. So the checks happen within the first of those steps, which then only show how the last check has ended.
 //! A state that fails is thereby an ordinary failure of the scenario.
 
+mod checker;
 pub(crate) mod protocol;
 
 use std::{
-    collections::HashMap,
     env, io,
+    ops::ControlFlow,
     os::{fd::AsFd as _, unix::net},
-    sync::Arc,
 };
 
 use cucumber::gherkin::Step;
@@ -17,17 +17,17 @@ use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::UnixStream,
 };
-use trellis_apps::__private::renew_drivers;
-use trellis_bootstrap::__private::{Moment, Recorded, Recording, State};
+use trellis_bootstrap::__private::{Recorded, Recording};
 use trellis_clock::sleep;
+use trellis_domain::VerdictKind;
 use trellis_report::Fact;
-use trellis_runtime::__private::{BLIND_SPOT, CrashStates, report_logs};
-use trellis_sessions::{
-    __private::{Past, fail_in_background},
-    StepError, StepResult,
-};
+use trellis_runtime::__private::{BLIND_SPOT, CrashStates};
+use trellis_sessions::{StepError, StepResult};
 
-use self::protocol::{Answer, Offer, Order, Script, keeps_trials};
+use self::{
+    checker::Checker,
+    protocol::{Answer, Order, Script, keeps_trials},
+};
 use super::transcript::run_expanded;
 use crate::{
     phrases::values::{
@@ -35,6 +35,9 @@ use crate::{
     },
     world::{Extension, ScenarioRef, TrellisWorld},
 };
+
+/// How often a state that has failed is checked again, until it fails once more.
+const REPEATS_MAX: usize = 3;
 
 /// It is out of the World while it runs a step.
 #[derive(Default)]
@@ -55,25 +58,18 @@ struct Worker {
     has_failed_state: bool,
 }
 
-/// What it takes to return to a moment of the recorded step.
-struct Checker {
-    states: CrashStates,
-    past: Option<Past>,
-    senders: Senders,
-    /// By the numbers of their states.
-    origins: HashMap<usize, (State, Arc<Origin>)>,
-}
-
-struct Origin {
-    moment: Moment,
-    /// The end of its history.
-    cut_us: u64,
-    /// The texts of the crashes that it was recovering from.
-    earlier: Vec<String>,
-}
-
 /// An error, with the number of its step.
 type Failure = (u64, StepError);
+
+/// How the check of a state has ended.
+enum Checked {
+    /// With what its start has shown, and the texts of its crashes.
+    Passed(Recorded, Vec<String>),
+    /// It cannot be restored at present.
+    Refused,
+    /// Without an error, an incident has failed it.
+    Failed(Option<Failure>),
+}
 
 /// Makes the scenario a worker, if a search has asked for that.
 pub(super) fn prepare(world: &mut TrellisWorld, scenario: ScenarioRef<'_>) {
@@ -154,14 +150,8 @@ impl Worker {
             has_invariants(world) || has_requests_in_flight(world) || world.chain().is_ok();
         match (Senders::of(world), &recorded.obstacle) {
             (_, Some(reason)) if recorded.moments.is_empty() => offer_nothing(world, reason),
-            _ if recorded.moments.is_empty() => {}
             (Some(senders), _) if !has_other_work => {
-                let checker = Checker {
-                    past: world.kv().ok().map(Past::of),
-                    origins: HashMap::new(),
-                    states,
-                    senders,
-                };
+                let checker = Checker::new(world, states, senders, &recorded.moments);
                 self.checker = Some((checker, recorded));
             }
             _ => offer_nothing(
@@ -196,28 +186,75 @@ impl Worker {
             let Some(order) = order.map_err(own)? else {
                 return Ok(());
             };
-            let (state, origin) = checker.origins[&order.state].clone();
-            let restored = checker.restore(state, &origin).await;
-            let Some(crashes) = restored.map_err(own)? else {
-                answer = Answer::Refused;
-                continue;
+            answer = match self.check(world, &checker, order).await {
+                Checked::Passed(recorded, crashes) => {
+                    checker.control = order.state;
+                    Answer::Passed(checker.offer(recorded, Some((order.state, crashes))))
+                }
+                Checked::Refused => Answer::Refused,
+                Checked::Failed(failure) => {
+                    match self.verify(world, &checker, order, failure).await {
+                        ControlFlow::Continue(answer) => answer,
+                        ControlFlow::Break(failure) => {
+                            self.has_failed_state = true;
+                            checker.keep(order.state).await;
+                            return failure.map_or(Ok(()), Err);
+                        }
+                    }
+                }
             };
-            match self.check(world, &checker, order.records).await {
-                Ok(Some(recorded)) => {
-                    let recovery = Some((origin.cut_us, crashes));
-                    answer = Answer::Passed(checker.offer(recorded, recovery));
-                }
-                failed => {
-                    self.has_failed_state = true;
-                    checker.states.keep(state, crashes.len()).await;
-                    return failed.map(drop);
-                }
-            }
         }
     }
 
-    /// Runs the steps of a check after its kill. Returns what its start has shown, or `None` if an incident fails it.
-    async fn check(
+    /// Makes sure that the state of `order` is the cause of its `failure`. Breaks with the failure that the scenario is to have.
+    ///
+    /// Unlike a trial, a check may come long after the scenario began, when a lease or a token has expired. Then the control fails too.
+    async fn verify(
+        &self,
+        world: &mut TrellisWorld,
+        checker: &Checker,
+        order: Order,
+        failure: Option<Failure>,
+    ) -> ControlFlow<Option<Failure>, Answer> {
+        let incidents = world.attempt.journal.failures().into_iter();
+        let of_step = failure.iter().filter_map(|(_, error)| error.kind());
+        let mut kinds = incidents.map(|(kind, _)| kind).chain(of_step);
+        if !kinds.any(|kind| kind == VerdictKind::Violation) {
+            return ControlFlow::Break(failure);
+        }
+        let plain = |state| Order {
+            state,
+            records: false,
+        };
+        if checker.forget_failure(world).await.is_err() {
+            return ControlFlow::Continue(Answer::Spoilt);
+        }
+        let control = self.check(world, checker, plain(checker.control)).await;
+        if !matches!(control, Checked::Passed(..)) {
+            return ControlFlow::Continue(Answer::Spoilt);
+        }
+        for _ in 0..REPEATS_MAX {
+            if let Checked::Failed(failure) = self.check(world, checker, plain(order.state)).await {
+                return ControlFlow::Break(failure);
+            }
+        }
+        ControlFlow::Continue(Answer::Unrepeated)
+    }
+
+    async fn check(&self, world: &mut TrellisWorld, checker: &Checker, order: Order) -> Checked {
+        let crashes = match checker.restore(order.state).await {
+            Ok(Some(crashes)) => crashes,
+            Ok(None) => return Checked::Refused,
+            Err(error) => return Checked::Failed(Some((self.script.check, error))),
+        };
+        match self.run_check(world, checker, order.records).await {
+            Ok(Some(recorded)) => Checked::Passed(recorded, crashes),
+            failed => Checked::Failed(failed.err()),
+        }
+    }
+
+    /// Runs the steps of a check after its kill. Returns what its start has shown, or `None` after an incident.
+    async fn run_check(
         &self,
         world: &mut TrellisWorld,
         checker: &Checker,
@@ -234,7 +271,7 @@ impl Worker {
             let work = run_expanded(world, &self.steps[1]);
             let (ran, recorded) = checker.states.during(recording, work).await?;
             ran?;
-            checker.resume_work(world).map(|()| recorded)
+            checker.resume_work(world).await.map(|()| recorded)
         };
         let recorded = started.await.map_err(|error| (start, error))?;
         let mut number = start;
@@ -245,73 +282,6 @@ impl Worker {
         }
         let has_passed = checker.end_node(world).await;
         Ok(has_passed.map_err(|it| (number, it))?.then_some(recorded))
-    }
-}
-
-impl Checker {
-    /// Judges what the end of a scenario would, and kills the node. Returns whether there is no incident.
-    async fn end_node(&self, world: &TrellisWorld) -> StepResult<bool> {
-        let cluster = world.cluster()?;
-        let journal = cluster.journal();
-        world.interruptible(Senders::stop(world)).await?;
-        if let Some(past) = &self.past
-            && let Err(error) = past.stop_work().await
-        {
-            fail_in_background(journal, &error);
-        }
-        report_logs(cluster).await;
-        if journal.failures().is_empty() && !cluster.is_ending(&self.states.node) {
-            cluster.kill(&self.states.node).await?;
-            report_logs(cluster).await;
-            return Ok(journal.failures().is_empty());
-        }
-        Ok(false)
-    }
-
-    /// Returns the texts of its crashes, unless it cannot be restored at present.
-    async fn restore(&self, state: State, origin: &Origin) -> StepResult<Option<Vec<String>>> {
-        let restored = self.states.restore(&origin.moment, state, &origin.earlier);
-        let crashes = restored.await?;
-        renew_drivers(&self.states.cluster.node(&self.states.node)?);
-        if let Some(past) = &self.past {
-            past.rewind_to(origin.cut_us);
-        }
-        Ok(crashes)
-    }
-
-    fn resume_work(&self, world: &mut TrellisWorld) -> StepResult {
-        self.past.as_ref().map_or(Ok(()), Past::resume_work)?;
-        self.senders.start(world)
-    }
-
-    /// A `recovery` has the end of its history, since no client works during a start, and the texts of its crashes.
-    fn offer(&mut self, recorded: Recorded, recovery: Option<(u64, Vec<String>)>) -> Offer {
-        let node = &self.states.node;
-        let obstacle = recorded.obstacle.iter();
-        let notes =
-            obstacle.map(|it| format!("note: a recording of {node} has ended early, because {it}"));
-        let mut offer = Offer {
-            notes: notes.collect(),
-            calls: recorded.calls,
-            moments: Vec::new(),
-        };
-        let timeline = self.states.cluster.timeline();
-        for moment in recorded.moments {
-            let own = || (timeline.time_us(moment.instant()), Vec::new());
-            let (cut_us, earlier) = recovery.clone().unwrap_or_else(own);
-            let ended = self.past.as_ref().map_or(0, |it| it.ended_by(cut_us));
-            let origin = Arc::new(Origin {
-                moment: moment.clone(),
-                cut_us,
-                earlier,
-            });
-            for state in &moment.states {
-                self.origins
-                    .insert(state.number, (*state, Arc::clone(&origin)));
-            }
-            offer.moments.push((moment, ended));
-        }
-        offer
     }
 }
 

@@ -122,8 +122,9 @@ pub(crate) fn describe(undone: &Undone) -> String {
     let files = undone.ranges.iter().map(|file| {
         let (kept, dropped) = (listed(&file.kept), listed(&file.dropped));
         format!(
-            "of the unsynced bytes of {}, kept {kept} and dropped {dropped}",
-            file.path.display()
+            "of the unsynced bytes of {}, kept {kept} and dropped {dropped}, which leaves it {} bytes long",
+            file.path.display(),
+            file.size
         )
     });
     if !undone.ranges.is_empty() {

@@ -76,7 +76,7 @@ impl CrashStates {
         Ok((result, self.ask(|it| it.finish()).await?))
     }
 
-    /// Gives the ended node the `state` of a `moment`, which has followed the `earlier` crashes.
+    /// Gives the ended node the `state` of a `moment`, which has followed the `earlier` crashes. The first of them came at `cut_us`.
     /// Returns the texts of all those crashes, or `None` if the state cannot be restored at present.
     ///
     /// # Errors
@@ -86,10 +86,12 @@ impl CrashStates {
         moment: &Moment,
         state: State,
         earlier: &[String],
+        cut_us: u64,
     ) -> Result<Option<Vec<String>>, OperationError> {
         let Restored::Done(undone) = self.ask(move |it| it.restore(state.number)).await? else {
             return Ok(None);
         };
+        self.cluster.timeline().rewind(cut_us);
         let place = place_of(moment.is_after, moment.call.call, &moment.call.example);
         let crash = state.loss.map_or(Crash::Kill, Crash::PowerLoss);
         let mut text = crash.describe(&self.node, Some(&place));
@@ -103,6 +105,20 @@ impl CrashStates {
         let texts = [earlier, &[text]].concat();
         self.cluster.replace_crashes(&self.node, &texts);
         Ok(Some(texts))
+    }
+
+    /// Ends the node after a check that has failed, and forgets that failure.
+    ///
+    /// # Errors
+    /// A node that cannot be killed.
+    pub async fn forget_failure(&self) -> Result<(), OperationError> {
+        let journal = self.cluster.journal();
+        self.cluster.take_down(&self.node).await?;
+        // The report of its own end may still be on its way.
+        journal.close_incarnation(&self.cluster.node(&self.node)?);
+        self.cluster.inner.logs.forget_alarms().await;
+        journal.forget_incidents();
+        Ok(())
     }
 
     /// Copies the data of the last restored `state`, which has followed so many `crashes`, for the report of its failure.

@@ -71,6 +71,16 @@ pub(super) struct LogReader {
 }
 
 impl LogReader {
+    pub(super) fn forget_alarms(&mut self) {
+        self.digest.alarms.clear();
+        self.is_open = false;
+        self.is_chained = false;
+        self.chain_start = 0;
+        self.unfinished = 0;
+        self.earlier = 0;
+        self.recorded = 0;
+    }
+
     pub(super) fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
         let earlier = self.digest.alarms.len();
         self.read_to_end(path, alarms, is_last);

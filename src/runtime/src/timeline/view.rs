@@ -285,6 +285,18 @@ impl TimelineView {
         }
     }
 
+    /// Drops the faults that have ended since `at_us`. No operation may be under way.
+    pub(super) fn rewind(&mut self, at_us: u64) {
+        self.faults
+            .retain(|it| it.end_us.is_none_or(|end_us| end_us < at_us));
+        self.open.clear();
+        for (number, fault) in self.faults.iter_mut().enumerate() {
+            fault.number = number;
+            self.open.extend(fault.end_us.is_none().then_some(number));
+        }
+        self.version += 1;
+    }
+
     /// A number that grows with each change.
     pub fn version(&self) -> u64 {
         self.version

@@ -117,6 +117,11 @@ impl States {
         self.workers.entry(number).or_default().job = Some(None);
     }
 
+    /// The number of the checks of a worker so far.
+    pub(super) fn checks_of(&self, number: usize) -> usize {
+        self.workers[&number].checks
+    }
+
     pub(super) fn workers(&self) -> impl Iterator<Item = usize> {
         self.workers.keys().copied()
     }
@@ -195,7 +200,7 @@ impl States {
         }
         match end {
             JobEnd::Passed(offer) => worker.offers.push((member, offer)),
-            JobEnd::Refused => {}
+            JobEnd::Undecided => {}
             JobEnd::Ended => self.remove(*number),
         }
     }

@@ -21,6 +21,8 @@ use crate::{
     verdict::{Record, Verdict},
 };
 
+const UNREPEATED: &str = "note: a saved state has failed once, and has passed each time since; a trial of its crash decides";
+
 /// What a worker does in place of a trial. Each has the number of its worker.
 pub(crate) enum Job {
     /// Starts the worker with this feature, in place of a profile.
@@ -32,8 +34,8 @@ pub(crate) enum Job {
 pub(crate) enum JobEnd {
     /// The worker waits for its next job.
     Passed(Offer),
-    /// The same, but it could not restore that state.
-    Refused,
+    /// The same, but a trial must decide on that state.
+    Undecided,
     /// The worker has ended.
     Ended,
 }
@@ -76,7 +78,15 @@ impl Trials {
             self.workers.borrow_mut().idle.insert(number, worker);
             match answer {
                 Answer::Passed(offer) => (JobEnd::Passed(offer), ended),
-                Answer::Refused => (JobEnd::Refused, ended),
+                Answer::Refused => (JobEnd::Undecided, ended),
+                Answer::Unrepeated => {
+                    self.say_once(UNREPEATED);
+                    (JobEnd::Undecided, ended)
+                }
+                Answer::Spoilt => {
+                    self.dismiss(number);
+                    (JobEnd::Ended, ended)
+                }
             }
         } else {
             drop(worker.socket);

@@ -49,6 +49,11 @@ pub(super) trait ClientModel: Send + Sync {
     /// Learns that the write of that turn is acknowledged.
     fn written(&self, _turn: usize) {}
 
+    /// The keys that its clients overwrite.
+    fn shared_keys(&self) -> &[String] {
+        &[]
+    }
+
     /// Forgets what the clients know about the data, which has returned to an earlier state.
     fn forget(&self) {}
 

@@ -39,8 +39,8 @@ struct Inner {
     version: AtomicU64,
     /// The times during which clients ran.
     runs_us: Mutex<Vec<Range<u64>>>,
-    /// The time that the last rewind has taken back.
-    rewound_us: Mutex<Option<Range<u64>>>,
+    /// When the history was last replaced by an earlier one.
+    rewound_us: AtomicU64,
     /// Each new leader, with the time at which it was seen.
     leaders: Mutex<Vec<(u64, String)>>,
     has_anomaly: AtomicBool,
@@ -64,7 +64,7 @@ impl Recorder {
             timeline: cluster.timeline().clone(),
             version: AtomicU64::default(),
             runs_us: Mutex::default(),
-            rewound_us: Mutex::default(),
+            rewound_us: AtomicU64::default(),
             leaders: Mutex::default(),
             has_anomaly: AtomicBool::default(),
         }));
@@ -83,9 +83,9 @@ impl Recorder {
         history
     }
 
-    /// Replaces the history by one that ends at `at_us`. Of the faults since then, only those that are still open remain.
-    pub(super) fn rewind(&self, mut history: History, at_us: u64) {
-        *locked(&self.0.rewound_us) = Some(at_us..self.now_us());
+    /// Replaces the history by an earlier one, while the node is down.
+    pub(super) fn rewind(&self, mut history: History) {
+        self.0.rewound_us.store(self.now_us(), Ordering::Relaxed);
         history.replace_faults(self.faults(&self.0.timeline.view()));
         *locked(&self.0.history) = history;
     }
@@ -178,18 +178,16 @@ impl Recorder {
 
     fn faults(&self, view: &TimelineView) -> Vec<FaultSpan> {
         let runs_us = locked(&self.0.runs_us);
-        let rewound_us = locked(&self.0.rewound_us).clone().unwrap_or_default();
-        let faults = view.faults().iter().filter(|it| {
-            let is_rewound = it.end_us.is_some_and(|end_us| rewound_us.contains(&end_us));
-            it.kind != FaultKind::Join && !is_rewound
-        });
+        let rewound_us = self.0.rewound_us.load(Ordering::Relaxed);
+        let faults = view.faults().iter().filter(|it| it.kind != FaultKind::Join);
         let spans = faults.map(|it| {
             let mut span = FaultSpan::new(it.to_string(), it.begin_us, it.end_us);
             let covers = |run: &Range<u64>| {
                 run.contains(&it.begin_us) && it.end_us.is_some_and(|end_us| run.contains(&end_us))
             };
             // The downtime of a rewind stands for a crash among the operations.
-            span.has_clients = rewound_us.contains(&it.begin_us) || runs_us.iter().any(covers);
+            let is_rewind = it.begin_us < rewound_us && it.end_us.is_none_or(|it| rewound_us < it);
+            span.has_clients = is_rewind || runs_us.iter().any(covers);
             span.excuses_nothing = !Excuses::are_given_by(it, Symptom::Failure);
             let excused = || Excuses(view).excused_by(it).map(ToString::to_string);
             span.excused = it.end_us.is_none().then(|| excused().collect());

@@ -1,9 +1,15 @@
 //! Takes a session back to an earlier time, for a node that gets the files of that time.
 
+use futures::{StreamExt as _, stream};
+use trellis_clock::timeout;
 use trellis_consistency::{__private::as_of_crash, History, Operation};
+use trellis_domain::NodeHandle;
 
-use super::{KvSession, checkpoint::Unsettled, clients::Layout, locked, writer::Overwrites};
+use super::{KvSession, Read, checkpoint::Unsettled, clients::Layout, locked, writer::Overwrites};
 use crate::StepResult;
+
+/// The number of concurrent reads.
+const READS_MAX: usize = 16;
 
 /// The operations and the background work of a session, up to some time.
 pub struct Past {
@@ -39,14 +45,9 @@ impl Past {
     }
 
     /// Stops the writer and the clients of the session.
-    ///
-    /// # Errors
-    /// The writer no longer succeeds, which would fail a scenario at its end.
-    pub async fn stop_work(&self) -> StepResult {
-        self.kv.confirm_writer_works().await?;
+    pub async fn stop_work(&self) {
         self.kv.stop_writing().await;
         self.kv.stop_clients().await;
-        Ok(())
     }
 
     /// Gives the session the history that a crash at `at_us` would have left. Its work must have been stopped.
@@ -55,9 +56,20 @@ impl Past {
         for operation in self.operations.iter().take_while(|it| it.begin_us <= at_us) {
             history.push(&as_of_crash(operation, at_us));
         }
-        self.kv.store.recorder.rewind(history, at_us);
+        self.kv.store.recorder.rewind(history);
         self.kv.clients.rewind(self.layout.clone());
+        *locked(&self.kv.store.lasting_error) = None;
         *locked(&self.kv.unsettled) = Unsettled::default();
+    }
+
+    /// Reads the shared keys of the clients from `node`, before a write can hide a value that the crash has taken back.
+    pub async fn read_shared_keys(&self, node: &NodeHandle) {
+        let model = self.kv.model();
+        let reads = stream::iter(model.shared_keys()).for_each_concurrent(READS_MAX, async |key| {
+            // The history has the result, and the claims judge a node that fails.
+            drop(self.kv.get(node, key, Read::Linearizable).await);
+        });
+        let _ = timeout(self.kv.clients.give_up_after(), reads).await;
     }
 
     /// Starts the writer and the clients that ran then.

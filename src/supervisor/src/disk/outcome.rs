@@ -54,6 +54,7 @@ pub(super) fn ranges(file: &Rollback<'_>, before: &[Range<u64>]) -> UnsyncedRang
         path: file.name.clone(),
         kept: without(before, &dropped),
         dropped,
+        size: file.size(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Saved folders. Equal chunks, files and folders are stored once, so equal states have the same id.
+//! Saved folders. Equal chunks, files and folders are stored once.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,12 +8,13 @@ use std::{
     io,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
-    rc::Rc,
+    time::SystemTime,
 };
 
 use foldhash::quality::RandomState;
 use indexmap::IndexSet;
 
+use super::attributes::Attributes;
 use crate::disk::{Rollback, index};
 
 /// A multiple of a page.
@@ -30,6 +31,7 @@ pub(super) enum Node {
     File(Content),
     Folder {
         mode: u32,
+        attributes: Attributes,
         entries: BTreeMap<OsString, Id>,
     },
     Symlink(PathBuf),
@@ -44,6 +46,9 @@ pub(super) enum Node {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Content {
     pub(super) mode: u32,
+    pub(super) attributes: Attributes,
+    /// Some stores choose among their files by this time.
+    pub(super) modified: Option<SystemTime>,
     pub(super) size: u64,
     /// By their offsets. The rest of the file is holes.
     pub(super) chunks: BTreeMap<u64, Chunk>,
@@ -63,7 +68,9 @@ pub(super) struct Archive {
     bytes: u64,
     hasher: RandomState,
     chunks: HashMap<(u64, usize), Chunk>,
-    nodes: IndexSet<Rc<Node>, RandomState>,
+    nodes: IndexSet<Node, RandomState>,
+    /// For each node, a hash of all but the times of its files.
+    digests: Vec<u64>,
 }
 
 impl Archive {
@@ -75,11 +82,36 @@ impl Archive {
             hasher: RandomState::default(),
             chunks: HashMap::new(),
             nodes: IndexSet::default(),
+            digests: Vec::new(),
         })
     }
 
     pub(super) fn add(&mut self, node: Node) -> Id {
-        self.nodes.insert_full(Rc::new(node)).0
+        let (id, is_new) = self.nodes.insert_full(node);
+        if is_new {
+            self.digests.push(match &self.nodes[id] {
+                Node::File(it) => {
+                    self.hasher
+                        .hash_one((it.mode, &it.attributes, it.size, &it.chunks))
+                }
+                Node::Folder {
+                    mode,
+                    attributes,
+                    entries,
+                } => {
+                    let below = entries.iter().map(|(name, id)| (name, self.digests[*id]));
+                    self.hasher
+                        .hash_one((mode, attributes, below.collect::<Vec<_>>()))
+                }
+                other => self.hasher.hash_one(other),
+            });
+        }
+        id
+    }
+
+    /// It is the same for nodes that differ only in the times of their files.
+    pub(super) fn digest(&self, id: Id) -> u64 {
+        self.digests[id]
     }
 
     pub(super) fn get(&self, id: Id) -> &Node {
@@ -147,13 +179,26 @@ impl Archive {
     /// Adds the `folder` in which the node at `path` is replaced by `new`.
     pub(super) fn add_replaced(&mut self, folder: Id, path: &Path, new: Id) -> Id {
         let mut names = path.iter();
-        let (Some(name), Node::Folder { mode, entries }) = (names.next(), self.get(folder)) else {
+        let (
+            Some(name),
+            Node::Folder {
+                mode,
+                attributes,
+                entries,
+            },
+        ) = (names.next(), self.get(folder))
+        else {
             return new;
         };
         let mode = *mode;
+        let attributes = attributes.clone();
         let mut entries = entries.clone();
         let inner = self.add_replaced(entries[name], names.as_path(), new);
         entries.insert(name.to_owned(), inner);
-        self.add(Node::Folder { mode, entries })
+        self.add(Node::Folder {
+            mode,
+            attributes,
+            entries,
+        })
     }
 }

@@ -12,7 +12,10 @@ use std::{
 
 use rustix::fs::{CWD, FallocateFlags, FileType, Mode, fallocate, mknodat};
 
-use super::archive::{Archive, CHUNK_BYTES, Content, Id, Node};
+use super::{
+    archive::{Archive, CHUNK_BYTES, Content, Id, Node},
+    attributes::{self, Attributes},
+};
 use crate::disk::index;
 
 /// Lets the owner change a file or folder, whatever its permissions are.
@@ -43,12 +46,34 @@ impl Restore<'_> {
                 File::create_new(path)?;
                 self.patch(path, &Content::default(), wanted)
             }
-            (Some(Node::Folder { entries: old, .. }), Node::Folder { mode, entries }) => {
-                self.fill(path, old, entries, *mode)
+            (
+                Some(Node::Folder {
+                    attributes: old,
+                    entries: present,
+                    ..
+                }),
+                Node::Folder {
+                    mode,
+                    attributes,
+                    entries,
+                },
+            ) => {
+                self.fill(path, present, entries)?;
+                attributes::change(path, old, attributes)?;
+                set_mode(path, *mode)
             }
-            (None, Node::Folder { mode, entries }) => {
+            (
+                None,
+                Node::Folder {
+                    mode,
+                    attributes,
+                    entries,
+                },
+            ) => {
                 fs::create_dir(path)?;
-                self.fill(path, &BTreeMap::new(), entries, *mode)
+                self.fill(path, &BTreeMap::new(), entries)?;
+                attributes::change(path, &Attributes::new(), attributes)?;
+                set_mode(path, *mode)
             }
             (None, Node::Symlink(target)) => symlink(target, path),
             (None, Node::HardLink(first)) => fs::hard_link(self.root.join(first), path),
@@ -68,7 +93,6 @@ impl Restore<'_> {
         folder: &Path,
         present: &BTreeMap<OsString, Id>,
         wanted: &BTreeMap<OsString, Id>,
-        mode: u32,
     ) -> io::Result<()> {
         set_mode(folder, WRITABLE)?;
         for (name, id) in present.iter().filter(|it| !wanted.contains_key(it.0)) {
@@ -77,14 +101,14 @@ impl Restore<'_> {
         for (name, id) in wanted {
             self.change(&folder.join(name), present.get(name).copied(), *id)?;
         }
-        set_mode(folder, mode)
+        Ok(())
     }
 
     fn remove(&mut self, path: &Path, node: &Node) -> io::Result<()> {
         let Node::Folder { entries, .. } = node else {
             return fs::remove_file(path);
         };
-        self.fill(path, entries, &BTreeMap::new(), WRITABLE)?;
+        self.fill(path, entries, &BTreeMap::new())?;
         fs::remove_dir(path)
     }
 
@@ -108,6 +132,8 @@ impl Restore<'_> {
             }
         }
         file.set_len(wanted.size)?;
+        attributes::change(path, &present.attributes, &wanted.attributes)?;
+        wanted.modified.map_or(Ok(()), |it| file.set_modified(it))?;
         set_mode(path, wanted.mode)
     }
 }

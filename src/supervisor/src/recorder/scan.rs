@@ -11,7 +11,10 @@ use std::{
 
 use rustix::fs::{Advice, fadvise};
 
-use super::archive::{Archive, CHUNK_BYTES, Content, Id, Node};
+use super::{
+    archive::{Archive, CHUNK_BYTES, Content, Id, Node},
+    attributes,
+};
 use crate::disk::{FileId, blocks, index};
 
 /// The largest folder, without the holes of its files.
@@ -91,7 +94,12 @@ impl Scan<'_> {
                 let id = self.visit(path.join(&name), &metadata)?;
                 entries.insert(name, id);
             }
-            Node::Folder { mode, entries }
+            let attributes = attributes::read(&self.root.join(path))?;
+            Node::Folder {
+                mode,
+                attributes,
+                entries,
+            }
         } else if metadata.is_symlink() {
             Node::Symlink(fs::read_link(self.root.join(path))?)
         } else {
@@ -147,8 +155,13 @@ impl Scan<'_> {
                 }
             }
         }
-        let mode = metadata.mode();
-        Ok(Content { mode, size, chunks })
+        Ok(Content {
+            mode: metadata.mode(),
+            attributes: attributes::read(&self.root.join(path))?,
+            modified: metadata.modified().ok(),
+            size,
+            chunks,
+        })
     }
 
     fn count_saved(&mut self, id: Id, metadata: &Metadata) -> io::Result<()> {

@@ -5,10 +5,11 @@ use std::{
     fs,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    time::Instant,
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use fastrand::Rng;
+use rustix::fs::{XattrFlags, getxattr, setxattr};
 use trellis_supervisor::{
     __private::{Moment, Recorded, Recording, Restored, State, States},
     CrashPoint, FileCall, SupervisorError,
@@ -135,6 +136,23 @@ fn what_a_kill_has_left_unsynced_is_unsynced_in_its_restored_state() {
     assert_eq!(rig.text("log"), "ab");
     rig.cut_power(rig.start()).unwrap();
     assert_eq!(rig.text("log"), "a");
+}
+
+#[test]
+fn a_restored_file_has_its_time_and_its_attributes() {
+    let rig = Rig::new();
+    let path = rig.path("object");
+    let time = UNIX_EPOCH + Duration::from_secs(1000);
+    fs::File::create(&path).unwrap().set_modified(time).unwrap();
+    // Not all file systems have them.
+    let has_attributes = setxattr(&path, "user.owner", b"a", XattrFlags::empty()).is_ok();
+    let moments = record(&rig, WITH_LOSSES, &[Action::Unlink("object".to_owned())]).moments;
+
+    restore(&rig, &moments[0].states[0]);
+
+    assert_eq!(path.metadata().unwrap().modified().unwrap(), time);
+    let size = getxattr(&path, "user.owner", &mut [0; 8][..]);
+    assert_eq!(size.ok(), has_attributes.then_some(1));
 }
 
 #[test]

@@ -22,13 +22,13 @@ const STORE: &str = r#"
 error = "false"
 logs = ["data/store.log"]
 init = ["run touch {{ node.data }}/keys"]
-client.write = """run sh -c 'cd $0; (cat keys; echo "$1 $2") >new; REPLACE' {{ node.data }} {{ key }} {{ value }}"""
+client.write = """run sh -c 'cd $0; (cat keys; echo "$1 $2") >new; REPLACE; sleep 0.3' {{ node.data }} {{ key }} {{ value }}"""
 client.read = """run sh -c 'cd $0; echo read >>store.log; sed -n "s/^$1 //p" keys | tail -n 1' {{ node.data }} {{ key }}"""
 "#;
 const WRITES: &str = "Given a cluster of 1 node
     And I write 2 keys
     And I keep writing
-    When I inject random kills and power losses for 200 ms
+    When I inject random kills and power losses for 2 seconds
     And I write 1 key
     Then no acknowledged write is lost";
 
@@ -103,7 +103,7 @@ fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
         ready = ["log up"]"#,
     );
     trellis.write_scenario(
-        "Given a cluster of 1 node\nWhen I inject random kills for 500 ms\nThen NODE_1 is running",
+        "Given a cluster of 1 node\nWhen I inject random kills for 1 second\nThen NODE_1 is running",
     );
 
     let printed = explore(&trellis, "--only deletes -j1");
@@ -118,6 +118,22 @@ fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
     assert!(!report.contains("trellis test"), "{report}");
     let data = path.with_file_name("nodes/NODE_1/crash-1");
     assert!(data.join("new").exists() && !data.join("state").exists());
+}
+
+#[test]
+fn a_failure_that_any_late_state_would_have_is_no_finding() {
+    // A trial has three starts, and a worker soon has more.
+    let trellis = with_file(
+        r#"program = "sh"
+        args = ["-c", "echo up; while :; do echo x >>{{ node.data }}/log; sleep 0.05; done"]
+        ready = ["log up"]"#,
+    );
+    trellis.write_scenario(
+        r#"Given a cluster of 1 node
+        When I inject random kills for 1 second
+        Then NODE_1 has logged 3 or less lines matching "^up$""#,
+    );
+    explore(&trellis, "-j1").assert(0, &["no failure in", " trial", "(100 %)"]);
 }
 
 #[test]
@@ -140,7 +156,7 @@ fn a_node_whose_folder_is_not_all_of_its_state_keeps_its_trials() {
     ] {
         let trellis = with_file(&node.replace("WORK", work));
         trellis.write_scenario(&format!(
-            "Given a cluster of 1 node\nAnd {step}\nWhen I inject random kills for 500 ms\nThen NODE_1 is running"
+            "Given a cluster of 1 node\nAnd {step}\nWhen I inject random kills for 1 second\nThen NODE_1 is running"
         ));
         let printed = explore(&trellis, "--for 0s");
         printed.assert(0, &["needs a trial of its own", reason, "no failure in"]);

@@ -7,6 +7,8 @@ use std::{
 
 use regex::Regex;
 
+use super::quoted;
+
 /// Patterns of folders, each with what is written in its place.
 pub(super) struct LocalPaths(Vec<(Regex, &'static str)>);
 
@@ -32,14 +34,46 @@ impl LocalPaths {
     }
 
     pub(super) fn shortened(&self, text: &str) -> String {
+        self.replaced(text, "")
+    }
+
+    /// A command `line` for a shell in the folder of the failure. Its paths are absolute, since the program may change its folder.
+    pub(super) fn command_from_here(&self, line: &str) -> String {
+        const HERE: &str = "\u{1}";
+        let Some(words) = shlex::split(line) else {
+            return self.shortened(line);
+        };
+        let part = |it: &str| {
+            if it.is_empty() {
+                String::new()
+            } else {
+                quoted(it)
+            }
+        };
+        let words = words.iter().map(|word| {
+            let marked = self.replaced(word, HERE);
+            if !marked.contains(HERE) {
+                return quoted(&marked);
+            }
+            let parts: Vec<String> = marked.split(HERE).map(part).collect();
+            parts.join(r#""$PWD"/"#)
+        });
+        words.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Puts `mark` before each path that is relative now.
+    fn replaced(&self, text: &str, mark: &str) -> String {
         self.0
             .iter()
             .fold(text.to_owned(), |text, (pattern, short)| {
-                pattern.replace_all(&text, *short).into_owned()
+                let mark = if short.starts_with('~') { "" } else { mark };
+                pattern
+                    .replace_all(&text, format!("{mark}{short}"))
+                    .into_owned()
             })
     }
 
-    /// The same for a command `line`, in which a path may be quoted in parts.
+    /// The same as [`Self::shortened`] for a command `line`, in which a path may be quoted in parts.
     pub(super) fn shortened_command(&self, line: &str) -> String {
         let words = shlex::split(line).map(|words| {
             let words: Vec<String> = words.iter().map(|word| self.shortened(word)).collect();

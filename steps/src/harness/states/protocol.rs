@@ -8,6 +8,9 @@ use trellis_bootstrap::{
     CallCount,
 };
 
+/// The kind of the fact that the failure so far no longer counts.
+pub const FORGOTTEN_FAILURE: &str = "forgotten_failure";
+
 /// Makes a run of the command a worker. Its steps count from 1.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Script {
@@ -40,6 +43,10 @@ pub enum Answer {
     Passed(Offer),
     /// The state cannot be restored at present.
     Refused,
+    /// The state has failed once, and has passed each time since.
+    Unrepeated,
+    /// The state has failed, but so has the control. The worker is of no further use.
+    Spoilt,
 }
 
 /// What the recorded step has shown, or the start of a check.

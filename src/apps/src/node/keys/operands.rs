@@ -44,6 +44,7 @@ pub fn shown_read(client: &NodeClient, key: &str) -> Option<String> {
             (line, Some(call.to_json().to_string()))
         }
     };
+    let line = line.strip_prefix("run ").unwrap_or(&line).to_owned();
     Some(line + &body.map(|it| format!("\n{it}")).unwrap_or_default())
 }
 

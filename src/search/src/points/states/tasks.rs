@@ -85,7 +85,7 @@ impl Source<'_> {
     }
 
     /// The crashes that the options allow, each with the content of its state. They follow the `first` one, if there is one.
-    fn members(&self, first: Option<&Crashes>, offer: &Offer) -> Vec<(usize, Member)> {
+    fn members(&self, first: Option<&Crashes>, offer: &Offer) -> Vec<(u64, Member)> {
         let phase = first.map_or(Phase::Workload, |_| Phase::Recovery);
         // A glob counts the calls of all names that it matches.
         let mut counts = HashMap::<(Name, bool), HashMap<&str, u64>>::new();
@@ -136,18 +136,22 @@ impl Source<'_> {
         members
     }
 
-    fn checks(&self, members: Vec<(usize, Member)>) -> impl Iterator<Item = Task> {
-        let mut by_content = BTreeMap::<usize, Vec<Member>>::new();
+    fn checks(&self, members: Vec<(u64, Member)>) -> impl Iterator<Item = Task> {
+        // In the order of their first moments.
+        let mut indices = HashMap::new();
+        let mut groups: Vec<Vec<Member>> = Vec::new();
         for (content, member) in members {
             if self.queue.is_in_shard(&member.kind.0) {
-                by_content.entry(content).or_default().push(member);
+                let index = *indices.entry(content).or_insert(groups.len());
+                groups.resize_with(indices.len(), Vec::new);
+                groups[index].push(member);
             }
         }
-        by_content.into_values().map(Task::Check)
+        groups.into_iter().map(Task::Check)
     }
 
     /// One for each name and action. Any shard may need any of them for its points of the recovery.
-    fn recoveries(&self, members: &[(usize, Member)]) -> impl Iterator<Item = Task> + use<> {
+    fn recoveries(&self, members: &[(u64, Member)]) -> impl Iterator<Item = Task> + use<> {
         let mut starts = BTreeMap::new();
         for (_, member) in members {
             let crash = &member.crashes.first;

@@ -33,6 +33,10 @@ impl ClientModel for Keys {
         Action::Write { value }
     }
 
+    fn shared_keys(&self) -> &[String] {
+        &self.0
+    }
+
     async fn try_on(&self, store: &Store, node: &NodeHandle, key: &str) -> Result<(), KvError> {
         let port = &store.port;
         let expect =

@@ -43,11 +43,11 @@ impl Senders {
     }
 
     /// Ends and judges them, as the end of a scenario does.
-    pub(crate) async fn stop(world: &TrellisWorld) {
+    pub(crate) async fn stop(world: &TrellisWorld, steps_passed: bool) {
         if let Ok(load) = world.session::<Load>(VALUE) {
             let ending = Ending {
                 cluster: load.context.cluster.clone(),
-                steps_passed: true,
+                steps_passed,
             };
             load.clone().finish(&ending).await;
         }
