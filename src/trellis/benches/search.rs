@@ -46,8 +46,7 @@ fn search(command: &str, system: &str, label: &str) -> f64 {
     let passed = points.iter().filter(|it| it["outcome"] == "passed");
     let passed: u32 = passed.map(|_| 1).sum();
     println!(
-        "{system}, {label}: {} trials pass {passed} of {} points",
-        output.matches(": passed").count(),
+        "{system}, {label}: {passed} of {} points pass",
         points.len()
     );
     passed.into()

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, io, path::Path};
 
 use rustix::{
+    buffer::spare_capacity,
     fs::{XattrFlags, getxattr, listxattr, removexattr, setxattr},
     io::Errno,
 };
@@ -10,16 +11,24 @@ use rustix::{
 /// Their values, by their names.
 pub(super) type Attributes = BTreeMap<Vec<u8>, Vec<u8>>;
 
+/// Linux allows no longer value, and no longer list of names.
+const BYTES_MAX: usize = 64 << 10;
+
 pub(super) fn read(path: &Path) -> io::Result<Attributes> {
-    let names = match sized(|buffer| listxattr(path, buffer)) {
-        Err(Errno::NOTSUP) => Vec::new(),
-        names => names?,
-    };
-    let own = names
-        .split(|it| *it == 0)
-        .filter(|it| it.starts_with(b"user."));
-    own.map(|name| Ok((name.to_vec(), sized(|buffer| getxattr(path, name, buffer))?)))
-        .collect()
+    let mut names = Vec::with_capacity(BYTES_MAX);
+    match listxattr(path, spare_capacity(&mut names)) {
+        Ok(_) | Err(Errno::NOTSUP) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let mut attributes = Attributes::new();
+    let names = names.split(|it| *it == 0);
+    for name in names.filter(|it| it.starts_with(b"user.")) {
+        let mut value = Vec::with_capacity(BYTES_MAX);
+        getxattr(path, name, spare_capacity(&mut value))?;
+        value.shrink_to_fit();
+        attributes.insert(name.to_vec(), value);
+    }
+    Ok(attributes)
 }
 
 pub(super) fn change(path: &Path, present: &Attributes, wanted: &Attributes) -> io::Result<()> {
@@ -33,13 +42,4 @@ pub(super) fn change(path: &Path, present: &Attributes, wanted: &Attributes) -> 
         setxattr(path, &name[..], value, XattrFlags::empty())?;
     }
     Ok(())
-}
-
-/// With an empty buffer, each of these calls returns the size that it needs.
-fn sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut buffer = vec![0; call(&mut [])?];
-    if !buffer.is_empty() {
-        call(&mut buffer)?;
-    }
-    Ok(buffer)
 }
