@@ -216,6 +216,11 @@ impl Record {
         Ok(())
     }
 
+    fn reached_points(&self) -> usize {
+        let lists = self.calls.iter();
+        lists.filter(|(_, it)| it.cause == Listing::Reached).count()
+    }
+
     /// The record of the run in `folder`; `None` unless exactly one scenario has passed or failed in it.
     pub(crate) fn read(folder: &Path, template: &Template) -> Result<Option<Self>, SearchError> {
         let mut events = EventReader::open(folder)?;
@@ -310,13 +315,9 @@ impl Record {
         let until = |until_us| schedule_until(&rounds, until_us);
         let schedule = until(failed_us)?;
         let begun_us: Vec<u64> = rounds.iter().map(|(at_us, _)| *at_us).collect();
-        let reached = record
-            .calls
-            .iter()
-            .filter(|(_, listed)| listed.cause == Listing::Reached);
         Ok(Some(Self {
             verdict,
-            injected: until(u64::MAX)?.faults() + reached.count(),
+            injected: until(u64::MAX)?.faults() + record.reached_points(),
             suspects: schedule.suspects(&begun_us, cause_us),
             schedule,
             has_failed_fault,

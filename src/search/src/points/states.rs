@@ -9,6 +9,7 @@ use std::{
     collections::{BTreeMap, BinaryHeap, HashMap, HashSet},
 };
 
+use trellis_bootstrap::FileCall;
 use trellis_steps::__private::{Offer, Order};
 
 use self::tasks::{Member, Task};
@@ -74,6 +75,8 @@ struct Rank {
     /// How often its kind has had a turn.
     turns: usize,
     gain: Gain,
+    /// Whether its point is before a call, and that call. As with trials, the crashes after renames and deletes find the most.
+    call: Option<(bool, FileCall)>,
     tie: u64,
 }
 
@@ -261,6 +264,7 @@ impl Progress {
             Task::Check(members) => {
                 let turns = |it: &Member| self.kinds.get(&it.kind).copied().unwrap_or(0);
                 let is_new = |it: &Member| !self.points.contains(&it.kind.0);
+                let points = self.open(members).map(|it| &it.kind.0);
                 Some(Rank {
                     turns: self.open(members).map(turns).min()?,
                     gain: if self.open(members).any(is_new) {
@@ -268,6 +272,7 @@ impl Progress {
                     } else {
                         Gain::OtherState
                     },
+                    call: points.map(|(name, is_after)| (!is_after, name.call)).min(),
                     // A short history is quick to read back.
                     tie: self.strongest(members)?.operations as u64,
                 })
@@ -288,6 +293,7 @@ impl Progress {
                 Some(Rank {
                     turns,
                     gain: Gain::Recovery,
+                    call: None,
                     // A crash in steady work leaves the most to recover.
                     tie: u64::MAX - calls,
                 })
