@@ -214,7 +214,8 @@ fn a_sync_of_several_pages_is_saved_among_many_small_ones() {
     let moments = record(&Rig::new(), WITH_LOSSES, &program).moments;
     let syncs = moments.iter().filter(|it| !it.is_after);
     let syncs = syncs.filter(|it| it.call.call == FileCall::Syncs);
-    assert_eq!(Vec::from_iter(syncs.map(|it| it.call.count)), [1, 2, 5]);
+    let counts: Vec<u64> = syncs.map(|it| it.call.count).collect();
+    assert_eq!(counts, [1, 2, 5]);
 }
 
 #[test]

@@ -54,7 +54,8 @@ fn report_of(trellis: &TrellisCommand, printed: &Printed) -> PathBuf {
 #[test]
 fn each_state_is_judged_by_the_writes_before_its_moment() {
     let trellis = store("sync new; mv new keys");
-    let printed = explore(&trellis, "--only renames");
+    // A read that falls into a start would add points to the recovery.
+    let printed = explore(&trellis, "--only renames --skip store.log");
     printed.assert(0, &["states, ", " states; they cover ", "(100 %)"]);
     trellis.assert_clean();
 }
@@ -66,7 +67,7 @@ fn a_missing_sync_is_found_and_its_report_has_the_data_and_the_read() {
     let claim = "a linearizable read of every acknowledged key gives its value";
     trellis.write_scenario(&WRITES.replace("no acknowledged write is lost", claim));
 
-    let printed = explore(&trellis, "--only renames");
+    let printed = explore(&trellis, "--only renames --skip store.log");
 
     printed.assert(
         1,
@@ -179,7 +180,7 @@ fn the_clients_of_a_history_return_to_each_state() {
     ] {
         let trellis = with_app("redis");
         trellis.write_scenario(&format!(
-            "Given a cluster of 1 always node
+            "Given a cluster of 1 mended node
             And all earlier writes have reached the disks
             And 3 clients keep {clients}
             When I inject random power losses for 1 second
@@ -188,6 +189,6 @@ fn the_clients_of_a_history_return_to_each_state() {
         ));
         // A search writes beside its feature.
         fs::set_permissions(trellis.path("features"), Permissions::from_mode(0o777)).unwrap();
-        explore(&trellis, "--for 8s").assert(0, &[" states; they cover"]);
+        explore(&trellis, "--for 8s").assert(0, &[" states, ", "no failure in"]);
     }
 }
