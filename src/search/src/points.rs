@@ -2,6 +2,7 @@
 //!
 //! For a single local node, the profiles also save the `states` of its crashes, which are much quicker to check. The `queue` keeps the trials that those cannot replace.
 
+mod calls;
 mod choice;
 mod coverage;
 mod names;
@@ -19,10 +20,10 @@ use std::{
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_runtime::Listing;
-use trellis_steps::__private::{Offer, keeps_trials};
+use trellis_steps::__private::keeps_trials;
 
 pub(crate) use self::{
+    calls::{calls_of, offered_calls},
     choice::Choice,
     coverage::Covered,
     plan::{Actions, Aim, Crash, Crashes, named},
@@ -33,10 +34,9 @@ use crate::{
     scenario::Faults as _,
     search::{Conclusion, Planned, Strategy, Time},
     shrink::Shrinker,
-    subject::{System, stable_hash},
-    table::{Calls, Outcome, Peers, Phase, Row, Runs, Trial},
+    subject::stable_hash,
+    table::{Outcome, Peers, Row, Runs, Trial},
     trial::{Ended, Job, JobEnd, Trials},
-    verdict::Record,
 };
 
 /// Two profiles show which parts of a path are random.
@@ -469,56 +469,6 @@ fn helped_victims(rows: &[Row]) -> HashSet<String> {
     }
     peers.retain(|_, all| all.len() >= HELPED_MAX && !all.contains(&Peers::Lagging));
     peers.into_keys().cloned().collect()
-}
-
-/// The same as [`calls_of`] for the `offer` of a worker.
-pub(crate) fn offered_calls(trial: &Trial, offer: &Offer, system: &System) -> Vec<Calls> {
-    let phase = match crashes_of(trial) {
-        None => Phase::Workload,
-        Some(crashes) if crashes.second.is_none() => Phase::Recovery,
-        Some(_) => return Vec::new(),
-    };
-    vec![Calls {
-        node: system.nodes[0].clone(),
-        kind: None,
-        phase,
-        counts: offer.calls.clone(),
-    }]
-}
-
-/// The file calls that the run of `trial` has shown, of all victims or only of that of an `aim`.
-pub(crate) fn calls_of(trial: &Trial, record: &Record, aim: Option<&Aim>) -> Vec<Calls> {
-    let only = aim.map(|it| &it.node);
-    let lists = record.calls.iter().enumerate();
-    let calls = lists.filter_map(|(index, (node, listed))| {
-        let phase = match trial {
-            // The first list of each node has what came before the random step.
-            Trial::Profile(_) if index >= record.calls.len() / 2 => Phase::Workload,
-            Trial::Crashes(_) if index == 0 => Phase::Workload,
-            // A third crash is not tried.
-            Trial::Crashes(crashes)
-                if crashes.second.is_none() || listed.cause != Listing::Requested =>
-            {
-                Phase::Recovery
-            }
-            _ => return None,
-        };
-        let (node, kind) = match crashes_of(trial) {
-            Some(crashes) => (crashes.node.clone(), None),
-            // The profile of a node that catches up lists no other one.
-            None if record.victims.is_empty() => (only?.clone(), None),
-            None => record.victims.get(node)?.clone(),
-        };
-        Some(Calls {
-            node,
-            kind,
-            phase,
-            counts: listed.calls.clone(),
-        })
-    });
-    calls
-        .filter(|it| only.is_none_or(|node| it.node == *node))
-        .collect()
 }
 
 /// Returns the text of the finding, or `None` if it came only from a shortened wait.
