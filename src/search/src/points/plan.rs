@@ -73,7 +73,7 @@ pub(crate) struct Crashes {
     pub(super) first: Crash,
     /// In the start after that.
     pub(super) second: Option<Crash>,
-    /// Whether another trial may have the same faults, with another seed. For a saved state: whether its start is recorded.
+    /// Whether another row may have the same faults: a trial runs again with another seed, and a saved state to record its start.
     pub(crate) is_again: bool,
 }
 

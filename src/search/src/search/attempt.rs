@@ -3,6 +3,7 @@
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_sessions::__private::Trial as Phase;
+use trellis_steps::__private::keeps_trials;
 
 use super::Planned;
 use crate::{
@@ -53,6 +54,10 @@ pub(super) async fn attempt(
         job_end = Some(end);
     }
     let (outcome, ended) = run_trial(trials, arguments, planned, stop).await?;
+    if matches!(planned.job, Some(Job::Record(..))) && outcome == Outcome::Passed {
+        let reason = "the run that was to save its states has failed, as it does on a full disk";
+        trials.say_once(&keeps_trials(reason));
+    }
     let job = job_end;
     Ok(Attempt {
         outcome,

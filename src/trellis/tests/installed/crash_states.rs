@@ -1,4 +1,6 @@
 //! The search of a single node, which checks saved states in place of trials.
+//!
+//! Most recordings last as long as the request `progress`, which ends when the node has done some work. A fixed time could be too short on a busy machine.
 
 use std::{
     fs::{self, Permissions},
@@ -24,11 +26,19 @@ logs = ["data/store.log"]
 init = ["run touch {{ node.data }}/keys"]
 client.write = """run sh -c 'cd $0; (cat keys; echo "$1 $2") >new; REPLACE; sleep 0.3' {{ node.data }} {{ key }} {{ value }}"""
 client.read = """run sh -c 'cd $0; echo read >>store.log; sed -n "s/^$1 //p" keys | tail -n 1' {{ node.data }} {{ key }}"""
+requests.progress = "run sh -c 'cd $0; cat keys >new; REPLACE' {{ node.data }}"
 "#;
+/// For a server that appends to `log` in a loop, and holds a lock while it runs.
+const PROGRESS: &str = r#"
+requests.progress = """run sh -c 'cd $0; end=$(($(wc -l <log) + 3)); until [ $(wc -l <log) -ge $end ] || flock -n . true; do sleep 0.05; done' {{ node.data }}"""
+ready = ["log up"]
+"#;
+const ONE_NODE: &str = "Given a cluster of 1 node";
+const KILLS: &str = "When I inject random kills for 30 seconds";
 const WRITES: &str = "Given a cluster of 1 node
     And I write 2 keys
     And I keep writing
-    When I inject random kills and power losses for 2 seconds
+    When I inject random kills and power losses for 30 seconds
     And I write 1 key
     Then no acknowledged write is lost";
 
@@ -36,6 +46,17 @@ fn store(replace: &str) -> TrellisCommand {
     let trellis = with_file(&STORE.replace("REPLACE", replace));
     trellis.write_scenario(WRITES);
     trellis
+}
+
+/// A server that runs the shell commands `start`, and then repeats its `work`.
+fn server(start: &str, work: &str, more_keys: &str) -> TrellisCommand {
+    with_file(&format!(
+        r#"program = "sh"
+        args = ["-c", """cd {{{{ node.data }}}}; exec 9<.; flock 9; touch log
+        {start}
+        echo up; while :; do echo x >>log; {work}; sleep 0.05; done"""]
+        {more_keys}{PROGRESS}"#
+    ))
 }
 
 fn explore(trellis: &TrellisCommand, options: &str) -> Printed {
@@ -55,7 +76,10 @@ fn report_of(trellis: &TrellisCommand, printed: &Printed) -> PathBuf {
 fn each_state_is_judged_by_the_writes_before_its_moment() {
     let trellis = store("sync new; mv new keys");
     // A read that falls into a start would add points to the recovery.
-    let printed = explore(&trellis, "--only renames --skip store.log");
+    let printed = explore(
+        &trellis,
+        "--during progress --only renames --skip store.log",
+    );
     printed.assert(0, &["states, ", " states; they cover ", "(100 %)"]);
     trellis.assert_clean();
 }
@@ -65,9 +89,13 @@ fn a_missing_sync_is_found_and_its_report_has_the_data_and_the_read() {
     let trellis = store("mv new keys");
     // This one does not wait for late writes.
     let claim = "a linearizable read of every acknowledged key gives its value";
-    trellis.write_scenario(&WRITES.replace("no acknowledged write is lost", claim));
+    let steps = WRITES.replace("no acknowledged write is lost", claim);
+    trellis.write_scenario(&steps.replace("And I keep writing", ""));
 
-    let printed = explore(&trellis, "--only renames --skip store.log");
+    let printed = explore(
+        &trellis,
+        "--during progress --only renames --skip store.log",
+    );
 
     printed.assert(
         1,
@@ -95,19 +123,14 @@ fn a_missing_sync_is_found_and_its_report_has_the_data_and_the_read() {
 #[test]
 fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
     // Only the two recorded clusters mind a missing file. It works only in its first start, so no later kill can harm it.
-    let trellis = with_file(
-        r#"program = "sh"
-        args = ["-c", """cd {{ node.data }}; [ -e ../runs ] || (echo >>$0; wc -l <$0 >../runs)
+    let start = "clusters={{ app.dir }}/clusters
+        [ -e ../runs ] || (echo >>$clusters; wc -l <$clusters >../runs)
         [ -e state ] || [ ! -e new ] || [ $(cat ../runs) -gt 2 ] || exit 3
-        [ -e ../again ] && echo up && exec sleep 1000; touch ../again
-        echo up; while :; do echo x >new; rm -f state; mv new state; sleep 0.05; done""", "{{ app.dir }}/clusters"]
-        ready = ["log up"]"#,
-    );
-    trellis.write_scenario(
-        "Given a cluster of 1 node\nWhen I inject random kills for 1 second\nThen NODE_1 is running",
-    );
+        [ -e ../again ] && echo up && exec sleep 1000 9<&-; touch ../again";
+    let trellis = server(start, "echo x >new; rm -f state; mv new state", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
 
-    let printed = explore(&trellis, "--only deletes -j1");
+    let printed = explore(&trellis, "--during progress --only deletes -j1");
 
     printed.assert(1, &["Hit rate: 0 of 1", "no real crash has failed"]);
     let path = report_of(&trellis, &printed);
@@ -124,25 +147,14 @@ fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
 #[test]
 fn a_failure_that_any_late_state_would_have_is_no_finding() {
     // A trial has three starts, and a worker soon has more.
-    let trellis = with_file(
-        r#"program = "sh"
-        args = ["-c", "echo up; while :; do echo x >>{{ node.data }}/log; sleep 0.05; done"]
-        ready = ["log up"]"#,
-    );
-    trellis.write_scenario(
-        r#"Given a cluster of 1 node
-        When I inject random kills for 1 second
-        Then NODE_1 has logged 3 or less lines matching "^up$""#,
-    );
-    explore(&trellis, "-j1").assert(0, &["no failure in", " trial", "(100 %)"]);
+    let trellis = server("", "true", "");
+    let claim = r#"NODE_1 has logged 3 or less lines matching "^up$""#;
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen {claim}"));
+    explore(&trellis, "--during progress -j1").assert(0, &["no failure in", " trial", "(100 %)"]);
 }
 
 #[test]
-fn a_node_whose_folder_is_not_all_of_its_state_keeps_its_trials() {
-    let node = r#"program = "sh"
-        args = ["-c", "echo up; while :; do echo x >>{{ node.data }}/log; WORK; sleep 0.05; done"]
-        ready = ["log up"]
-        watch.status = "run echo 1""#;
+fn a_node_whose_states_cannot_be_saved_keeps_its_trials() {
     for (work, step, reason) in [
         (
             "echo x >>{{ app.dir }}/wal",
@@ -150,16 +162,21 @@ fn a_node_whose_folder_is_not_all_of_its_state_keeps_its_trials() {
             "apps/wal, outside its folder",
         ),
         (
+            "! mkdir {{ app.dir }}/once || exit",
+            "NODE_1 is running",
+            "to save its states has failed",
+        ),
+        (
             "true",
             "from now on, every node has status = 1",
             "background work",
         ),
     ] {
-        let trellis = with_file(&node.replace("WORK", work));
+        let trellis = server("", work, "watch.status = 'run echo 1'");
         trellis.write_scenario(&format!(
-            "Given a cluster of 1 node\nAnd {step}\nWhen I inject random kills for 1 second\nThen NODE_1 is running"
+            "{ONE_NODE}\nAnd {step}\n{KILLS}\nThen NODE_1 is running"
         ));
-        let printed = explore(&trellis, "--for 0s");
+        let printed = explore(&trellis, "--during progress --for 0s");
         printed.assert(0, &["needs a trial of its own", reason, "no failure in"]);
         assert!(!printed.err.contains(" states"), "{}", printed.err);
     }
