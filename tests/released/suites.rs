@@ -1,6 +1,9 @@
 //! Suites that a release rightly passed are green. Each has a red twin: the same scenario, edited so that its claim is false or unproven.
 
-use test_support::trellis_command::TrellisCommand;
+use test_support::{
+    machine::{has, is_selected},
+    trellis_command::TrellisCommand,
+};
 
 use crate::{V0_1_1, V0_1_2, V0_1_3, read, trellis_of};
 
@@ -391,6 +394,22 @@ fn only_an_alarm_fails_a_scenario_on_a_kept_cluster() {
         trellis.ok(&["down"]);
         up.wait();
     }
+}
+
+#[test]
+fn a_search_fails_redis_only_without_the_repair_of_its_file() {
+    let redis = ["redis-server", "--version"];
+    if !is_selected() || !has(&redis, "apt-get install redis-server") {
+        return;
+    }
+    let search = "explore features/redis.feature --crash-points --seed=1 --for=30s --shrink-for=0s --confirm=1";
+    let search: Vec<_> = search.split(' ').collect();
+    edited(V0_1_3, &[])
+        .call(&search)
+        .assert(0, &["no failure in"]);
+    edited(V0_1_3, &[("apps/redis.toml", "redis-check-aof", "true")])
+        .call(&search)
+        .assert(1, &["Bad file format"]);
 }
 
 fn edited(release: &str, edits: &[Edit]) -> TrellisCommand {
