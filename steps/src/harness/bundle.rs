@@ -245,11 +245,7 @@ impl Bundle {
             section(WITHOUT_TRELLIS, "sh", &script);
             let request = self.circumstances.wrong_read.as_deref();
             let request = paths.shortened(request.unwrap_or_default());
-            section(
-                "This read then has the wrong result. A second line is its body or its input:",
-                "text",
-                &request,
-            );
+            section("Then this read has the wrong result:", "text", &request);
         }
         if !self.circumstances.is_of_state {
             section(WITH_TRELLIS, "sh", &self.command);
