@@ -33,9 +33,10 @@ editor:
     npm ci --prefix .ci/node --ignore-scripts --no-audit --no-fund
     node .ci/node/editor.mjs .
 
-# Licences and sources of dependencies; needs `cargo install cargo-deny`.
+# Licences, sources and advisories of dependencies; needs `cargo install cargo-deny`.
 deny:
     cargo deny check licenses bans sources
+    if cargo deny fetch db; then cargo deny check advisories; else echo 'skipped: advisories, since their database cannot be reached'; fi
 
 # Benchmarks, as ratios within one run, each with the profile that its program ships with.
 bench:
