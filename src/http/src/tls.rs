@@ -29,6 +29,10 @@ pub(crate) fn system_config() -> ClientConfig {
         .with_no_client_auth()
 }
 
+#[allow(
+    deprecated,
+    reason = "a newer rustls than the locked one would warn in every build of a user's crate"
+)]
 pub(crate) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(ring::default_provider()));
 
