@@ -397,6 +397,52 @@ fn only_an_alarm_fails_a_scenario_on_a_kept_cluster() {
 }
 
 #[test]
+fn a_joined_public_node_is_a_peer_and_does_not_pass_for_the_own_node() {
+    let trellis = edited(V0_1_3, &[]);
+    let public = trellis.up(&["devchain", "--name", "public", "--nodes", "3"]);
+    let endpoints = |node| trellis.node("public", node)["endpoints"].clone();
+    let joined = endpoints("NODE_1");
+    let (http, p2p) = (&joined["http"], &joined["p2p"]);
+    let external = format!("external.PUBLIC.endpoints = {{ http = {http}, p2p = {p2p} }}");
+    trellis.write(
+        "mine.toml",
+        &format!("app = 'devchain'\nnodes = 1\n{external}"),
+    );
+    let mine = trellis.up(&["mine.toml"]);
+    let mut feature = read(&trellis.path("features/joined.feature"));
+    for (peer, node) in [
+        ("PEER_1", "NODE_1"),
+        ("PEER_2", "NODE_2"),
+        ("PEER_3", "NODE_3"),
+    ] {
+        let url = endpoints(node)["http"].as_str().unwrap().to_owned();
+        feature = feature.replace(&format!("env({peer})"), &url);
+    }
+    let run = |feature: &str| {
+        trellis.write("features/joined.feature", feature);
+        trellis.call(&["test", "features/joined.feature"])
+    };
+
+    run(&feature).assert(0, &["1 passed"]);
+    run(&feature.replace("I restart", "I stop")).assert(1, &["no node is running", "inconclusive"]);
+
+    // The majority now needs the vote of the joined node.
+    trellis.ok(&["start", "NODE_1", "--cluster", "mine"]);
+    trellis.ok(&["stop", "NODE_3", "--cluster", "public"]);
+    let check = "sync-check --local up:mine --public up:public";
+    let check: Vec<_> = check.split(' ').collect();
+    let by_command = trellis.start(&check);
+    run(&feature).assert(0, &["1 passed"]);
+    let (code, text) = by_command.wait();
+    assert!(code == Some(0) && text.contains("2 of 3 peers"), "{text}");
+
+    for (name, up) in [("mine", mine), ("public", public)] {
+        trellis.ok(&["down", "--cluster", name]);
+        up.wait();
+    }
+}
+
+#[test]
 fn a_search_fails_redis_only_without_the_repair_of_its_file() {
     let redis = ["redis-server", "--version"];
     if !is_selected() || !has(&redis, "apt-get install redis-server") {

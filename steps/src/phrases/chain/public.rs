@@ -2,7 +2,7 @@
 
 pub(crate) mod rough;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use cucumber::{gherkin::Step, given, then};
 use tokio::sync::watch;
@@ -11,7 +11,8 @@ use trellis_chain::{
     sync::{self, Conclusion, LocalState, SyncProgress},
 };
 use trellis_domain::{
-    Credential, Endpoint, Evidence, ExternalNode, NodeName, NodeState, VerdictKind,
+    CapabilitySet, Credential, Endpoint, Evidence, ExternalNode, NodeHandle, NodeInventory,
+    NodeName, NodeState, Origin, VerdictKind,
 };
 use trellis_sessions::{Needs, StepError, StepResult};
 
@@ -199,25 +200,8 @@ fn public_peer(
 
 /// Refuses a peer that is listed already: it would count twice in the majority.
 fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult {
-    // Two nodes may be behind one gateway, at paths or with keys of their own.
-    let place = |endpoint: &Endpoint| {
-        let url = endpoint.url().expose();
-        let path = url.path().trim_end_matches('/').to_owned();
-        (
-            endpoint.address().clone(),
-            path,
-            url.query().map(str::to_owned),
-        )
-    };
-    let own: Vec<_> = peer.endpoints.iter().map(place).collect();
     let mut listed = listed.iter();
-    let same = listed.find(|known| {
-        known
-            .endpoints
-            .iter()
-            .map(place)
-            .any(|at| own.contains(&at))
-    });
+    let same = listed.find(|known| has_same_place(&known.endpoints, &peer.endpoints));
     let Some(known) = same else { return Ok(()) };
     let url = peer.endpoints.first().map(|own| own.url().to_string());
     Err(StepError::mistake(format!(
@@ -228,7 +212,23 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     )))
 }
 
+fn has_same_place(some: &BTreeSet<Endpoint>, others: &BTreeSet<Endpoint>) -> bool {
+    // Two nodes may be behind one gateway, at paths or with keys of their own.
+    let place = |endpoint: &Endpoint| {
+        let url = endpoint.url().expose();
+        let path = url.path().trim_end_matches('/').to_owned();
+        (
+            endpoint.address().clone(),
+            path,
+            url.query().map(str::to_owned),
+        )
+    };
+    let places: Vec<_> = some.iter().map(place).collect();
+    others.iter().any(|it| places.contains(&place(it)))
+}
+
 /// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers, give or take two blocks.
+/// A public node that your nodes have joined does not count as one of them.
 /// The step fails at once if a node is on another network.
 /// It cannot pass while too few peers are reachable.
 ///
@@ -275,16 +275,42 @@ fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>>
     listed.iter().map(|peer| app.public_source(peer)).collect()
 }
 
+/// The nodes that are to follow the chain: all but those that they have only joined.
+///
+/// Such a node is among the listed `peers`, or is an external node of an attached cluster. It would pass in place of the others, and lose its vote as a peer.
+fn followers<'a>(nodes: &'a NodeInventory, peers: &[ExternalNode]) -> Vec<&'a NodeHandle> {
+    let is_operated = |node: &NodeHandle| {
+        node.capabilities.intersection(CapabilitySet::OPT_IN) != CapabilitySet::NONE
+    };
+    let is_public = |node: &NodeHandle| {
+        node.origins
+            .iter()
+            .any(|it| matches!(it, Origin::Attached { .. }))
+            || peers
+                .iter()
+                .any(|it| has_same_place(&it.endpoints, &node.endpoints))
+    };
+    let has_joined = nodes.nodes().any(is_operated);
+    let all = nodes.nodes();
+    all.filter(|node| !has_joined || is_operated(node) || !is_public(node))
+        .collect()
+}
+
 async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     let publics = public_sources(world)?;
     let chain = world.chain()?;
     let nodes = chain.cluster().inventory().snapshot();
-    let running = nodes
-        .nodes()
+    let running = followers(&nodes, &world.draft.public_peers)
+        .into_iter()
         .filter(|node| node.state.is_running() || node.state == NodeState::Unreachable);
     let locals: Vec<Arc<dyn ChainSource>> = running
         .map(|node| chain.source(node))
         .collect::<StepResult<_>>()?;
+    if locals.is_empty() {
+        return Err(StepError::inconclusive(
+            "no node is running that could be synced",
+        ));
+    }
     let (sender, latest) = watch::channel(String::from("no node was queried yet"));
     let stall_after = world
         .extension::<PublicPeers>()

@@ -8,13 +8,13 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use readable::NodeUrl;
-use trellis_bootstrap::{AttachError, DiscoveredNode};
+use trellis_bootstrap::{AttachError, DiscoveredNode, Discovery};
 use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig},
 };
 use trellis_domain::CapabilitySet;
-use trellis_manual::UpClusters;
+use trellis_manual::{ClusterClient, UpClusters};
 use trellis_sessions::chain::ChainApp;
 use trellis_settings::{process_variable, resolve_cell};
 
@@ -225,10 +225,13 @@ fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String
         }
         found => found?,
     };
-    // A cluster of `trellis up` also lists the external nodes that it has joined, without capabilities.
-    let is_own = |node: &DiscoveredNode| node.capabilities != CapabilitySet::NONE;
-    if name == UpClusters::NAME && found.nodes.iter().any(is_own) {
-        found.nodes.retain(is_own);
+    if name == UpClusters::NAME {
+        add_stopped(&mut found, cluster, state)?;
+        // It also lists the external nodes that it has joined, without capabilities.
+        let is_own = |node: &DiscoveredNode| node.capabilities != CapabilitySet::NONE;
+        if found.nodes.iter().any(is_own) {
+            found.nodes.retain(is_own);
+        }
     }
     if let Some(missing) = found.missing.first() {
         return Err(Failure::new(FAILED, format!("{given} lacks {missing}")));
@@ -246,6 +249,31 @@ fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String
         urls.push(http.url().expose().to_string());
     }
     Ok(Some(urls))
+}
+
+/// Adds the missing nodes of a cluster of `trellis up` by their last addresses, so that they count like any node that is down.
+fn add_stopped(
+    found: &mut Discovery,
+    cluster: &str,
+    state: &StateArguments,
+) -> Result<(), Failure> {
+    let Ok(cluster) = cluster.parse() else {
+        return Ok(());
+    };
+    let client = ClusterClient::find(&state.folder()?, Some(&cluster), "trellis")?;
+    for node in block_on(client.status())??.nodes {
+        let position = found.missing.iter().position(|it| it.name == node.name);
+        if let Some(position) = position.filter(|_| !node.endpoints.is_empty()) {
+            found.missing.remove(position);
+            found.nodes.push(DiscoveredNode {
+                name: node.name,
+                endpoints: node.endpoints.into_iter().collect(),
+                credential: None,
+                capabilities: node.capabilities,
+            });
+        }
+    }
+    Ok(())
 }
 
 /// The credential in the variables `user` and `password`.
