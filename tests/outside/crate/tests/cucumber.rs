@@ -10,7 +10,7 @@ async fn was_started(world: &mut TrellisWorld, node: NodeRef, times: u32) -> Ste
     let name = world.resolve(&node).await?;
     match world.cluster()?.node(&name)?.incarnation {
         starts if starts == times => Ok(()),
-        starts => Err(StepError::new(format!("{name} was started {starts} times"))),
+        starts => Err(StepError::violation(format!("{name} has {starts} starts"))),
     }
 }
 
