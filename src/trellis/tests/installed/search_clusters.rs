@@ -262,8 +262,10 @@ fn slowly_the_clients_work_again_during_the_second_start() {
         return;
     }
     let trellis = store("none", "");
+    // The strict rules need trials.
     trellis.write_scenario(
         "Given a cluster of 1 node
+        And the disks keep only what is synced
         And 3 clients keep reading and writing 2 keys
         When I inject random kills for 1 second
         Then no acknowledged write is lost
