@@ -36,7 +36,7 @@ use crate::{
     world::{Extension, ScenarioRef, TrellisWorld},
 };
 
-/// How often a state that has failed is checked again, until it fails once more.
+/// How often a state that has failed is checked again after the control, so that the report ends with its failure.
 const REPEATS_MAX: usize = 3;
 
 /// It is out of the World while it runs a step.
@@ -216,12 +216,9 @@ impl Worker {
         order: Order,
         failure: Option<Failure>,
     ) -> ControlFlow<Option<Failure>, Answer> {
-        let incidents = world.attempt.journal.failures().into_iter();
-        let of_step = failure.iter().filter_map(|(_, error)| error.kind());
-        let mut kinds = incidents.map(|(kind, _)| kind).chain(of_step);
-        if !kinds.any(|kind| kind == VerdictKind::Violation) {
+        let Some(violation) = first_violation(world, failure.as_ref()) else {
             return ControlFlow::Break(failure);
-        }
+        };
         let plain = |state| Order {
             state,
             records: false,
@@ -238,7 +235,11 @@ impl Worker {
                 return ControlFlow::Break(failure);
             }
         }
-        ControlFlow::Continue(Answer::Unrepeated)
+        let text = format!(
+            "{violation}\nthis state has passed {REPEATS_MAX} further checks, so the last events and the history are of one that passed"
+        );
+        world.attempt.journal.failed(VerdictKind::Violation, text);
+        ControlFlow::Break(None)
     }
 
     async fn check(&self, world: &mut TrellisWorld, checker: &Checker, order: Order) -> Checked {
@@ -283,6 +284,15 @@ impl Worker {
         let has_passed = checker.end_node(world).await;
         Ok(has_passed.map_err(|it| (number, it))?.then_some(recorded))
     }
+}
+
+/// The text of the incident or the `failure` that shows a violation.
+fn first_violation(world: &TrellisWorld, failure: Option<&Failure>) -> Option<String> {
+    let incidents = world.attempt.journal.failures().into_iter();
+    let incidents = incidents.map(|(kind, event)| (Some(kind), event.to_string()));
+    let of_step = failure.map(|(_, error)| (error.kind(), error.to_string()));
+    let mut all = of_step.into_iter().chain(incidents);
+    all.find_map(|(kind, text)| (kind == Some(VerdictKind::Violation)).then_some(text))
 }
 
 /// Tells the search why this run offers no states.

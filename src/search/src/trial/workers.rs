@@ -21,8 +21,6 @@ use crate::{
     verdict::{Record, Verdict},
 };
 
-const UNREPEATED: &str = "note: a saved state has failed once, and has passed each time since; a trial of its crash decides";
-
 /// What a worker does in place of a trial. Each has the number of its worker.
 pub(crate) enum Job {
     /// Starts the worker with this feature, in place of a profile.
@@ -79,10 +77,6 @@ impl Trials {
             match answer {
                 Answer::Passed(offer) => (JobEnd::Passed(offer), ended),
                 Answer::Refused => (JobEnd::Undecided, ended),
-                Answer::Unrepeated => {
-                    self.say_once(UNREPEATED);
-                    (JobEnd::Undecided, ended)
-                }
                 Answer::Spoilt => {
                     self.dismiss(number);
                     (JobEnd::Ended, ended)

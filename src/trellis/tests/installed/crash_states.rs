@@ -145,6 +145,15 @@ fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
 }
 
 #[test]
+fn a_recovery_that_fails_only_once_is_a_finding() {
+    let start = "[ ! -s log ] || ! mkdir {{ app.dir }}/once || { echo fatal: race; exit 3; }";
+    let trellis = server(start, "true", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+    let parts = ["fatal: race", "3 further checks", "Hit rate: 0 of 1"];
+    explore(&trellis, "--during progress -j1").assert(1, &parts);
+}
+
+#[test]
 fn a_failure_that_any_late_state_would_have_is_no_finding() {
     // A trial has three starts, and a worker soon has more.
     let trellis = server("", "true", "");

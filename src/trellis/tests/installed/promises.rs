@@ -268,10 +268,7 @@ fn a_finding_that_does_not_repeat_has_a_report_without_a_hidden_file() {
     let all = printed.out + &printed.err;
     let path = all.lines().find_map(|it| it.strip_prefix("its report: "));
     let report = std::fs::read_to_string(trellis.path(path.unwrap())).unwrap();
-    assert!(
-        report.contains("## `trial.feature`") || report.contains("/trial.feature`"),
-        "{report}"
-    );
+    assert!(report.contains("The scenario `trial.feature:"), "{report}");
     assert!(
         !report.contains(".explore-") && !all.contains(".explore-"),
         "{report}\n{all}"

@@ -43,8 +43,6 @@ pub enum Answer {
     Passed(Offer),
     /// The state cannot be restored at present.
     Refused,
-    /// The state has failed once, and has passed each time since.
-    Unrepeated,
     /// The state has failed, but so has the control. The worker is of no further use.
     Spoilt,
 }
