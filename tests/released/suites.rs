@@ -404,9 +404,11 @@ fn a_joined_public_node_is_a_peer_and_does_not_pass_for_the_own_node() {
     let joined = endpoints("NODE_1");
     let (http, p2p) = (&joined["http"], &joined["p2p"]);
     let external = format!("external.PUBLIC.endpoints = {{ http = {http}, p2p = {p2p} }}");
+    // On a busy machine, a branch of its own could outgrow the finality of the public chain.
+    let node = "nodes.NODE_1.overrides.leads = false";
     trellis.write(
         "mine.toml",
-        &format!("app = 'devchain'\nnodes = 1\n{external}"),
+        &format!("app = 'devchain'\n{node}\n{external}"),
     );
     let mine = trellis.up(&["mine.toml"]);
     let mut feature = read(&trellis.path("features/joined.feature"));
