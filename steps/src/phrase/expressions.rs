@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use cucumber::codegen::{Expression, inventory};
+use cucumber::{
+    Parameter,
+    codegen::{Expression, ParametersProvider, Spanned, inventory, str_eq},
+};
 use regex::Regex;
 
 use super::parameters::ParameterType;
@@ -37,6 +40,36 @@ fn parameters() -> HashMap<&'static str, &'static str> {
 /// The regular expression that cucumber makes of `expression`.
 pub(crate) fn compile(expression: &str) -> Option<Regex> {
     Expression::regex_with_parameters(expression, &parameters())
+}
+
+/// The name and the regular expression of a parameter type, for `#[phrase]`. It fails to compile if `T` has another name.
+pub(crate) const fn pattern_of<T: Parameter>(name: &'static str) -> (&'static str, &'static str) {
+    assert!(
+        str_eq(T::NAME, name),
+        "the argument has the type of another parameter"
+    );
+    (name, T::REGEX)
+}
+
+/// The regular expression of a shipped phrase, whose own parameter types have these `patterns`.
+pub(crate) fn regex_of(expression: &'static str, patterns: Patterns) -> Regex {
+    let regex = Expression::regex_with_parameters(expression, ByName(patterns));
+    regex.unwrap_or_else(|| panic!("invalid expression {expression:?}"))
+}
+
+type Patterns = &'static [(&'static str, &'static str)];
+
+#[derive(Clone, Copy)]
+struct ByName(Patterns);
+
+impl<'s> ParametersProvider<Spanned<'s>> for ByName {
+    type Item = char;
+    type Value = &'static str;
+
+    fn get(&self, wanted: &Spanned<'s>) -> Option<&'static str> {
+        let found = self.0.iter().find(|(name, _)| name == wanted.fragment());
+        found.map(|(_, regex)| *regex)
+    }
 }
 
 /// Reconstructs step expressions from their regular expressions.

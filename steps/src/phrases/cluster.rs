@@ -3,7 +3,6 @@
 
 pub(crate) mod kinds;
 
-use cucumber::{given, then};
 use trellis_domain::{Evidence, NodeName, NodeState, ReadinessPolicy};
 use trellis_runtime::Cluster;
 use trellis_sessions::{Probes, StepError, StepResult};

@@ -5,7 +5,6 @@ mod several;
 
 use std::{collections::BTreeMap, slice};
 
-use cucumber::{given, then, when};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,

@@ -1,6 +1,5 @@
 //! Snapshots: These steps save the data of a node, and restore it later.
 
-use cucumber::when;
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::StepResult;
 

@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use cucumber::{Parameter, gherkin::Step, given, then};
+use cucumber::{Parameter, gherkin::Step};
 use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,

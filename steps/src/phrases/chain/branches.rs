@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use cucumber::{then, when};
 use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};

@@ -3,7 +3,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cucumber::{given, then, when};
 use trellis_domain::{Evidence, NodeName};
 use trellis_report::ClusterEvent;
 use trellis_scenario::{

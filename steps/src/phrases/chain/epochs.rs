@@ -1,6 +1,5 @@
 //! Slots and epochs: These steps wait for the time of a chain, for example to [test an upgrade](../how-to/test-an-upgrade.md) that takes effect at a boundary.
 
-use cucumber::then;
 use trellis_sessions::{
     __private::{ChainClock, TimeUnit},
     StepResult,

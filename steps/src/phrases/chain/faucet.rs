@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use cucumber::{given, when};
 use trellis_clock::timeout;
 use trellis_domain::{Credential, Endpoint, Secret};
 use trellis_sessions::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, given, when};
+use cucumber::gherkin::Step;
 use trellis_domain::NodeName;
 use trellis_sessions::{
     StepError, StepResult,

@@ -1,6 +1,6 @@
 //! Ledgers: These steps keep transactions coming during faults, and check that [no final transaction is lost](../how-to/ledgers.md).
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use trellis_scenario::Transfers;
 use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 

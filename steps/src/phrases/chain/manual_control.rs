@@ -4,7 +4,6 @@ mod command;
 
 use std::{env, path::PathBuf, time::Duration};
 
-use cucumber::when;
 use trellis_chain::Wallet;
 use trellis_clock::{Instant, timeout};
 use trellis_scenario::CommandFile;

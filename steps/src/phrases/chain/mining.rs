@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use cucumber::when;
 use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView};
 use trellis_domain::Operation;
 use trellis_sessions::{

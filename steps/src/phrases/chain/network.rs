@@ -3,7 +3,6 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use cucumber::{then, when};
 use trellis_chain::{ChainView, Head, Mode, NodeView};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};

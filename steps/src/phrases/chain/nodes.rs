@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cucumber::{gherkin::Step, given, then, when};
+use cucumber::gherkin::Step;
 use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_report::ClusterEvent;

@@ -4,7 +4,7 @@ pub(crate) mod rough;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cucumber::{gherkin::Step, given, then};
+use cucumber::gherkin::Step;
 use tokio::sync::watch;
 use trellis_chain::{
     ChainSource,

@@ -5,7 +5,7 @@ mod funding;
 mod inclusion;
 mod named;
 
-use cucumber::{gherkin::Step, when};
+use cucumber::gherkin::Step;
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::{

@@ -7,7 +7,6 @@
 
 use std::{fmt, slice, str::FromStr, time::Duration};
 
-use cucumber::{then, when};
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
 use trellis_clock::Instant;
 use trellis_sessions::{

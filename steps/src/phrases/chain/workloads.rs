@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use cucumber::when;
-
 use trellis_clock::timeout;
 use trellis_sessions::{
     __private::Absent,

@@ -3,7 +3,7 @@
 
 use std::{fmt, slice, str::FromStr};
 
-use cucumber::{Parameter, given, when};
+use cucumber::Parameter;
 use trellis_domain::{KindCounts, KindCountsError, KindName, NameError, NodeName, Operation};
 use trellis_sessions::{StepError, StepResult};
 

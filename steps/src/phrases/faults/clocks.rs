@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use cucumber::when;
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};

@@ -3,7 +3,7 @@
 
 use std::{str::FromStr, sync::LazyLock, time::Duration};
 
-use cucumber::{Parameter, when};
+use cucumber::Parameter;
 use regex::Regex;
 use trellis_apps::{LogSearch, Quantifier};
 use trellis_bootstrap::{CrashPoint, FilePattern};

@@ -2,7 +2,6 @@
 //! The node must be down, and a later step must start it again.
 //! A file pattern is a path in the data folder, in which `*` also matches `/`.
 
-use cucumber::{given, when};
 use trellis_bootstrap::{Damage, FilePattern};
 use trellis_domain::Operation;
 use trellis_sessions::{StepError, StepResult};

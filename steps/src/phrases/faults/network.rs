@@ -10,7 +10,7 @@ mod ports;
 
 use std::time::Duration;
 
-use cucumber::{Parameter, gherkin::Step, when};
+use cucumber::{Parameter, gherkin::Step};
 use trellis_domain::Operation;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 use trellis_runtime::Fault as _;

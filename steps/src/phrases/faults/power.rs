@@ -3,7 +3,7 @@
 
 use std::{str::FromStr, time::Duration};
 
-use cucumber::{Parameter, given, when};
+use cucumber::Parameter;
 use trellis_bootstrap::{FaultSupport, Loss};
 use trellis_domain::{NodeName, Operation};
 use trellis_runtime::{__private::Dependencies as _, CallFault, Fault as _};

@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use cucumber::{Parameter, when};
+use cucumber::Parameter;
 use trellis_domain::NodeName;
 use trellis_scenario::{__private::Scope, FaultKind, Schedule};
 use trellis_sessions::{StepError, StepResult};

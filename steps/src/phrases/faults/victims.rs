@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeMap, pin::pin};
 
-use cucumber::when;
 use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
 use trellis_report::Fact;

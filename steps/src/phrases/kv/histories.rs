@@ -2,7 +2,7 @@
 
 use std::{str::FromStr, time::Duration};
 
-use cucumber::{Parameter, given, then, when};
+use cucumber::Parameter;
 use trellis_sessions::{
     StepResult,
     kv::{Anomaly, ClientKind, KvFeature, KvSession},

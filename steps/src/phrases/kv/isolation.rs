@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use cucumber::{Parameter, given, then};
+use cucumber::Parameter;
 use trellis_sessions::{
     StepResult,
     kv::KvSession,

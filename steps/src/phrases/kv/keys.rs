@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use cucumber::{then, when};
 use futures::future::join_all;
 use trellis_apps::__private::with_answerers;
 use trellis_clock::{Instant, timeout};

@@ -3,7 +3,6 @@
 
 use std::sync::OnceLock;
 
-use cucumber::then;
 use trellis_domain::NodeName;
 use trellis_sessions::{
     Needs, StepError, StepResult,

@@ -1,7 +1,6 @@
 //! Members: These steps change the voters of a running cluster.
 //! They need [`[membership]`](../how-to/members-and-own-faults.md) in the application file.
 
-use cucumber::when;
 use trellis_domain::Operation;
 use trellis_sessions::{StepResult, kv::KvFeature};
 

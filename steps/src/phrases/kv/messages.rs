@@ -1,6 +1,5 @@
 //! Messages: These steps test message brokers, which have [logs with offsets](../how-to/logs.md) or [queues](../how-to/queues.md).
 
-use cucumber::{given, then};
 use trellis_sessions::{
     StepResult,
     kv::KvSession,

@@ -2,7 +2,6 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use cucumber::{given, when};
 use trellis_apps::__private::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
 use trellis_report::Fact;

@@ -1,6 +1,6 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
-use cucumber::{gherkin::Step, then};
+use cucumber::gherkin::Step;
 use readable::__private::is_received;
 use serde_json::Value;
 use trellis_apps::{

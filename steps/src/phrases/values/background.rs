@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_apps::{

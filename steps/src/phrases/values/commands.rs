@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use trellis_apps::{__private::stated_answer_within, Claim, Request};
 use trellis_sessions::StepResult;
 

@@ -1,6 +1,5 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
-use cucumber::then;
 use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;

@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use cucumber::{given, then};
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;

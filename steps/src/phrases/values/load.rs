@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use quick_async_trait::async_trait;
 use serde_json::json;
 use tokio::sync::oneshot;

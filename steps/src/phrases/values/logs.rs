@@ -3,7 +3,6 @@
 
 use std::{fmt::Write as _, future::pending, io, path::Path};
 
-use cucumber::then;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
 use trellis_apps::{

@@ -1,6 +1,5 @@
 //! Monitoring: These steps check the metrics that [a Prometheus server](../how-to/monitoring.md) has collected.
 
-use cucumber::then;
 use trellis_scenario::Query;
 
 use crate::{

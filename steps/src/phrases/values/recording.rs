@@ -1,6 +1,5 @@
 //! Recorded answers: These steps save a value of the last response for later steps.
 
-use cucumber::when;
 use readable::__private::{conceal_after, conceal_named};
 use serde_json::Value;
 use trellis_apps::{

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cucumber::{gherkin::Step, given, when};
+use cucumber::gherkin::Step;
 use readable::__private::joined;
 use trellis_apps::{
     __private::{Response, broken_statement},

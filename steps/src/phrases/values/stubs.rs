@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, given, then};
+use cucumber::gherkin::Step;
 use serde_json::json;
 use trellis_apps::{
     __private::{Text, is_stub, with_media_type},

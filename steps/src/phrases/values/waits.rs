@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, then};
+use cucumber::gherkin::Step;
 use trellis_apps::{
     __private::{Expectation, Response, Section, claim_of_responses, keep_responses},
     Claim, Quantifier, Request, Variables,

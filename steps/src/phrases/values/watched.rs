@@ -1,6 +1,6 @@
 //! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use trellis_apps::{__private::existence_of, Claim, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};

@@ -2,7 +2,6 @@
 
 use std::{slice, time::Duration};
 
-use cucumber::{then, when};
 use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
 use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_sessions::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cucumber::{gherkin::Step, when};
+use cucumber::gherkin::Step;
 use futures::future::join_all;
 use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};

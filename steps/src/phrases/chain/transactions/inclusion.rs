@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cucumber::{gherkin::Step, then, when};
+use cucumber::gherkin::Step;
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{

@@ -2,7 +2,7 @@
 
 use std::{str::FromStr, time::Duration};
 
-use cucumber::{Parameter, gherkin::Step, when};
+use cucumber::{Parameter, gherkin::Step};
 use trellis_domain::{EndpointName, NameError, Operation};
 use trellis_network::{Impairment, NetworkFault};
 use trellis_sessions::{StepError, StepResult};
