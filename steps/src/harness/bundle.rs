@@ -304,7 +304,7 @@ impl Bundle {
     fn title(&self, report: &FailureReport, paths: &LocalPaths) -> String {
         const FAILURE_BYTES_MAX: usize = 100;
         static INSTANCE_AND_TIME: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r" \([^)]*\) ended by itself at \S+:").expect("the pattern is valid")
+            Regex::new(r"( \([^)]*\))? ended by itself at \S+:").expect("the pattern is valid")
         });
         let Circumstances {
             anomaly,

@@ -174,10 +174,12 @@ impl fmt::Display for ClusterEvent {
                 log_lines,
             } => {
                 let at = Duration::from_micros(*attempt_us).as_secs_f64();
-                write!(
-                    f,
-                    "{node} ({instance}) ended by itself at {at:.1}s: {status}"
-                )?;
+                write!(f, "{node}")?;
+                // A borrowed node has none.
+                if !instance.is_empty() {
+                    write!(f, " ({instance})")?;
+                }
+                write!(f, " ended by itself at {at:.1}s: {status}")?;
                 if !log_lines.is_empty() {
                     f.write_str("\n  log lines:")?;
                 }

@@ -67,11 +67,11 @@ fn logs_alarms_and_crashes_count_from_the_beginning_of_a_scenario() {
         .assert(0, &["1 passed"]);
 
     let crash = format!(
-        "When I run \"sh -c 'kill -9 {}'\" on NODE_1\nAnd the cluster runs for 30 seconds",
+        "When I run \"sh -c 'kill -9 {}'\" on NODE_1\nThen NODE_2 logs 'more' within 30 seconds",
         kept.trellis.pid("mine", "NODE_2")
     );
     kept.run(&crash, &[])
-        .assert(1, &["NODE_2", "kind: violation"]);
+        .assert(1, &["NODE_2 ended by itself", "kind: violation"]);
     kept.run("Then NODE_2 is running", &[ALLOW])
         .assert(0, &["1 passed"]);
     kept.end();
