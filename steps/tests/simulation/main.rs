@@ -4,10 +4,13 @@
 //! `worlds` draws scenarios and systems from seeds. The other modules test one rule each with chosen ones.
 
 mod backend;
+mod edges;
 mod histories;
 mod latency;
+mod periods;
 mod play;
 mod products;
+mod recoveries;
 mod responses;
 mod runtime;
 mod shared_store;

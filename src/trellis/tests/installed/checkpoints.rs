@@ -1,15 +1,13 @@
-//! What happens at the edges of steps, and which node can be a witness.
+//! What happens at the edges of steps.
 
 use super::{SLEEPER, assert_steps, with_file};
 
-/// The nodes share their keys. A file `broken` in the data of a node makes it fail its work, and find no key.
+/// The nodes share their keys. A file `broken` in the data of a node shows in its state.
 const APP: &str = r#"
 failover_within = "3s"
-requests.work = "run test ! -e {{ node.data }}/broken"
 watch.state = "run sh -c 'test -e $0/broken; echo works=$?' {{ node.data }}"
 client.write = "run sh -c 'echo $1 >$0.$$; mv $0.$$ $0' {{ app.dir }}/{{ key }} {{ value }} {{ node.name }}"
-client.read = "run sh -c 'test -e $1/broken || cat $0 || true' {{ app.dir }}/{{ key }} {{ node.data }}"
-phrases."I shut down" = ["I stop all nodes"]
+client.read = "run sh -c 'cat $0 || true' {{ app.dir }}/{{ key }} {{ node.name }}"
 "#;
 const BREAK: &str = "I run 'touch {{ node.data }}/broken' on NODE_2";
 
@@ -23,37 +21,6 @@ fn check(file: &str, steps: &[&str], error: &str) {
         i32::from(!error.is_empty()),
         &[error],
     );
-}
-
-#[test]
-fn a_last_stop_leaves_red_load_red() {
-    for stop in [
-        "I shut down",
-        "I kill NODE_2",
-        "I shut down\nAnd I start NODE_1",
-    ] {
-        let steps = [
-            "I keep sending work 2 times a second",
-            "I stop NODE_2",
-            BREAK,
-            "I start NODE_2",
-            stop,
-        ];
-        check(APP, &steps, "did not succeed on NODE_2");
-    }
-}
-
-#[test]
-fn a_last_stop_does_not_excuse_the_requests_that_wait() {
-    let file =
-        "requests.work = \"run sh -c 'mkdir $0/first || sleep 60' {{ app.dir }} {{ node.name }}\"";
-    let steps = [
-        "I keep sending work 4 times a second",
-        "requests may keep failing",
-        "the cluster runs for 1 second",
-        "I stop all nodes",
-    ];
-    check(file, &steps, "were answered with a success");
 }
 
 #[test]
@@ -112,17 +79,6 @@ phrases."it starts quietly" = ["I restart NODE_1", "for 1 second, no node logs '
 }
 
 #[test]
-fn no_node_vouches_for_the_reads_of_another() {
-    let claim = "key 'k' reads nothing on NODE_2";
-    check(APP, &["I stop NODE_3", claim], "");
-    check(
-        APP,
-        &[BREAK, "I stop NODE_3", claim],
-        "no read has given a value on NODE_2",
-    );
-}
-
-#[test]
 fn clients_finish_their_operations() {
     let slow = APP
         .replace("mv $0.$$", "sleep 0.2; mv $0.$$")
@@ -154,27 +110,4 @@ fn a_confirmation_must_change_with_its_fault() {
         &steps,
         "heal f on NODE_1: it had no effect",
     );
-}
-
-#[test]
-fn errors_of_a_node_do_not_hide_its_final_block() {
-    let id = "a".repeat(64);
-    let file = format!(
-        r#"{APP}
-[chain]
-head = "run sh -c 'echo 0x{id}' {{{{ node.name }}}}"
-block = 'run echo {{{{ id }}}} {{{{ node.name }}}} | if test("aaaa") then {{parent: ("b" * 64), height: 1}} else {{parent: "", height: 0}} end'
-finalized = "run sh -c 'test ! -e $0/broken && echo 0x{id}' {{{{ node.data }}}}""#
-    );
-    let seen = "all nodes share the same LIB at or above height 1 in 30 seconds";
-    let hidden = "cannot tell whether NODE_2 has replaced a final block";
-    let repair = BREAK.replace("touch", "rm");
-    for (last, error) in [
-        ("NODE_2 is running", hidden),
-        ("I kill NODE_2", hidden),
-        ("I shut down", hidden),
-        (&repair, ""),
-    ] {
-        check(&file, &[seen, BREAK, last], error);
-    }
 }

@@ -121,40 +121,6 @@ fn any_role_names_a_node() {
 }
 
 #[test]
-fn a_claim_about_a_role_needs_it_in_time_and_at_the_same_time() {
-    let file = r#"
-        program = "sh"
-        args = ["-c", "cd $0; echo role=idle >s; echo up; sleep 2; echo role=boss >t; mv t s; sleep 2; printf 'role=idle\nv=7' >t; mv t s; exec sleep 1000", "{{ node.data }}"]
-        ready = ["log up"]
-        watch.s = "run cat {{ node.data }}/s"
-        roles.boss = "s/role = boss"
-    "#;
-    let trellis = with_file(file);
-    for (claim, code, message) in [
-        (
-            "the boss node has s/role within 600 ms",
-            1,
-            "until a node had its role",
-        ),
-        ("the boss node has s/v = 7 within 6 seconds", 1, "s/v is 7"),
-        (
-            "for 4 seconds, the boss node has s/role",
-            1,
-            "s/role is \"idle\"",
-        ),
-        (
-            "from now on, a boss node has s/role",
-            2,
-            "an invariant cannot be about",
-        ),
-        ("every boss node has s/role", 2, "it is a role"),
-    ] {
-        let steps = format!("Given a cluster of 1 node\nThen {claim}");
-        assert_steps(&trellis, &steps, code, &[message]);
-    }
-}
-
-#[test]
 fn a_node_changes_its_kind_only_if_it_keeps_its_ports() {
     let trellis = with_file(FLEET);
     let steps = format!(

@@ -9,7 +9,7 @@ use super::{SLEEPER, assert_steps, reports::bundle, texts_below, with_file};
 /// Keeps each key in a file. The node itself does nothing.
 const FILES: &str = r#"
 client.write = "run sh -c 'test ! -e $0/sealed || exec echo sealed by ticket 42; printf %s \"$2\" >$0/$1' {{ node.data }} {{ key }} {{ value }}"
-client.read = "run sh -c 'test ! -e $0/all.bad -a ! -e $0/$1.bad || exit 3; cat $0/$1 2>&- || true' {{ node.data }} {{ key }}"
+client.read = "run sh -c 'test ! -e $0/$1.bad || exit 3; cat $0/$1 2>&- || true' {{ node.data }} {{ key }}"
 client.refused = ["sealed"]
 "#;
 const STARTS: &str = "Given a cluster of 1 node";
@@ -31,15 +31,11 @@ fn check(fields: &str, steps: &[&str], code: i32, parts: &[&str]) {
 }
 
 #[test]
-fn a_key_that_cannot_be_read_is_a_violation_unless_the_read_may_be_wrong() {
+fn a_key_that_cannot_be_read_is_a_violation() {
     let write = "When I write 2 keys";
     let parts = ["an acknowledged write cannot be read", "violation"];
     let bad = in_data("touch key-00001.bad key-00002.bad");
     check(FILES, &[write, &bad, KEPT], 1, &parts);
-    let broken = in_data("touch all.bad");
-    check(FILES, &[write, &broken, KEPT], 1, &["inconclusive"]);
-    let sealed = in_data("touch all.bad sealed");
-    check(FILES, &[write, &sealed, KEPT], 1, &parts);
 }
 
 #[test]
@@ -94,40 +90,6 @@ fn values_are_padded_and_a_wrong_byte_in_the_padding_is_a_loss() {
         &["a lost write", "from byte 4096 on"],
     );
     check(FILES, &[write, large], 1, &["before the first write"]);
-}
-
-#[test]
-fn a_store_that_refuses_large_values_does_not_pass_with_the_small_ones() {
-    let small = FILES.replace("test ! -e $0/sealed", "test $(echo $2 | wc -c) -lt 999");
-    let steps = ["And the written values have up to 9 KiB"];
-    check(&small, &steps, 1, &["inconclusive", "a write of 9 KiB"]);
-}
-
-#[test]
-fn a_check_must_hold_after_a_recovery_and_before_any_fault() {
-    let checks = "checks.integrity = 'run test ! -e {{ node.data }}/bad'";
-    let restart = "And I restart NODE_1";
-    check(checks, &[&in_data("true"), restart], 0, &[]);
-    let parts = ["the check integrity fails after a recovery", "violation"];
-    check(checks, &[&in_data("touch bad"), restart], 1, &parts);
-}
-
-#[test]
-fn a_check_without_an_answer_refutes_nothing() {
-    let checks = r#"checks.slow = { request = "run sh -c 'test ! -e $0/bad || sleep 9' {{ node.data }}", answer_within = "3s" }"#;
-    let steps = [&in_data("touch bad"), "And I restart NODE_1"];
-    check(checks, &steps, 1, &["inconclusive", "`answer_within`"]);
-}
-
-#[test]
-fn a_check_that_never_holds_blames_no_recovery() {
-    let parts = ["before any fault", "inconclusive"];
-    check(
-        "checks.typo = 'run false'",
-        &["When I restart NODE_1"],
-        1,
-        &parts,
-    );
 }
 
 #[test]

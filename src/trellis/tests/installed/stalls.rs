@@ -2,10 +2,7 @@
 //!
 //! A node's state is a file. It changes during the freeze if the node runs on, and after it if the whole machine stalls.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::{fs, thread, time::Duration};
 
 use super::{SLEEPER, eventually, with_file};
 
@@ -21,8 +18,8 @@ enum Leads {
     After,
 }
 
-/// Freezes Trellis soon after its first request. Returns the time from that request to its end.
-fn frozen(steps: &str, leads: Leads, code: i32, parts: &[&str]) -> Duration {
+/// Freezes Trellis soon after its first request.
+fn frozen(steps: &str, leads: Leads, code: i32, parts: &[&str]) {
     let trellis = with_file(&format!(
         "{SLEEPER}answer_within = '8s'\nwatch.state = 'run sh ask.sh'\nrequests.await = 'run sh await.sh'"
     ));
@@ -42,7 +39,6 @@ fn frozen(steps: &str, leads: Leads, code: i32, parts: &[&str]) -> Duration {
 
     let run = trellis.start(&["test"]);
     eventually("a request", || trellis.path("asked").exists());
-    let began = Instant::now();
     // A freeze before the time of the step begins would show nothing.
     thread::sleep(Duration::from_secs(1));
     run.signal("STOP");
@@ -54,7 +50,6 @@ fn frozen(steps: &str, leads: Leads, code: i32, parts: &[&str]) -> Duration {
     let (ended, printed) = run.wait();
     let has_parts = parts.iter().all(|it| printed.contains(it));
     assert!(ended == Some(code) && has_parts, "{steps}\n{printed}");
-    began.elapsed()
 }
 
 #[test]
@@ -75,22 +70,6 @@ fn a_stall_neither_blames_a_node_nor_lets_a_late_result_pass() {
             (always, Leads::Never, 1, STALLED),
         ] {
             scope.spawn(move || frozen(steps, leads, code, parts));
-        }
-    });
-}
-
-#[test]
-fn a_stall_does_not_count_as_watched_time() {
-    thread::scope(|scope| {
-        for steps in [
-            "And nodes may be silent for 60 seconds\nThen for 8 seconds, NODE_1 has /role = follower",
-            "When I run \"sh ask.sh\" on NODE_1\nThen for 8 seconds, no node logs \"election\"",
-            "When I run \"sh ask.sh\" on NODE_1\nAnd the cluster runs for 8 seconds",
-        ] {
-            scope.spawn(move || {
-                let took = frozen(steps, Leads::Never, 0, &[]);
-                assert!(took > FREEZE + Duration::from_secs(5), "{steps}: {took:?}");
-            });
         }
     });
 }

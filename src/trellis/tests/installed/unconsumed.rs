@@ -66,32 +66,6 @@ fn a_claim_that_would_pass_whatever_happens_is_refused() {
 }
 
 #[test]
-fn a_number_that_can_only_grow_is_watched_for_the_whole_time() {
-    // A node logs and counts when it gets the file `go`; NODE_2 takes a second longer.
-    let trellis = with_file(
-        r#"
-        program = "sh"
-        args = ["-c", "cd $0; echo 0 >n; echo up; until test -e $1/go; do sleep 0.05; done; sleep $2; echo lost; echo 1 >m; mv m n; exec sleep 1000", "{{ node.data }}", "{{ app.dir }}", "{{ node.index }}"]
-        ready = ["log up"]
-        watch.n = "run cat {{ node.data }}/n"
-        "#,
-    );
-    for (claim, code) in [
-        ("exactly 0 nodes log \"lost\" within 20 seconds", 1),
-        ("exactly 1 node logs \"lost\" within 20 seconds", 1),
-        ("exactly 2 nodes log \"lost\" within 60 seconds", 0),
-        ("exactly 0 nodes log \"other\" within 1 second", 0),
-        ("n rises by 1 on exactly 0 nodes within 4 seconds", 1),
-        ("n rises by 2 on exactly 0 nodes within 1 second", 0),
-    ] {
-        _ = std::fs::remove_file(trellis.path("apps/go"));
-        let go = "When I run \"touch apps/go\" on NODE_1";
-        let steps = format!("Given a cluster of 2 nodes\n{go}\nThen {claim}");
-        assert_steps(&trellis, &steps, code, &["✔ When I run"]);
-    }
-}
-
-#[test]
 fn a_backslash_before_the_enclosing_quote_means_that_quote() {
     let trellis = with_file(&SLEEPER.replace(
         "'echo up; exec sleep 1000'",
