@@ -2,42 +2,44 @@
 
 use std::{
     collections::BTreeMap,
-    io::{BufRead as _, BufReader, Write as _},
-    net::TcpListener,
     sync::{
         Mutex,
         atomic::{AtomicUsize, Ordering},
     },
-    thread,
 };
 
 use futures::{
     FutureExt as _,
     future::{BoxFuture, join_all},
 };
-use tokio::task::JoinHandle;
+use reqwest::{StatusCode, header::HeaderMap};
+use tokio::{task::JoinHandle, time::sleep};
 use trellis_domain::{Endpoint, NodeInventory, NodeSighting, NodeState, Origin};
 use trellis_observation::{ObservationRuntime, ObservedSource, StaticSources};
 
 use super::*;
-use crate::{request::Request, watch::claim::tests::name};
+use crate::{node::application::with_transport, request::Request, watch::claim::tests::name};
 
 const MINUTE: Duration = Duration::from_mins(1);
+/// In place of a status: no answer.
+const SILENT: u16 = 0;
+/// In place of a status: 200 after one and a half seconds.
+const SLOW: u16 = 1;
 
-/// Nodes on loopback, and their request counters.
+/// Simulated nodes, and their request counters.
 struct Nodes {
     inventory: SharedInventory,
-    requests: Vec<Arc<AtomicUsize>>,
+    requests: Arc<[AtomicUsize]>,
+    app: FileApp,
     watcher: Watcher,
 }
 
 impl Nodes {
-    /// Each node answers its request number `n` with `status(n)`; status 0 is no answer.
+    /// Each node answers its request number `n` with `status(n)`.
     fn serve(statuses: &[fn(usize) -> u16]) -> Self {
         let mut inventory = NodeInventory::default();
-        let mut requests = Vec::new();
-        for (node, status) in statuses.iter().enumerate() {
-            let (url, count) = serve(*status);
+        for node in 0..statuses.len() {
+            let url = format!("http://127.0.0.1:{}", node + 1);
             let listed_in = "test".to_owned();
             let mut sighting = NodeSighting::new(name(node), Origin::External { listed_in });
             let endpoint = Endpoint::new("http".parse().unwrap(), &url).unwrap();
@@ -46,11 +48,13 @@ impl Nodes {
             inventory
                 .set_state(&name(node), NodeState::Running)
                 .unwrap();
-            requests.push(count);
         }
         let inventory = SharedInventory::new(inventory);
+        let requests: Arc<[_]> = statuses.iter().map(|_| AtomicUsize::new(0)).collect();
+        let app = app(statuses, Arc::clone(&requests));
         Self {
-            watcher: Watcher::of(app(), inventory.clone()),
+            watcher: Watcher::of(app.clone(), inventory.clone()),
+            app,
             inventory,
             requests,
         }
@@ -66,35 +70,28 @@ impl Nodes {
     }
 }
 
-fn app() -> FileApp {
-    FileApp::without_file("app".parse().unwrap())
-}
-
-fn serve(status: fn(usize) -> u16) -> (String, Arc<AtomicUsize>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    let requests = Arc::new(AtomicUsize::new(0));
-    let count = Arc::clone(&requests);
-    thread::spawn(move || {
-        let mut unanswered = Vec::new();
-        for mut stream in listener.incoming().flatten() {
-            let mut lines = BufReader::new(stream.try_clone().unwrap()).lines();
-            while lines
-                .next()
-                .is_some_and(|line| line.is_ok_and(|line| !line.is_empty()))
-            {}
-            match status(count.fetch_add(1, Ordering::Relaxed) + 1) {
-                0 => unanswered.push(stream),
-                status => {
-                    _ = write!(
-                        stream,
-                        "HTTP/1.1 {status} Fine\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
-                    );
-                }
-            }
-        }
-    });
-    (url, requests)
+/// An application whose nodes, which have their numbers as ports, respond without sockets.
+fn app(statuses: &[fn(usize) -> u16], requests: Arc<[AtomicUsize]>) -> FileApp {
+    let statuses = statuses.to_vec();
+    let transport = move |request: &reqwest::Request| {
+        let node = usize::from(request.url().port().unwrap()) - 1;
+        let status = statuses[node](requests[node].fetch_add(1, Ordering::Relaxed) + 1);
+        let (delay, status) = match status {
+            SILENT => (Duration::from_hours(1), 200),
+            SLOW => (Duration::from_millis(1_500), 200),
+            status => (Duration::from_millis(1), status),
+        };
+        let response = (
+            StatusCode::from_u16(status).unwrap(),
+            HeaderMap::new(),
+            Vec::new(),
+        );
+        sleep(delay).map(|()| Ok(response)).boxed()
+    };
+    with_transport(
+        FileApp::without_file("app".parse().unwrap()),
+        Arc::new(transport),
+    )
 }
 
 /// `nodes` answer with status 200.
@@ -104,7 +101,7 @@ fn answer(nodes: &str) -> Claim {
     Claim::answers(nodes.parse().unwrap(), request, variables, Some(200), 1)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn requests_do_not_grow_with_the_number_of_waits() {
     for count in [1, 100] {
         let nodes = Nodes::serve(&[|_| 503]);
@@ -125,7 +122,7 @@ async fn requests_do_not_grow_with_the_number_of_waits() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_false_poll_is_a_breach() {
     let nodes = Nodes::serve(&[|number| if number == 3 { 503 } else { 200 }]);
     let mut guard = nodes.watcher.guard(answer("every node"));
@@ -140,9 +137,9 @@ async fn one_false_poll_is_a_breach() {
     later.hold(Duration::ZERO, true).await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_hangs_does_not_delay_the_others() {
-    let nodes = Nodes::serve(&[|_| 0, |number| if number < 3 { 503 } else { 200 }]);
+    let nodes = Nodes::serve(&[|_| SILENT, |number| if number < 3 { 503 } else { 200 }]);
     let mut claim = answer("at least 1 node");
     let proof = nodes
         .watcher
@@ -154,7 +151,7 @@ async fn a_node_that_hangs_does_not_delay_the_others() {
     assert_eq!(left_out, [("NODE_1", "no usable answer")]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_claim_about_one_node_asks_no_other() {
     let nodes = Nodes::serve(&[|_| 200, |_| 200]);
     let proof = nodes.watcher.prove(&mut answer("NODE_2")).await.unwrap();
@@ -162,7 +159,7 @@ async fn a_claim_about_one_node_asks_no_other() {
     assert_eq!(proof.evidence.left_out().count(), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_wait_does_not_combine_answers_of_different_times() {
     let first_only = |number| if number == 1 { 200 } else { 503 };
     let nodes = Nodes::serve(&[first_only, |_| 200]);
@@ -171,21 +168,16 @@ async fn a_wait_does_not_combine_answers_of_different_times() {
     assert!(unmet.contains("NODE_1: GET / is 503"), "{unmet}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_result_from_before_the_deadline_may_be_confirmed_after_it() {
-    let slow_to_confirm = |number| {
-        if number > 1 {
-            thread::sleep(Duration::from_millis(1_500));
-        }
-        200
-    };
+    let slow_to_confirm = |number| if number > 1 { SLOW } else { 200 };
     let nodes = Nodes::serve(&[slow_to_confirm, |_| 200]);
     let (mut claim, within) = (answer("every node"), Duration::from_secs(1));
     let proof = nodes.watcher.prove_within(&mut claim, within).await;
     assert!(proof.unwrap().evidence.duration() > within);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn stopped_nodes_are_left_out_and_unreachable_ones_count() {
     let nodes = Nodes::serve(&[|_| 200, |_| 503]);
     nodes.set_state(1, NodeState::Stopped);
@@ -218,9 +210,9 @@ async fn stopped_nodes_are_left_out_and_unreachable_ones_count() {
     guard.hold(Duration::ZERO, true).await.unwrap_err();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn silence_is_excused_only_during_an_operation() {
-    let nodes = Nodes::serve(&[|_| 0]);
+    let nodes = Nodes::serve(&[|_| SILENT]);
     let excuse = nodes.watcher.excuse(&name(0));
     let limit = Duration::from_secs(1);
     let mut guard = nodes.watcher.guard_with(answer("every node"), limit);
@@ -247,13 +239,16 @@ impl WatchHost for TestHost {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
     for is_other_silent in [false, true] {
-        let other: fn(usize) -> u16 = if is_other_silent { |_| 0 } else { |_| 200 };
-        let (nodes, host) = (Nodes::serve(&[|_| 0, other]), Arc::new(TestHost::default()));
+        let other: fn(usize) -> u16 = if is_other_silent { |_| SILENT } else { |_| 200 };
+        let (nodes, host) = (
+            Nodes::serve(&[|_| SILENT, other]),
+            Arc::new(TestHost::default()),
+        );
         *host.excuses.lock().unwrap() = [(name(0), "full disk".to_owned())].into();
-        let watcher = Watcher::hosted(app(), nodes.inventory, Arc::clone(&host) as _);
+        let watcher = Watcher::hosted(nodes.app, nodes.inventory, Arc::clone(&host) as _);
         let limit = Duration::from_secs(1);
         let mut guard = watcher.guard_with(answer("every node"), limit);
         if !is_other_silent {
@@ -266,10 +261,10 @@ async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_guard_whose_host_has_ended_proves_nothing_and_reports_no_breach() {
     let (nodes, host) = (Nodes::serve(&[|_| 200]), Arc::new(TestHost::default()));
-    let watcher = Watcher::hosted(app(), nodes.inventory, Arc::clone(&host) as _);
+    let watcher = Watcher::hosted(nodes.app, nodes.inventory, Arc::clone(&host) as _);
     let mut guard = watcher.guard(answer("every node"));
     let tasks = std::mem::take(&mut *host.tasks.lock().unwrap());
     assert_eq!(tasks.len(), 2, "a poller and the guard");
@@ -281,7 +276,7 @@ async fn a_guard_whose_host_has_ended_proves_nothing_and_reports_no_breach() {
     assert_eq!(guard.breached().now_or_never(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn polls_end_with_the_last_claim() {
     let nodes = Nodes::serve(&[|_| 200]);
     let claim = answer("every node");
@@ -290,19 +285,19 @@ async fn polls_end_with_the_last_claim() {
     let _ = guard.prove(Duration::ZERO).await.unwrap();
     assert!(nodes.watcher.describe(&readings).contains("GET / is 200"));
     drop(guard);
-    tokio::time::sleep(POLL_EVERY).await;
+    sleep(POLL_EVERY).await;
     let before = nodes.requests(0);
-    tokio::time::sleep(2 * POLL_EVERY).await;
+    sleep(2 * POLL_EVERY).await;
     // A request that was on its way may arrive late.
     assert!(nodes.requests(0) <= before + 1);
     assert_eq!(nodes.watcher.describe(&readings), "nothing yet");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 #[allow(deprecated)]
 async fn a_watcher_can_still_be_made_from_an_observation() {
     let nodes = Nodes::serve(&[|_| 200]);
-    let client = app().client(&nodes.inventory.node(&name(0)).unwrap());
+    let client = nodes.app.client(&nodes.inventory.node(&name(0)).unwrap());
     let sources = StaticSources::new([ObservedSource::new("A", client)]);
     let (observer, config) = (
         crate::legacy::ValuesObserver::default(),
