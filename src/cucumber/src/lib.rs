@@ -1,6 +1,6 @@
 //! The `cucumber` crate, with step attributes that compile faster. This workspace imports it as `cucumber`.
 //!
-//! `#[given(expr = "..")]` declares a type for each step and passes it to the generic expression compiler, which is therefore compiled once for each step: half of the machine code of `trellis-steps`.
+//! `#[given(expr = "..")]` declares a type for each step and passes it to the generic expression compiler, which is therefore compiled once for each step: half of the machine code of a crate of steps.
 //! Here the type is erased first, and a harness can defer the compilation until a step needs it. Steps that use the original crate work just as well.
 
 pub use cucumber::*;

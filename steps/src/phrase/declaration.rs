@@ -1,6 +1,7 @@
 //! Declarations: everything that the check and the listings know about a shipped phrase.
 //!
 //! Each step definition has the attribute `#[phrase]`, and each file a constant `PHRASE` with what its phrases have in common.
+//! `#[phrase]` also reads the step attribute below it, which therefore needs no import.
 //!
 //! ```text
 //! #[phrase(counts_as(&[FILL]), check = mebibytes(size), effect = Does(Operation::LimitDisk, node))]
