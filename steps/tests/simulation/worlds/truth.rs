@@ -75,7 +75,9 @@ impl Facts {
         if self.is_false(world) {
             [red].into()
         } else if self.is_doubtful(world) {
-            [red, Pass].into()
+            // If an undeclared error was the answer to the affected write, Trellis cannot know whether it counts.
+            let unknown = world.dialect.needs_guess().then_some(Inconclusive);
+            [red, Pass].into_iter().chain(unknown).collect()
         } else {
             [Pass].into()
         }
