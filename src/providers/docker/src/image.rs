@@ -153,11 +153,13 @@ impl Images {
             entrypoint: Some(contents.program.clone()),
             is_built: true,
         };
-        if !has(docker, &new.image).await? {
-            let made = contents.import(docker, &new.image).await;
-            made.map_err(|error| {
-                format!("cannot build an image from {}: {error}", program.display())
-            })?;
+        if !has(docker, &new.image).await?
+            && let Err(error) = contents.import(docker, &new.image).await
+            // containerd says this, without a status of its own, if another run has just built the same image.
+            && !error.contains("already exists")
+        {
+            let program = program.display();
+            return Err(format!("cannot build an image from {program}: {error}"));
         }
         if self.registry.is_some() {
             push(&new.image).await?;

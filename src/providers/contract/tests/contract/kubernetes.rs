@@ -8,6 +8,7 @@ use std::{
 
 use deployer_contract::{Backend, TestCluster, contract_tests, node, unique, until};
 use trellis_bootstrap::{NodeCommand, known_runs};
+use trellis_docker::Images;
 use trellis_kubernetes::KubernetesConfig;
 
 use crate::kubernetes_support::{PROGRAM, configured, with_additions};
@@ -18,6 +19,24 @@ fn kubernetes() -> Backend {
 
 contract_tests!(kubernetes);
 contract_tests!(kubernetes: a_named_log_file_is_a_part_of_the_log,);
+
+/// The engine of this cluster keeps its images in containerd, which refuses one of two simultaneous imports.
+#[tokio::test]
+async fn several_runs_can_build_the_same_image_at_once() {
+    if !kubernetes().is_available().await {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    for _ in 0..5 {
+        // The name gives it a new image.
+        let program = folder.path().join(format!("true-{}", fastrand::u64(..)));
+        std::os::unix::fs::symlink("/bin/true", &program).unwrap();
+        let runs = (0..6).map(|_| async { Images::new(true, None).build(&program).await });
+        for built in futures::future::join_all(runs).await {
+            built.unwrap();
+        }
+    }
+}
 
 #[tokio::test]
 async fn out_of_memory_is_reported() {
