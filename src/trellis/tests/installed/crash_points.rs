@@ -240,8 +240,8 @@ fn a_node_that_hangs_in_its_recovery_is_a_finding() {
         return;
     }
     // A recovered node rests. Otherwise, its second kill could hit the bug by luck, in a state that is sound.
-    let hangs = r#"[ ! -e new ] || [ -e state ] || exec sleep 1000; echo up
-        mkdir {{ node.data }}.used || exec sleep 1000"#;
+    let hangs = r"[ ! -e new ] || [ -e state ] || exec sleep 1000; echo up
+        mkdir {{ node.data }}.used || exec sleep 1000";
     let trellis = super::with_file(&REPLACER.replace("echo up", hangs));
     trellis.write_scenario(
         "Given nodes must be ready within 5 seconds
