@@ -1,7 +1,7 @@
 //! The attribute `#[phrase]` of `trellis-steps`, whose `phrase/declaration.rs` explains how to use it.
 //!
 //! It also does the work of the step attribute below it, which editors look for.
-//! That of cucumber would repeat its search for an argument for each parameter: two fifths of the code of `trellis-steps`.
+//! Cucumber's attribute generates parsing code for each parameter, which would make `trellis-steps` take half as long again to compile.
 
 use proc_macro::TokenStream;
 use proc_macro2::TokenStream as Tokens;

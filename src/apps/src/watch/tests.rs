@@ -243,10 +243,8 @@ impl WatchHost for TestHost {
 async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
     for is_other_silent in [false, true] {
         let other: fn(usize) -> u16 = if is_other_silent { |_| SILENT } else { |_| 200 };
-        let (nodes, host) = (
-            Nodes::serve(&[|_| SILENT, other]),
-            Arc::new(TestHost::default()),
-        );
+        let nodes = Nodes::serve(&[|_| SILENT, other]);
+        let host = Arc::new(TestHost::default());
         *host.excuses.lock().unwrap() = [(name(0), "full disk".to_owned())].into();
         let watcher = Watcher::hosted(nodes.app, nodes.inventory, Arc::clone(&host) as _);
         let limit = Duration::from_secs(1);
