@@ -228,6 +228,7 @@ fn rare_worlds_get_their_verdicts() {
         (1913, "a refused connection follows unknown responses"),
         (4357, "Trellis stalls while the responses are unknown"),
         (9663, "Trellis stalls after the end of the load"),
+        (4_147_932_977, "an undeclared error answers a lost write"),
     ] {
         let played = Played::of(seed);
         let is_right = played.accepted.contains(&played.outcome.verdict);
@@ -236,7 +237,7 @@ fn rare_worlds_get_their_verdicts() {
     }
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&scenarios)),
-        "356b7b2d1cfc4619",
+        "144cc8c8e284ebb1",
         "the generator has replaced these worlds; find seeds that have their cases:\n{scenarios}"
     );
 }

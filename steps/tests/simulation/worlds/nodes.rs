@@ -427,6 +427,7 @@ impl Nodes {
 
     fn append(&mut self, key: &str, value: &str, is_answered: bool) {
         self.facts.acknowledged += u64::from(is_answered);
+        self.facts.has_hidden_write |= !is_answered;
         self.data
             .entry(key.to_owned())
             .or_default()

@@ -22,6 +22,8 @@ pub(super) struct Facts {
     pub(super) is_leaderless: bool,
     /// The writes of clients that were applied and answered with a success.
     pub(super) acknowledged: u64,
+    /// A write was applied, but answered with an error.
+    pub(super) has_hidden_write: bool,
     pub(super) served: u64,
     /// The requests that a running majority has failed long after the promised failover.
     pub(super) failed_late: u64,
@@ -75,8 +77,9 @@ impl Facts {
         if self.is_false(world) {
             [red].into()
         } else if self.is_doubtful(world) {
-            // If an undeclared error was the answer to the affected write, Trellis cannot know whether it counts.
-            let unknown = world.dialect.needs_guess().then_some(Inconclusive);
+            // If an undeclared error was the answer to a write, Trellis cannot know whether that write counts.
+            let is_unknown = self.has_hidden_write && world.dialect.needs_guess();
+            let unknown = is_unknown.then_some(Inconclusive);
             [red, Pass].into_iter().chain(unknown).collect()
         } else {
             [Pass].into()
