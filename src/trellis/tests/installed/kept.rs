@@ -66,10 +66,9 @@ fn logs_alarms_and_crashes_count_from_the_beginning_of_a_scenario() {
     kept.run(r#"Then for 100 ms, no node logs "on fire""#, &[])
         .assert(0, &["1 passed"]);
 
-    let crash = format!(
-        "When I run \"sh -c 'kill -9 {}'\" on NODE_1\nThen NODE_2 logs 'more' within 30 seconds",
-        kept.trellis.pid("mine", "NODE_2")
-    );
+    // No step needs the node, so only its crash can fail the scenario.
+    let pid = kept.trellis.pid("mine", "NODE_2");
+    let crash = format!("When I run \"sh -c 'kill -9 {pid}'\" on NODE_1");
     kept.run(&crash, &[])
         .assert(1, &["NODE_2 ended by itself", "kind: violation"]);
     kept.run("Then NODE_2 is running", &[ALLOW])
