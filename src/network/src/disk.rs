@@ -1,16 +1,15 @@
 //! A disk that can be limited and filled without root: a tmpfs in the mount namespace of the nodes.
 
 use std::{
-    io,
+    fs::File,
+    io::{self, Write as _},
     os::fd::{AsFd, AsRawFd as _, OwnedFd},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use rustix::{
-    fs::{
-        FallocateFlags, Mode, OFlags, fallocate, fcntl_setfl, fstat, fstatvfs, ftruncate, openat,
-    },
+    fs::{Mode, OFlags, fcntl_setfl, fstatvfs, ftruncate, openat},
     io::Errno,
 };
 
@@ -20,8 +19,6 @@ use crate::{Namespaces, NetworkError, control::During as _, keeper::Request};
 const UNLIMITED: &str = "50%";
 /// A disk without a limit is shrunk to its content and this much before it is filled.
 const MARGIN_BYTES: u64 = 16 << 20;
-/// A node that keeps freeing space is outrun after a few rounds, or never.
-const FILL_ROUNDS_MAX: usize = 1_000;
 
 /// The disk of one folder. Its content is in memory, outlives processes, and is only visible in the namespaces and through [`Disk::path`].
 #[derive(Debug)]
@@ -31,7 +28,7 @@ pub struct Disk {
     root: OwnedFd,
     size_bytes: Option<u64>,
     /// A file without a name that takes the free space.
-    ballast: Option<OwnedFd>,
+    ballast: Option<File>,
     refuses_direct_io: bool,
 }
 
@@ -128,25 +125,20 @@ impl Disk {
         if self.ballast.is_none() && self.size_bytes.is_none() {
             self.resize(Some(self.used_bytes()? + MARGIN_BYTES))?;
         }
-        let ballast = if let Some(ballast) = &self.ballast {
+        let mut ballast: &File = if let Some(ballast) = &self.ballast {
             ballast
         } else {
-            self.ballast.insert(unnamed_file(&self.root)?)
+            self.ballast.insert(unnamed_file(&self.root)?.into())
         };
-        for _ in 0..FILL_ROUNDS_MAX {
-            let disk = fstatvfs(&self.root)?;
-            if disk.f_bavail == 0 {
-                return Ok(());
-            }
-            let end = fstat(ballast)?.st_size.unsigned_abs();
-            let free = disk.f_bavail * disk.f_frsize;
-            match fallocate(ballast, FallocateFlags::empty(), end, free) {
-                // The node has written meanwhile.
-                Ok(()) | Err(Errno::NOSPC | Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
+        // `fallocate` would give all space back for a moment if the node has taken some of it meanwhile.
+        let zeros = vec![0; 1 << 20];
+        loop {
+            match ballast.write_all(&zeros) {
+                Ok(()) => {}
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(()),
+                Err(error) => return Err(error),
             }
         }
-        Err(io::Error::other("its free space keeps changing"))
     }
 
     fn used_bytes(&self) -> io::Result<u64> {
@@ -172,8 +164,6 @@ fn refuses_direct_io(file: impl AsFd) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::File;
-
     use super::*;
 
     #[test]

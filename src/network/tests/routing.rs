@@ -367,6 +367,33 @@ async fn a_disk_is_limited_filled_and_freed() {
     assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
 }
 
+/// A node must not find free space after a write has failed for the lack of it.
+#[tokio::test]
+async fn a_disk_gives_no_space_back_while_it_is_filled_beside_a_writer() {
+    let Some(net) = fixture() else { return };
+    let home = tempfile::tempdir().unwrap();
+    let mut disk = Disk::mount(&net.namespaces, home.path()).unwrap();
+    disk.limit(64 << 20).unwrap();
+    let mut file = fs::File::create(disk.path().join("a")).unwrap();
+    let free_mebibytes = |file: &fs::File| {
+        let disk = rustix::fs::fstatvfs(file).unwrap();
+        (disk.f_bavail * disk.f_frsize) >> 20
+    };
+    let mut least = free_mebibytes(&file);
+    thread::scope(|scope| {
+        let filling = scope.spawn(|| disk.fill().unwrap());
+        while !filling.is_finished() {
+            let _ = file.write(&[1; 256]);
+            let free = free_mebibytes(&file);
+            // A write may reserve a huge page for a moment.
+            assert!(free <= least + 4, "{free} MiB are free after {least} MiB");
+            least = least.min(free);
+        }
+    });
+    let error = file.write_all(&[1; 16_384]).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+}
+
 /// A process that another thread is starting has a copy of each descriptor, until it runs its program.
 #[tokio::test]
 async fn a_disk_is_freed_while_its_descriptors_have_copies() {
