@@ -223,6 +223,7 @@ impl Worker {
             state,
             records: false,
         };
+        let incidents = world.attempt.journal.failures();
         if checker.forget_failure(world).await.is_err() {
             return ControlFlow::Continue(Answer::Spoilt);
         }
@@ -235,6 +236,8 @@ impl Worker {
                 return ControlFlow::Break(failure);
             }
         }
+        // A search tells failures apart by their first incident.
+        checker.states.recall(incidents);
         let text = format!(
             "{violation}\nthis state has passed {REPEATS_MAX} further checks, so the last events and the history are of one that passed"
         );

@@ -4,7 +4,8 @@ use trellis_bootstrap::{
     __private::{Moment, Recorded, Recording, Restored, State, States, describe_undone},
     DynError, Supervisor, in_one_line,
 };
-use trellis_domain::{NodeName, OwnedNode};
+use trellis_domain::{NodeName, OwnedNode, VerdictKind};
+use trellis_report::ClusterEvent;
 
 use super::{crash_point::place_of, power::CAUSE};
 use crate::{Cluster, Crash, OperationError, dependencies::Dependencies as _};
@@ -119,6 +120,15 @@ impl CrashStates {
         self.cluster.inner.logs.forget_alarms().await;
         journal.forget_incidents();
         Ok(())
+    }
+
+    /// Lets the violations among the forgotten `failures` of a check fail the scenario after all.
+    pub fn recall(&self, failures: Vec<(VerdictKind, ClusterEvent)>) {
+        for (kind, event) in failures {
+            if kind == VerdictKind::Violation {
+                self.cluster.journal().add_incident(event);
+            }
+        }
     }
 
     /// Copies the data of the last restored `state`, which has followed so many `crashes`, for the report of its failure.

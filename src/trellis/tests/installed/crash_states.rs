@@ -149,7 +149,14 @@ fn a_recovery_that_fails_only_once_is_a_finding() {
     let start = "[ ! -s log ] || ! mkdir {{ app.dir }}/once || { echo fatal: race; exit 3; }";
     let trellis = server(start, "true", "");
     trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
-    let parts = ["fatal: race", "3 further checks", "Hit rate: 0 of 1"];
+    // It has the symptom that it would have if it failed each time, so one bug gives one finding.
+    let symptom = ": a node ends by itself: exit code 3";
+    let parts = [
+        symptom,
+        "fatal: race",
+        "3 further checks",
+        "Hit rate: 0 of 1",
+    ];
     explore(&trellis, "--during progress -j1").assert(1, &parts);
 }
 
