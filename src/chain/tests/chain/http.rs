@@ -1,6 +1,8 @@
 //! Credentials, time limits, and gateways of public nodes.
 
 use std::{
+    mem,
+    os::fd::AsFd as _,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -27,6 +29,8 @@ const ANSWER: &str = r#"{"id":0,"result":"here","error":null}"#;
 async fn serve(answer: MethodRouter) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
+    // A rate limit stays with its address after its test, so no later server may get this port.
+    mem::forget(listener.as_fd().try_clone_to_owned().unwrap());
     let router = Router::new().fallback(answer);
     tokio::spawn(async { axum::serve(listener, router).await });
     url
