@@ -216,14 +216,20 @@ impl Worker {
         order: Order,
         failure: Option<Failure>,
     ) -> ControlFlow<Option<Failure>, Answer> {
-        let Some(violation) = first_violation(world, failure.as_ref()) else {
-            return ControlFlow::Break(failure);
+        let mut incidents = world.attempt.journal.failures();
+        incidents.retain(|(kind, _)| *kind == VerdictKind::Violation);
+        // An incident has the cause of a failed step, such as the log of a node that could not start.
+        let cause = match &failure {
+            _ if !incidents.is_empty() => String::new(),
+            Some((_, error)) if error.kind() == Some(VerdictKind::Violation) => {
+                format!("{error}\n")
+            }
+            _ => return ControlFlow::Break(failure),
         };
         let plain = |state| Order {
             state,
             records: false,
         };
-        let incidents = world.attempt.journal.failures();
         if checker.forget_failure(world).await.is_err() {
             return ControlFlow::Continue(Answer::Spoilt);
         }
@@ -237,9 +243,11 @@ impl Worker {
             }
         }
         // A search tells failures apart by their first incident.
-        checker.states.recall(incidents);
+        for (_, incident) in incidents {
+            checker.states.recall(incident);
+        }
         let text = format!(
-            "{violation}\nthis state has passed {REPEATS_MAX} further checks, so the last events and the history are of one that passed"
+            "{cause}this state has passed {REPEATS_MAX} further checks, so the last events and the history are of one that passed"
         );
         world.attempt.journal.failed(VerdictKind::Violation, text);
         ControlFlow::Break(None)
@@ -287,15 +295,6 @@ impl Worker {
         let has_passed = checker.end_node(world).await;
         Ok(has_passed.map_err(|it| (number, it))?.then_some(recorded))
     }
-}
-
-/// The text of the incident or the `failure` that shows a violation.
-fn first_violation(world: &TrellisWorld, failure: Option<&Failure>) -> Option<String> {
-    let incidents = world.attempt.journal.failures().into_iter();
-    let incidents = incidents.map(|(kind, event)| (Some(kind), event.to_string()));
-    let of_step = failure.map(|(_, error)| (error.kind(), error.to_string()));
-    let mut all = of_step.into_iter().chain(incidents);
-    all.find_map(|(kind, text)| (kind == Some(VerdictKind::Violation)).then_some(text))
 }
 
 /// Tells the search why this run offers no states.

@@ -4,7 +4,7 @@ use trellis_bootstrap::{
     __private::{Moment, Recorded, Recording, Restored, State, States, describe_undone},
     DynError, Supervisor, in_one_line,
 };
-use trellis_domain::{NodeName, OwnedNode, VerdictKind};
+use trellis_domain::{NodeName, OwnedNode};
 use trellis_report::ClusterEvent;
 
 use super::{crash_point::place_of, power::CAUSE};
@@ -122,13 +122,9 @@ impl CrashStates {
         Ok(())
     }
 
-    /// Lets the violations among the forgotten `failures` of a check fail the scenario after all.
-    pub fn recall(&self, failures: Vec<(VerdictKind, ClusterEvent)>) {
-        for (kind, event) in failures {
-            if kind == VerdictKind::Violation {
-                self.cluster.journal().add_incident(event);
-            }
-        }
+    /// Lets a forgotten `incident` of a check fail the scenario after all.
+    pub fn recall(&self, incident: ClusterEvent) {
+        self.cluster.journal().add_incident(incident);
     }
 
     /// Copies the data of the last restored `state`, which has followed so many `crashes`, for the report of its failure.
