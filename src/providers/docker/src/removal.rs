@@ -13,7 +13,7 @@ use bollard::{
 use futures::{StreamExt as _, stream};
 use trellis_bootstrap::ReapReport;
 
-use crate::engine::is_missing;
+use crate::engine::{PROJECT, is_missing};
 
 /// The maximum number of concurrent removals.
 const REMOVALS_MAX: usize = 16;
@@ -32,7 +32,7 @@ impl<'a> Removal<'a> {
     pub(crate) async fn run(docker: &'a Docker, name: &str, value: &str) -> Self {
         let mut removal = Self {
             docker,
-            filters: [("label".to_owned(), vec![format!("{name}={value}")])].into(),
+            filters: label_filter(name, value),
             done: ReapReport::default(),
             left: Vec::new(),
         };
@@ -131,11 +131,46 @@ impl<'a> Removal<'a> {
             ..ListImagesOptions::default()
         };
         for image in docker.list_images(Some(options)).await? {
-            for tag in image.repo_tags {
-                let removed = docker.remove_image(&tag, None::<RemoveImageOptions>, None);
-                self.record("image", &tag, removed.await.map(drop));
+            for tag in &image.repo_tags {
+                self.record("image", tag, remove_image(docker, tag).await);
+            }
+            if let Some(project) = image.labels.get(PROJECT) {
+                remove_own_parents(docker, project, &image.parent_id).await?;
             }
         }
         Ok(())
     }
+}
+
+/// Keeps the parents. Without buildx they are the build cache, which another build may be using.
+async fn remove_image(docker: &Docker, name: &str) -> Result<(), Error> {
+    let options = RemoveImageOptions {
+        noprune: true,
+        ..RemoveImageOptions::default()
+    };
+    docker.remove_image(name, Some(options), None).await?;
+    Ok(())
+}
+
+/// Removes the image `parent` and its ancestors, as far as they have the label of `project`.
+async fn remove_own_parents(docker: &Docker, project: &str, parent: &str) -> Result<(), Error> {
+    let options = ListImagesOptions {
+        all: true,
+        filters: Some(label_filter(PROJECT, project)),
+        ..ListImagesOptions::default()
+    };
+    let own = docker.list_images(Some(options)).await?;
+    let mut next = parent;
+    while let Some(image) = own.iter().find(|image| image.id == next) {
+        // If another image of the project needs it, it is removed after that one.
+        if remove_image(docker, &image.id).await.is_err() {
+            break;
+        }
+        next = &image.parent_id;
+    }
+    Ok(())
+}
+
+fn label_filter(name: &str, value: &str) -> HashMap<String, Vec<String>> {
+    [("label".to_owned(), vec![format!("{name}={value}")])].into()
 }

@@ -289,6 +289,35 @@ async fn a_copy_of_a_killed_run_is_removed_by_reap() {
     assert_eq!(original.state(), before);
 }
 
+/// Another copy may be in the middle of a build that uses the cache.
+#[tokio::test]
+async fn a_teardown_keeps_the_build_cache() {
+    let Some(original) = Original::up() else {
+        return;
+    };
+    let (build, random) = (unique("build"), "/proc/sys/kernel/random/uuid");
+    let image = format!("FROM trellis-fixture-debian\nRUN cat {random} >/{build}\n");
+    fs::write(original.folder.path().join("Dockerfile"), image).unwrap();
+    let images = |label: String| docker(&["images", "-aq", "-f", &format!("label={label}")]).1;
+    let mut layers = Vec::new();
+    for _ in 0..2 {
+        let home = tempfile::tempdir().unwrap();
+        let (control, ledger) = copy(&original, home.path()).await;
+        control.place(&name("web"), &[]).await.unwrap();
+        let image = images(format!("trellis.run={}", ledger.run()));
+        let inspect = |format| {
+            let (is_found, text) = docker(&["image", "inspect", "-f", format, image.trim()]);
+            assert!(is_found, "{text}");
+            text.trim().to_owned()
+        };
+        layers.push(inspect("{{.RootFS.Layers}}"));
+        let project = inspect(r#"{{index .Config.Labels "com.docker.compose.project"}}"#);
+        control.teardown().await.unwrap();
+        assert_eq!(images(format!("com.docker.compose.project={project}")), "");
+    }
+    assert_eq!(layers[0], layers[1]);
+}
+
 #[tokio::test]
 async fn a_job_that_fails_is_named_with_its_log() {
     let Some(original) = Original::up() else {
