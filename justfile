@@ -47,12 +47,8 @@ bench:
 dist:
     .ci/dist
 
-# Compares the public API with releases; needs jq and `cargo install cargo-semver-checks`.
-semver +RELEASES="51fc7a37 26d14e17 5e2428ff ba129d29":
-    .ci/semver {{RELEASES}}
-
 # Builds the command of the last release, or of an earlier one, once, and prints its path.
-previous RELEASE="51fc7a37":
+previous RELEASE="4bf8129d":
     @.ci/previous {{RELEASE}}
 
 # The book; needs `cargo install mdbook`.

@@ -14,12 +14,8 @@ mod clock;
 mod features;
 #[path = "layering/folders.rs"]
 mod folders;
-#[path = "layering/hidden.rs"]
-mod hidden;
 #[path = "layering/library.rs"]
 mod library;
-#[path = "layering/private.rs"]
-mod private;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,1 +1,0 @@
-//! The Rust examples of the book of e283cb3.
