@@ -29,7 +29,10 @@ const BYTES_MAX: usize = 64 << 20;
 
 #[test]
 fn flags_and_variables_are_accepted() {
-    command_lines::check(PROGRAM, &sample("../commands/projection.txt"));
+    command_lines::check(
+        PROGRAM,
+        &sample("../../../released/e283cb3/commands/projection.txt"),
+    );
 }
 
 #[test]
@@ -142,7 +145,7 @@ fn await_closed(folder: &Path) {
 
 fn sample(path: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    root.join("tests/released/e283cb3/projection").join(path)
+    root.join("tests/stored/projection-store/3").join(path)
 }
 
 /// A writable copy of the store that e283cb3 made of `events.txt`.

@@ -1,4 +1,4 @@
-//! The stores that earlier releases wrote, with their stream; see `tests/released/README.md`.
+//! The stores that earlier releases wrote, with their stream; see `tests/stored/README.md`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -198,9 +198,8 @@ impl Sample {
 }
 
 pub(crate) fn file(name: &str) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
-    let files =
-        ["9009a13/stores", "b301508", "e283cb3/projection"].map(|it| root.join(it).join(name));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/stored/projection-store");
+    let files = ["1", "2", "3"].map(|it| root.join(it).join(name));
     files.into_iter().find(|it| it.exists()).expect(name)
 }
 
