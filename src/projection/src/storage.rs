@@ -13,8 +13,8 @@
 
 mod checkpoint;
 mod error;
-mod legacy;
 mod log;
+mod migration;
 mod reader;
 mod snapshot;
 mod space;
@@ -32,7 +32,7 @@ use signet_libmdbx::{
 
 pub use self::{checkpoint::Checkpoint, error::StorageError, snapshot::Snapshot};
 pub(crate) use self::{
-    legacy::{Target, open as open_or_migrate},
+    migration::{Target, open as open_or_migrate},
     reader::StoreReader,
 };
 use crate::{
@@ -42,7 +42,7 @@ use crate::{
     types::{ViewKey, ViewTable, ViewType},
 };
 
-/// The format of the store. A node migrates an earlier one (see `legacy`); any other is refused.
+/// The format of the store. A node migrates an earlier one (see `migration`); any other is refused.
 const FORMAT: &[u8] = b"3";
 /// The file in which MDBX keeps all tables.
 const DATA_FILE: &str = "mdbx.dat";
@@ -150,7 +150,7 @@ impl ViewStore {
     pub fn open(folder: &Path, bytes_max: usize) -> Result<Self, StorageError> {
         fs::create_dir_all(folder)
             .map_err(|source| StorageError::Folder(folder.to_owned(), source))?;
-        legacy::check(folder)?;
+        migration::check(folder)?;
         log::install();
         let flags = EnvironmentFlags {
             mode: Mode::ReadWrite {

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{
     error::MigrationError,
     generations::{Merged, OldPart, Scope},
-    migration::{Target, Writer},
+    procedure::{Target, Writer},
     reader::{Visit, text},
 };
 use crate::{

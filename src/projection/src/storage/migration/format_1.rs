@@ -23,7 +23,7 @@ use super::{
     copy,
     error::MigrationError,
     generations::{self, Generations, Merged},
-    migration::Target,
+    procedure::Target,
     reader::Reader,
     shard_number,
 };

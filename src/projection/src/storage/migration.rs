@@ -4,14 +4,14 @@
 //! e283cb3 took it for empty and added a store of format 3, so a folder can contain both.
 //! Format 2 (b301508) differs from format 3 in the keys of some quarantine records.
 //!
-//! Suggested order of reading: `migration`, `reader`, `format_2`, `format_1`, `generations`, `copy`.
+//! Suggested order of reading: `procedure`, `reader`, `format_2`, `format_1`, `generations`, `copy`.
 
 mod copy;
 mod error;
 mod format_1;
 mod format_2;
 mod generations;
-mod migration;
+mod procedure;
 mod reader;
 
 use std::{
@@ -21,7 +21,7 @@ use std::{
 
 use signet_libmdbx::MdbxError;
 
-pub(crate) use self::migration::{Target, open};
+pub(crate) use self::procedure::{Target, open};
 use self::reader::Mdbx;
 use super::{DATA_FILE, FORMAT, StorageError, open_error, space};
 
