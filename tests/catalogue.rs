@@ -16,7 +16,7 @@ mod render;
 mod sources;
 
 use parts::{PARTS, PROJECTION};
-use sources::{current_modules, modules, parameters, step_files};
+use sources::{modules, parameters, step_files};
 
 const REFERENCE: &str = "docs/src/reference";
 const OVERVIEW: &str = "steps.md";
@@ -91,7 +91,7 @@ fn editors_find_all_steps_and_parameter_types() {
 
 #[test]
 fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
-    let modules = current_modules();
+    let modules = modules();
     let mut found: Vec<&str> = modules.iter().map(|it| it.title.as_str()).collect();
     let mut listed: Vec<&str> = PARTS
         .iter()
@@ -114,7 +114,7 @@ fn every_step_module_is_in_one_part_under_a_heading_of_its_own() {
 #[test]
 fn each_shipped_phrase_is_in_the_part_of_its_topic() {
     let mut titles = BTreeMap::new();
-    for module in current_modules() {
+    for module in modules() {
         let part = PARTS.iter().find(|it| it.modules.contains(&&*module.title));
         let phrases = module.steps.into_iter().flat_map(|step| step.expressions);
         titles.extend(phrases.map(|phrase| (phrase, part.map(|it| it.title))));
@@ -131,7 +131,7 @@ fn each_shipped_phrase_is_in_the_part_of_its_topic() {
 
 #[test]
 fn the_catalogue_matches_the_step_sources() {
-    let modules = current_modules();
+    let modules = modules();
     let parameters = parameters();
     assert_generated(
         &format!("{REFERENCE}/{OVERVIEW}"),

@@ -12,8 +12,6 @@ mod execute;
 mod faults;
 mod glue;
 mod hooks;
-#[doc(hidden)]
-pub mod legacy;
 mod log_lines;
 mod memory;
 mod missing;
@@ -81,7 +79,6 @@ pub struct Harness {
     apps: SuiteApps,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
-    pub(crate) default_deployer: Option<&'static str>,
     launcher: Option<Launcher>,
     attach: Vec<MakeProviders>,
     cluster_files: Option<Arc<dyn ClusterFiles>>,
@@ -147,7 +144,6 @@ impl Harness {
             registry: AppRegistry::default(),
             app_files: None,
             deployers: Vec::new(),
-            default_deployer: None,
             launcher: None,
             attach: Vec::new(),
             cluster_files: None,
@@ -162,7 +158,6 @@ impl Harness {
 
     /// Adds an application; scenarios that name none use the first.
     pub fn app(mut self, app: SuiteApp) -> Self {
-        self::legacy::add_foreign_apps(&mut self.registry, &app);
         self.registry.add(AppSource::Code, app.into());
         self
     }

@@ -19,21 +19,15 @@ mod phrase;
 mod phrases;
 mod world;
 
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use harness::legacy::{CfgsyncCommands, HarnessOptions};
 pub use harness::{Harness, RemoteRun, editor::editor_glue};
 #[doc(hidden)]
-pub use harness::{editor::editor_glue_with, legacy, phrases::topics};
+pub use harness::{editor::editor_glue_with, phrases::topics};
 pub use phrase::{
     Count, Effect, ExternalRow, NodeRef, ParameterType, Reads, Recorded, StepArguments,
     StepEffects, Subject, Within, foreign_names, rows_of,
 };
 pub use phrases::lifecycle::start_nodes;
 pub use trellis_domain::Evidence;
-// 9009a13 had the key-value port at this path.
-#[doc(hidden)]
-pub use trellis_sessions::kv;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict};
 

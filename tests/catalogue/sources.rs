@@ -50,18 +50,7 @@ pub(super) fn step_files() -> Vec<PathBuf> {
 
 /// The step modules, by path.
 pub(super) fn modules() -> Vec<Module> {
-    modules_of(&step_files())
-}
-
-/// The same without the phrases that only earlier releases had.
-pub(super) fn current_modules() -> Vec<Module> {
-    let mut files = step_files();
-    files.retain(|file| !file.ends_with("legacy.rs"));
-    modules_of(&files)
-}
-
-fn modules_of(files: &[PathBuf]) -> Vec<Module> {
-    files
+    step_files()
         .iter()
         .map(|file| module(&read(file)))
         .filter(|module| !module.steps.is_empty())

@@ -12,11 +12,10 @@ use std::{
 use openraft_kv::OpenRaftKv;
 use serde_json::{Value, json};
 use test_support::{
-    logos::{self, LogosPort},
     machine::has_etcd,
-    openraft::OpenRaftPort,
     trellis_command::{Printed, TrellisCommand},
 };
+use trellis::systems::{devchain, logos::LogosPort, openraft::OpenRaftPort};
 use trellis_bootstrap::AttachProvider as _;
 use trellis_domain::{Credential, ReadinessPolicy, ScenarioSources, ScenarioSpec};
 use trellis_manual::UpSpec;
@@ -135,7 +134,7 @@ fn a_scenario_file_runs() {
 fn scenario_files_with_all_other_workloads_and_expectations_are_valid() {
     let kv = OpenRaftKv::new(KV_NODE);
     let kv = ScenarioApp::from(kv.clone()).with_kv(OpenRaftPort::new(kv));
-    let chain = logos::devchain("devchain", env!("CARGO_BIN_EXE_devchain-node"));
+    let chain = devchain::application("devchain", env!("CARGO_BIN_EXE_devchain-node"));
     let chain = ScenarioApp::from(chain.clone()).with_chain(LogosPort::devchain(chain));
     for (name, app, unsuitable, nodes, seconds) in [
         ("keys", &kv, &chain, 3, 60),

@@ -4,7 +4,6 @@ mod chain_faucet;
 #[path = "../../src/providers/contract/src/copy_program.rs"]
 mod copy_program;
 mod falsify;
-mod legacy;
 pub mod long_chain;
 pub mod machine;
 pub mod port_conflict;
@@ -18,7 +17,4 @@ pub mod test_folder;
 pub mod trellis_command;
 
 pub use copy_program::copy_program;
-pub use legacy::{bitcoin, bitcoin_wallets, devchain, etcd_kv, logos, openraft};
-#[doc(hidden)]
-pub use legacy::{bitcoin_outsiders, chain_outsiders, etcd_outside, outsiders, squatter};
 pub use signallable::signallable;

@@ -17,7 +17,7 @@ use trellis_domain::{AppName, NodeHandle};
 
 /// openraft-kv with a conflict on the first port.
 pub struct PortConflict {
-    pub(crate) name: AppName,
+    name: AppName,
     app: OpenRaftKv,
     /// Listens until the process ends.
     listener: Mutex<Option<TcpListener>>,

@@ -79,9 +79,6 @@ pub use trellis_scenario::Observations;
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::RunSettings;
 pub use trellis_static::StaticProvider;
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use trellis_steps::CfgsyncCommands;
 pub use trellis_steps::{
     Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError, StepResult, Subject,
     SuiteApp, TrellisWorld, Verdict, Within, effects, expands,

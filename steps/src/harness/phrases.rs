@@ -110,9 +110,7 @@ fn advice_for(words: &str) -> Option<&'static str> {
 
 /// The phrases in the order of their topics. A variant of another one is there only if `words` are its beginning.
 fn listed(apps: &[&SuiteApp], words: &str) -> Vec<Listed> {
-    let is_asked = |it: &Definition| {
-        words.contains(' ') && it.is_current() && it.expression.starts_with(words)
-    };
+    let is_asked = |it: &Definition| words.contains(' ') && it.expression.starts_with(words);
     let defined = Definitions::get()
         .all()
         .filter(|it| it.is_listed() || is_asked(it));

@@ -63,7 +63,7 @@ impl Harness {
     }
 
     pub(super) fn choose_backend(&self, options: &HarnessOptions) -> Result<Backend, HarnessError> {
-        let chosen = options.run.on.as_deref().or(self.default_deployer);
+        let chosen = options.run.on.as_deref();
         let found = match chosen {
             Some(wanted) => self.deployers.iter().find(|(name, _)| *name == wanted),
             None => self.deployers.first(),

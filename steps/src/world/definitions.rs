@@ -252,14 +252,9 @@ impl Definition {
         Context { step, matches }
     }
 
-    /// Whether it is offered to users; another crate keeps the phrases of earlier releases in a module `legacy`.
-    pub(crate) fn is_current(&self) -> bool {
-        self.is_shipped() || !self.location.path.ends_with("/legacy.rs")
-    }
-
-    /// Whether lists and suggestions have it: it is current, and no variant of another phrase.
+    /// Whether lists and suggestions have it: it is no variant of another phrase.
     pub(crate) fn is_listed(&self) -> bool {
-        self.is_current() && !self.declaration.is_some_and(|it| it.is_variant)
+        !self.declaration.is_some_and(|it| it.is_variant)
     }
 
     /// Whether this crate defines it.

@@ -3,7 +3,6 @@
 //! Another run owns them, so neither the scenario nor a harness run in it can find or remove them.
 
 mod cluster;
-mod legacy;
 
 use std::{collections::BTreeMap, fmt::Write as _, fs, path::Path, sync::LazyLock};
 

@@ -3,7 +3,7 @@
 use std::{env, path::PathBuf, sync::OnceLock};
 
 use tokio::process::Command;
-use trellis_steps::{StepError, StepResult, legacy};
+use trellis_steps::{StepError, StepResult};
 
 /// The programs for features about Trellis itself.
 #[derive(Debug)]
@@ -31,16 +31,12 @@ impl Programs {
 
     /// A call of this program as the `trellis` command.
     pub(crate) fn trellis() -> StepResult<Command> {
-        let own = legacy::trellis_command().cloned();
-        let mut command = Command::new(own.map_or_else(env::current_exe, Ok)?);
+        let mut command = Command::new(env::current_exe()?);
         command.arg0(TRELLIS);
         Ok(command)
     }
 
     pub(crate) fn get() -> StepResult<&'static Self> {
-        if let Some(programs) = crate::legacy::programs() {
-            programs.install();
-        }
         let programs = PROGRAMS.get();
         programs.ok_or_else(|| StepError::new("the composition root installed no `Programs`"))
     }

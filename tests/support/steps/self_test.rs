@@ -3,7 +3,6 @@
 //! The child is this program, with its own feature, run folder and state folder.
 
 mod child;
-mod legacy;
 mod up_clusters;
 
 use std::{
