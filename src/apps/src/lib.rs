@@ -9,7 +9,6 @@
 
 pub mod data;
 mod file;
-mod legacy;
 mod node;
 mod request;
 mod watch;
@@ -20,8 +19,6 @@ pub use data::value::{ValueRef, is_same, is_same_in_any_order, literal};
 #[doc(hidden)]
 pub use file::phrases::WrittenPhrase;
 pub use file::{AppFile, BindingKey, chain::ChainTable, replica::ReplicaField};
-#[allow(deprecated)]
-pub use legacy::ValuesObserver;
 pub use node::application::{FileApp, nodes_variable};
 pub use node::chain::{ChainBlock, ChainClient, ChainError};
 pub use node::client::NodeClient;

@@ -121,7 +121,7 @@ pub struct Proof {
 #[derive(Clone)]
 pub struct Watcher {
     sampler: Sampler,
-    membership: Option<Arc<Membership>>,
+    membership: Arc<Membership>,
 }
 
 impl Watcher {
@@ -134,23 +134,15 @@ impl Watcher {
     #[doc(hidden)]
     pub fn hosted(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
         let membership = Arc::new(Membership::new(app, inventory, Arc::clone(&host)));
-        let source = Arc::clone(&membership);
         Self {
-            sampler: Sampler::new(Box::new(move || Some(source.current())), host),
-            membership: Some(membership),
-        }
-    }
-
-    pub(crate) fn on(sampler: Sampler) -> Self {
-        Self {
-            sampler,
-            membership: None,
+            sampler: Sampler::new(Arc::clone(&membership), host),
+            membership,
         }
     }
 
     /// Explains the silence of `node` during an operation that its cluster does not know of.
-    pub fn excuse(&self, node: &NodeName) -> Option<Excuse> {
-        Some(self.membership.clone()?.excuse(node.clone()))
+    pub fn excuse(&self, node: &NodeName) -> Excuse {
+        Arc::clone(&self.membership).excuse(node.clone())
     }
 
     /// The last values of `readings`, a line for each node.

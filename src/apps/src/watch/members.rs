@@ -26,9 +26,6 @@ pub(crate) enum Presence {
 #[derive(Default)]
 pub(crate) struct Members(pub(crate) BTreeMap<NodeName, (NodeClient, Presence)>);
 
-/// Returns the members as they are now, as the same `Arc` while they are unchanged; `None` until they are known.
-pub(crate) type MembersSource = Box<dyn Fn() -> Option<Arc<Members>> + Send + Sync>;
-
 impl Members {
     /// The nodes that are asked.
     pub(super) fn polled(&self) -> impl Iterator<Item = (&NodeName, &NodeClient)> {
@@ -92,6 +89,7 @@ impl Membership {
         }
     }
 
+    /// The members as they are now, as the same `Arc` while they are unchanged.
     pub(super) fn current(&self) -> Arc<Members> {
         let mut state = self.state();
         let nodes = self.inventory.snapshot();

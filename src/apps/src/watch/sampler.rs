@@ -15,7 +15,7 @@ use trellis_domain::{KindName, NodeName};
 use super::{
     expectation::problem,
     host::{Task, WatchHost},
-    members::{Members, MembersSource},
+    members::{Members, Membership},
 };
 use crate::{
     node::client::NodeClient,
@@ -37,7 +37,7 @@ const BACKLOG_MAX: usize = 16_384;
 pub(crate) struct Sampler(Arc<Shared>);
 
 struct Shared {
-    source: MembersSource,
+    membership: Arc<Membership>,
     host: Arc<dyn WatchHost>,
     state: Mutex<State>,
     reported: Reported,
@@ -46,7 +46,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    members: Option<Arc<Members>>,
+    members: Arc<Members>,
     next_id: u64,
     subscribers: BTreeMap<u64, Subscriber>,
     pollers: BTreeMap<PollerKey, Poller>,
@@ -80,9 +80,9 @@ impl Subscriber {
 }
 
 impl Sampler {
-    pub(crate) fn new(source: MembersSource, host: Arc<dyn WatchHost>) -> Self {
+    pub(super) fn new(membership: Arc<Membership>, host: Arc<dyn WatchHost>) -> Self {
         Self(Arc::new(Shared {
-            source,
+            membership,
             host,
             state: Mutex::default(),
             reported: Reported::default(),
@@ -110,8 +110,8 @@ impl Sampler {
         let id = state.next_id;
         state.subscribers.insert(id, subscriber);
         state.ask_now(id);
-        state.members = (self.0.source)();
-        let clients = state.members.iter().flat_map(|it| it.0.values());
+        state.members = self.0.membership.current();
+        let clients = state.members.0.values();
         let intervals = clients.filter_map(|(client, _)| client.file.watch_every);
         claim.watch_every = intervals.max().unwrap_or_default();
         self.adjust_pollers(&mut state);
@@ -133,19 +133,19 @@ impl Sampler {
     }
 
     /// The members as they are now; the pollers follow a change.
-    fn members(&self) -> Option<Arc<Members>> {
+    fn members(&self) -> Arc<Members> {
         let mut state = self.state();
-        let members = (self.0.source)()?;
-        let known = state.members.replace(Arc::clone(&members));
-        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
+        let members = self.0.membership.current();
+        if !Arc::ptr_eq(&state.members, &members) {
+            state.members = Arc::clone(&members);
             self.adjust_pollers(&mut state);
         }
-        Some(members)
+        members
     }
 
     /// Starts the pollers that are needed, and ends the others.
     fn adjust_pollers(&self, state: &mut State) {
-        let members = state.members.clone().unwrap_or_default();
+        let members = Arc::clone(&state.members);
         let mut needed = BTreeSet::new();
         for (name, client) in members.polled() {
             let kind = &client.node().kind;
@@ -256,12 +256,9 @@ impl Feed {
     ///
     /// Cancel-safe.
     pub(super) async fn next(&mut self) -> (Arc<Members>, Option<Sample>) {
-        loop {
-            let sample = timeout(POLL_EVERY, self.inbox.recv()).await.ok().flatten();
-            if let Some(members) = self.sampler.members() {
-                return (members, sample.filter(|sample| sample.asked >= self.begun));
-            }
-        }
+        let sample = timeout(POLL_EVERY, self.inbox.recv()).await.ok().flatten();
+        let sample = sample.filter(|sample| sample.asked >= self.begun);
+        (self.sampler.members(), sample)
     }
 
     /// Whether samples are waiting.

@@ -15,7 +15,6 @@ use futures::{
 use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{task::JoinHandle, time::sleep};
 use trellis_domain::{Endpoint, NodeInventory, NodeSighting, NodeState, Origin};
-use trellis_observation::{ObservationRuntime, ObservedSource, StaticSources};
 
 use super::*;
 use crate::{node::application::with_transport, request::Request, watch::claim::tests::name};
@@ -289,21 +288,4 @@ async fn polls_end_with_the_last_claim() {
     // A request that was on its way may arrive late.
     assert!(nodes.requests(0) <= before + 1);
     assert_eq!(nodes.watcher.describe(&readings), "nothing yet");
-}
-
-#[tokio::test(start_paused = true)]
-#[allow(deprecated)]
-async fn a_watcher_can_still_be_made_from_an_observation() {
-    let nodes = Nodes::serve(&[|_| 200]);
-    let client = nodes.app.client(&nodes.inventory.node(&name(0)).unwrap());
-    let sources = StaticSources::new([ObservedSource::new("A", client)]);
-    let (observer, config) = (
-        crate::legacy::ValuesObserver::default(),
-        crate::legacy::ValuesObserver::config(),
-    );
-    let runtime = ObservationRuntime::start(observer.clone(), sources, config);
-    let watcher = Watcher::new(observer, runtime.handle());
-    let view = watcher.check(&mut answer("every node")).await.unwrap();
-    assert_eq!(answer("no node").evaluate(&view), Some(false));
-    runtime.shutdown().await;
 }
