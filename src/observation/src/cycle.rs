@@ -14,7 +14,6 @@ use trellis_clock::timeout;
 
 use crate::{
     config::ObservationConfig,
-    health,
     observer::Observer,
     shared::{Shared, SharedOf},
     source::{DynError, SourceProvider},
@@ -63,7 +62,7 @@ where
             select! {
                 biased;
                 () = cancel.cancelled() => break,
-                () = health::TABLE.scope(Arc::clone(&shared.health), self.cycle()) => {}
+                () = self.cycle() => {}
             }
             select! {
                 biased;
@@ -94,8 +93,6 @@ where
     async fn observe(&mut self, events: &mut Vec<O::Event>) -> Result<O::Snapshot, CycleFailure> {
         let list = async { self.provider.sources().await };
         let sources = self.guarded(CyclePhase::Sources, list).await?;
-        let names = sources.iter().map(|source| &*source.name);
-        self.shared.health.keep_only(names);
         let mut state = if let Some(state) = self.state.take() {
             state
         } else {

@@ -104,9 +104,7 @@ mod runtime;
 
 // The API for readers.
 mod handle;
-mod health;
 mod history;
-mod legacy;
 mod snapshot;
 mod status;
 mod subscription;
@@ -114,13 +112,6 @@ mod wait;
 
 // State shared by the loop and its readers.
 mod shared;
-
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use crate::{
-    health::{SourceFailure, SourceHealth},
-    legacy::Since,
-};
 
 pub use crate::{
     config::ObservationConfig,

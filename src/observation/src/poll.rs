@@ -7,10 +7,7 @@ use readable::__private::panic_text;
 use thiserror::Error;
 use trellis_clock::timeout;
 
-use crate::{
-    health::Request,
-    source::{DynError, ObservedSource},
-};
+use crate::source::{DynError, ObservedSource};
 
 /// The result of polling one source.
 #[derive(Debug)]
@@ -103,7 +100,6 @@ async fn poll_source<T, E: Into<DynError>>(
     within: Duration,
     response: impl Future<Output = Result<T, E>>,
 ) -> SourcePoll<T> {
-    let request = Request::begin(name);
     let bounded = async move { timeout(within, response).await };
     let result = match AssertUnwindSafe(bounded).catch_unwind().await {
         Ok(Ok(Ok(answer))) => Ok(answer),
@@ -115,7 +111,6 @@ async fn poll_source<T, E: Into<DynError>>(
             message: panic_text(panic.as_ref()).to_owned(),
         }),
     };
-    request.end(result.as_ref().err());
     let name = name.to_owned();
     SourcePoll { name, result }
 }

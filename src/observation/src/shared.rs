@@ -13,7 +13,6 @@ use tokio::{
 };
 
 use crate::{
-    health::HealthTable,
     history::{Backlog, Cursor, History},
     observer::Observer,
     snapshot::{LatestCell, Observed},
@@ -35,7 +34,6 @@ pub(crate) struct Cycle {
 
 pub(crate) struct Shared<S, E> {
     pub(crate) name: String,
-    pub(crate) health: Arc<HealthTable>,
     latest: LatestCell<S>,
     core: Mutex<Core<E>>,
     /// Wakes all waits, after each cycle and at the end.
@@ -75,7 +73,6 @@ impl<S, E> Shared<S, E> {
     pub(crate) fn new(name: String, history_entries_max: usize) -> Self {
         Self {
             name,
-            health: Arc::default(),
             latest: LatestCell::new(),
             core: Mutex::new(Core {
                 history: History::new(history_entries_max),
@@ -210,10 +207,6 @@ impl<S, E> Shared<S, E> {
 impl<S, E> Shared<S, E> {
     pub(crate) fn latest(&self) -> Option<Arc<Observed<S>>> {
         self.latest.get()
-    }
-
-    pub(crate) fn started(&self) -> u64 {
-        self.core().started
     }
 
     pub(crate) fn completed(&self) -> u64 {
