@@ -3,8 +3,6 @@
 //! It reads the file and sends no requests; the readiness barrier finds nodes that do not answer. The nodes can only be queried and submitted to.
 //! `docs/src/how-to/sources.md` shows the format. A node has a `name`, a `url` or `endpoints`, and optionally a `credential`; the file may have a `version`.
 
-mod legacy;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
@@ -19,13 +17,7 @@ use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode, in_one_line,
 };
 use trellis_domain::{CapabilitySet, EndpointName, NodeName};
-use trellis_settings::{
-    CredentialSource, FileVersion, Variables, endpoints, explain, process_variable,
-};
-
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use legacy::StaticProviderWith;
+use trellis_settings::{CredentialSource, FileVersion, endpoints, explain, process_variable};
 
 /// Attaches to clusters that are listed in files. A cluster is the path of its file.
 #[derive(Debug, Clone, Copy, Default)]
@@ -42,28 +34,21 @@ impl AttachProvider for StaticProvider {
     }
 
     async fn discover(&self, cluster: &str) -> Result<Discovery, AttachError> {
-        discover(cluster, |file| read(file, process_variable)).await
-    }
-}
-
-async fn discover(
-    cluster: &str,
-    read: impl FnOnce(&Path) -> Result<Discovery, DynError> + Send + 'static,
-) -> Result<Discovery, AttachError> {
-    let file = Path::new(cluster).to_owned();
-    if !file.exists() {
-        return Err(AttachError::UnknownCluster {
+        let file = Path::new(cluster).to_owned();
+        if !file.exists() {
+            return Err(AttachError::UnknownCluster {
+                cluster: cluster.to_owned(),
+                hint: "that file does not exist; a static cluster is the path of its listing"
+                    .to_owned(),
+            });
+        }
+        let reading = tokio::task::spawn_blocking(move || read(&file));
+        let found = reading.await.unwrap_or_else(|error| Err(error.into()));
+        found.map_err(|source| AttachError::Failed {
             cluster: cluster.to_owned(),
-            hint: "that file does not exist; a static cluster is the path of its listing"
-                .to_owned(),
-        });
+            source,
+        })
     }
-    let reading = tokio::task::spawn_blocking(move || read(&file));
-    let found = reading.await.unwrap_or_else(|error| Err(error.into()));
-    found.map_err(|source| AttachError::Failed {
-        cluster: cluster.to_owned(),
-        source,
-    })
 }
 
 #[derive(Deserialize)]
@@ -94,7 +79,7 @@ struct ListedNode {
 }
 
 /// Reads a listing and the credentials that it refers to. An error names the file and shows no values.
-fn read(file: &Path, variables: Variables) -> Result<Discovery, DynError> {
+fn read(file: &Path) -> Result<Discovery, DynError> {
     let text = fs::read_to_string(file)?;
     if let Ok(Marked {
         version: Some(version),
@@ -119,7 +104,7 @@ fn read(file: &Path, variables: Variables) -> Result<Discovery, DynError> {
             return Err(invalid("it has neither url nor endpoints").into());
         }
         let source = node.credential.as_ref().or(listing.credential.as_ref());
-        let credential = source.map(|source| source.read(folder, variables));
+        let credential = source.map(|source| source.read(folder, process_variable));
         let credential = credential.transpose().map_err(|error| because(&error))?;
         missing.remove(&node.name);
         nodes.push(DiscoveredNode {
