@@ -45,12 +45,6 @@ pub mod consistency {
     mod __private {}
 }
 
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use crate::legacy::{
-    KvRefusal, ReplicaObservation, ReplicaPredicate, ReplicaWatch, WaitFailure,
-};
-
 /// A panic fails its scenario anyway, and the report still needs the value.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)

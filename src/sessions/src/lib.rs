@@ -8,7 +8,6 @@ mod app;
 pub mod chain;
 mod error;
 pub mod kv;
-mod legacy;
 mod needs;
 mod probes;
 mod program;

@@ -7,10 +7,8 @@ use thiserror::Error;
 use trellis_consistency::{Action, ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_observation::ObservedSource;
-use trellis_runtime::Cluster;
 
-use super::ReplicaView;
-use crate::legacy;
+use super::{MemberView, ReplicaView};
 
 /// The consistency of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -174,18 +172,17 @@ pub trait ReplicatedKv: Send + Sync + 'static {
 
     /// Polls all `nodes` concurrently, each with a timeout. The view includes nodes that do not answer.
     ///
-    /// Every port must implement it; the default exists for those that implement `observe`.
+    /// By default, no node answers.
     async fn view(&self, nodes: &[ObservedSource<NodeHandle>]) -> ReplicaView {
-        legacy::unanswered(nodes, "the port does not implement `ReplicatedKv::view`")
-    }
-
-    /// Starts the port's own observation of `cluster`, which then replaces `view`.
-    #[doc(hidden)]
-    #[deprecated = "implement `view`"]
-    #[expect(deprecated)]
-    fn observe(&self, cluster: &Cluster) -> Arc<dyn legacy::ReplicaWatch> {
-        let _ = cluster;
-        Arc::new(legacy::NotObserved)
+        let member = MemberView {
+            role: "the port does not implement `ReplicatedKv::view`".to_owned(),
+            ..MemberView::default()
+        };
+        let names = nodes.iter().map(|node| node.source.name().clone());
+        ReplicaView {
+            members: names.map(|name| (name, member.clone())).collect(),
+            ..ReplicaView::default()
+        }
     }
 
     /// Writes a key through `node`; returns when the write is acknowledged.

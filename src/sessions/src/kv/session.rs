@@ -48,7 +48,7 @@ struct State {
 impl KvSession {
     /// Starts observing the replicas of `cluster`.
     pub fn new(port: Arc<dyn ReplicatedKv>, cluster: Cluster) -> Self {
-        let port = crate::legacy::with_views(port.for_cluster().unwrap_or(port), &cluster);
+        let port = port.for_cluster().unwrap_or(port);
         Self {
             store: Opaque::new(Store::start(port, cluster)),
             clients: Arc::default(),
