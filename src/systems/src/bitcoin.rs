@@ -11,9 +11,6 @@ use trellis_domain::Secret;
 use trellis_sessions::{ScenarioApp, StepError, StepResult};
 use trellis_settings::process_variable;
 
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use crate::legacy::Flavour;
 pub use application::{BitcoinApp, BitcoinError, USER};
 pub use port::BitcoinPort;
 

@@ -8,9 +8,6 @@ use std::path::PathBuf;
 use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::ScenarioApp;
 
-#[doc(hidden)]
-#[expect(deprecated)]
-pub use crate::legacy::DevchainApp;
 use crate::{
     logos::{LogosApp, LogosPort},
     node_program,

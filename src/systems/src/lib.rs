@@ -4,7 +4,6 @@
 
 pub mod bitcoin;
 pub mod devchain;
-mod legacy;
 pub mod logos;
 mod node_program;
 pub mod openraft;

@@ -29,7 +29,7 @@ use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::{Program, ScenarioApp};
 use trellis_settings::{TomlError, read_text};
 
-use crate::{legacy::logos_file, node_program};
+use crate::node_program;
 
 pub use application::{LogosApp, LogosError};
 pub use port::LogosPort;
@@ -86,18 +86,11 @@ pub(crate) fn from_environment() -> Result<ScenarioApp, TomlError> {
     Ok(app.run_by(logos.clone()).with_chain(LogosPort::new(logos)))
 }
 
-/// The application `logos` of a file that [`VARIABLE`] names, in the schema of any release.
-#[doc(hidden)]
-pub fn load(path: &Path) -> Result<LogosApp, TomlError> {
-    let text = read_text(path)?;
-    let (mut file, untranslated) = if logos_file::is_earlier(path, &text) {
-        let (file, untranslated) = logos_file::translate(path, &text)?;
-        (file, Some(untranslated))
-    } else {
-        (AppFile::parse(path, &text)?, None)
-    };
+/// The application `logos` of a file that [`VARIABLE`] names.
+fn load(path: &Path) -> Result<LogosApp, TomlError> {
+    let mut file = AppFile::parse(path, &read_text(path)?)?;
     file.name = "logos".parse().expect("it is a valid name");
     file.install
         .get_or_insert_with(|| format!("see the file in {VARIABLE}"));
-    Ok(LogosApp::new(file).with_untranslated(untranslated))
+    Ok(LogosApp::new(file))
 }

@@ -25,7 +25,7 @@ use trellis_bootstrap::{
 };
 use trellis_chain::{
     __private::with_block_time,
-    ChainSource, Mode,
+    ChainSource,
     http::{HttpAuth, HttpConfig, HttpConfigError},
     logos::LogosSource,
 };
@@ -41,7 +41,6 @@ use super::{
     pace,
     release::{self, CONFIG, DEPLOYMENT, Release},
 };
-use crate::legacy::logos_file::Untranslated;
 
 /// The port for clients.
 const HTTP: &str = "http";
@@ -89,8 +88,6 @@ pub struct LogosApp {
     layout: Arc<Mutex<cluster::Layout>>,
     /// Set if the templates ask for keys.
     pub(super) generated: Option<Arc<Generated>>,
-    /// Set if the file has the schema of 9009a13.
-    untranslated: Option<Arc<Untranslated>>,
 }
 
 impl LogosApp {
@@ -118,14 +115,8 @@ impl LogosApp {
             costs: BTreeMap::new(),
             tried_note_field: None,
             generated: None,
-            untranslated: None,
         };
         app.with_genesis_time(SystemTime::now())
-    }
-
-    pub(super) fn with_untranslated(mut self, untranslated: Option<Untranslated>) -> Self {
-        self.untranslated = untranslated.map(Arc::new);
-        self
     }
 
     pub(super) fn file_app(&self) -> &FileApp {
@@ -256,10 +247,7 @@ impl Application for LogosApp {
     }
 
     fn config_artifact(&self) -> Option<&str> {
-        match &self.untranslated {
-            Some(earlier) => earlier.overrides.as_deref(),
-            None => self.file().has_file(CONFIG).then_some(CONFIG),
-        }
+        self.file().has_file(CONFIG).then_some(CONFIG)
     }
 
     fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
@@ -284,11 +272,7 @@ impl Application for LogosApp {
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
-        let mode = self.source(node)?.info().await?.mode;
-        let earlier = self.untranslated.as_ref();
-        if earlier.is_some_and(|it| it.must_be_online) && mode != Mode::Online {
-            return Ok(Probe::NotYet(format!("its mode is {mode}, not online")));
-        }
+        self.source(node)?.info().await?;
         // The file may not fit a borrowed node, which can be of another release.
         if node.is_managed() {
             self.file.probe(node).await

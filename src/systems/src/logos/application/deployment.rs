@@ -21,7 +21,7 @@ const KINDS_FOLLOW: &str = "\n# kinds: ";
 impl LogosApp {
     /// Whether nodes get a deployment file.
     pub fn has_deployment(&self) -> bool {
-        self.release_file().has_file(self.deployment_path()) || self.patches_deployment()
+        self.release_file().has_file(DEPLOYMENT) || self.patches_deployment()
     }
 
     /// The deployment file of a cluster on `network`.
@@ -84,7 +84,7 @@ impl LogosApp {
     /// Whether its deployment file is that of a release.
     pub(in crate::logos) fn patches_deployment(&self) -> bool {
         let files = [self.file(), self.release_file()];
-        self.untranslated.is_none() && files.into_iter().all(release::has_deployment)
+        files.into_iter().all(release::has_deployment)
     }
 
     /// Whether this kind names another deployment file than the top of the application file does.
@@ -106,24 +106,14 @@ impl LogosApp {
             None => self.listed_deployment(network),
         };
         let whole = whole.map_err(LogosError::Deployment)?;
-        Ok(eras::patch(
-            self.deployment_path(),
-            whole,
-            &self.deployment_overrides,
-        )?)
-    }
-
-    /// The path of the deployment file; empty if an earlier file names none.
-    fn deployment_path(&self) -> &str {
-        let earlier = self.untranslated.as_ref();
-        earlier.map_or(DEPLOYMENT, |it| it.deployment.as_deref().unwrap_or(""))
+        Ok(eras::patch(DEPLOYMENT, whole, &self.deployment_overrides)?)
     }
 
     /// The deployment file in `[files]`, such as that of a network to join.
     fn listed_deployment(&self, network: &str) -> Result<String, DynError> {
         let app = self.file_for(network)?;
         let file = self.release_file();
-        let path = self.deployment_path();
+        let path = DEPLOYMENT;
         let listed = |path: &str| shared_file_of_kind(&app, self.kind.as_ref(), path, network);
         let origin = copied_from(file, path).unwrap_or_default();
         // A node would find an included file among its own, so those come first.

@@ -25,12 +25,6 @@ impl LogosApp {
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
         let [initial, ibd] = self.peer_addresses(node, peers);
-        if let Some(earlier) = &self.untranslated {
-            let multiaddress = |address: &Address| self.multiaddress(address);
-            let app =
-                earlier.with_values(self.file.clone(), node, [&initial, &ibd], multiaddress)?;
-            return earlier.artifacts(&app, node, peers, &self.deployment_overrides);
-        }
         let mut app = self.file_for(&node.network)?.with_value("peers", initial);
         if let Some(generated) = &self.generated {
             app = generated.for_node(app, &node.name).map_err(text)?;

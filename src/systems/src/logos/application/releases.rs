@@ -98,8 +98,7 @@ impl LogosApp {
 
     /// Refuses a deployment file whose pace is unknown.
     pub(in crate::logos) fn check_pace(&self) -> StepResult {
-        // A file of the earliest schema may describe any node.
-        if self.has_deployment() && self.untranslated.is_none() {
+        if self.has_deployment() {
             self.own_pace()?;
         }
         Ok(())
