@@ -232,13 +232,6 @@ pub trait NodeControl: NodeOperations {
     /// Waits until the log of the node has all that it has written to its own log files so far.
     async fn read_log_files(&self, _node: &NodeName) {}
 
-    /// Has no effect.
-    #[deprecated(
-        since = "0.1.4",
-        note = "only the files that `logs` names are read in containers"
-    )]
-    fn keep_log_files(&self) {}
-
     /// Runs `command` to its end in the place of a stopped node, with its folders. The output goes to the existing file `output`, not to the log of the node.
     ///
     /// # Errors

@@ -23,7 +23,6 @@ mod init;
 mod join;
 mod lease;
 mod ledger;
-mod legacy;
 mod node_files;
 mod node_operations;
 mod open_files;

@@ -54,14 +54,6 @@ pub enum SupervisorError {
         /// One of the mapped files, relative to the data folder.
         example: PathBuf,
     },
-    /// The undo log outgrew its limit. Only earlier releases return it; now see [`Undone::incomplete`](crate::Undone::incomplete).
-    #[error(
-        "no write was undone, because the node overwrote more than {limit_mib} MiB without a sync; write less before the power loss"
-    )]
-    LogFull {
-        /// The memory limit of the log.
-        limit_mib: usize,
-    },
 }
 
 /// Names the action that an I/O error interrupted.

@@ -61,19 +61,15 @@ pub struct Undone {
     pub files: Vec<UndoneFile>,
     /// The age of the oldest unsynced write to these files, when the power was cut.
     pub oldest: Option<Duration>,
-    /// Always empty. In earlier releases, the files that a synchronous write had kept whole.
-    pub exempt: Vec<PathBuf>,
     /// Files that were mapped writably, and have too much data for their stores to be undone.
     pub mapped: Vec<PathBuf>,
     /// Files that may have kept unsynced writes: the `mapped` ones, and those whose earlier content could not be saved.
-    #[serde(default)]
     pub incomplete: Vec<PathBuf>,
     /// Under the [strict rules](crate::Supervisor::make_strict), the names whose creation, rename or deletion was undone.
     pub names: Vec<PathBuf>,
     /// The number of writes to the data folder since the supervisor started.
     pub writes: u64,
     /// If some unsynced writes have survived: what has become of those of each file.
-    #[serde(default)]
     pub ranges: Vec<UnsyncedRanges>,
 }
 
@@ -88,7 +84,6 @@ pub struct UnsyncedRanges {
     /// Those that have not.
     pub dropped: Vec<Range<u64>>,
     /// The size of the file afterwards. Dropped bytes within it have their earlier content, or are zero.
-    #[serde(default)]
     pub size: u64,
 }
 

@@ -69,24 +69,6 @@ pub trait NodeProcess: Send + Sync {
         Err("its backend cannot read the files of a node".into())
     }
 
-    /// The files and folders outside its volumes in which the node may have written logs.
-    #[deprecated(
-        since = "0.1.4",
-        note = "only the files that `logs` names are read in containers"
-    )]
-    async fn changed_paths(&self) -> Result<Vec<PathBuf>, DynError> {
-        Ok(Vec::new())
-    }
-
-    /// The mount points of the volumes and folders that the node can write to.
-    #[deprecated(
-        since = "0.1.4",
-        note = "only the files that `logs` names are read in containers"
-    )]
-    async fn volumes(&self) -> Result<Vec<PathBuf>, DynError> {
-        Ok(Vec::new())
-    }
-
     /// Returns `false` if the node has ended, although [`NodeRun`] does not know that yet.
     async fn is_alive(&self) -> bool {
         true

@@ -16,13 +16,6 @@ impl Cluster {
         self.read_log_files_of(&self.managed_names()).await;
     }
 
-    /// Has no effect.
-    #[deprecated(
-        since = "0.1.4",
-        note = "only the files that `logs` names are read in containers"
-    )]
-    pub fn keep_log_files(&self) {}
-
     /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
