@@ -2,7 +2,7 @@
 //!
 //! Its nodes stay borrowed. The scenario also sees their logs and their ends, and its owner undoes the faults that the lease allows.
 
-use std::{collections::BTreeMap, fmt, panic::RefUnwindSafe, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
 
 use quick_async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use crate::{ClusterLayout, DynError, NetworkControl};
 
 /// The owner of a kept cluster.
 #[async_trait]
-pub trait Lender: fmt::Debug + Send + Sync + RefUnwindSafe {
+pub trait Lender: fmt::Debug + Send + Sync {
     /// Whether its nodes were started for network faults.
     fn has_network(&self) -> bool;
 

@@ -2,7 +2,6 @@
 
 use std::{
     any::Any,
-    panic::{RefUnwindSafe, UnwindSafe},
     sync::{Arc, Weak},
 };
 
@@ -32,7 +31,3 @@ impl PartialEq for ClusterContext {
 }
 
 impl Eq for ClusterContext {}
-
-// The state is `Sync`, so it is as safe across a panic as it is across threads.
-impl UnwindSafe for ClusterContext {}
-impl RefUnwindSafe for ClusterContext {}

@@ -112,19 +112,8 @@ pub(crate) async fn for_snapshot<S, E>(
     shared: &Shared<S, E>,
     goal: String,
     within: Duration,
-    first_cycle: u64,
-    mut predicate: impl FnMut(&S) -> bool,
-) -> Result<Arc<Observed<S>>, WaitError<S>> {
-    for_observed(shared, goal, within, first_cycle, |it| predicate(it)).await
-}
-
-/// The same with a predicate that sees the cycle and the time of the snapshot.
-pub(crate) async fn for_observed<S, E>(
-    shared: &Shared<S, E>,
-    goal: String,
-    within: Duration,
     mut first_cycle: u64,
-    mut predicate: impl FnMut(&Observed<S>) -> bool,
+    mut predicate: impl FnMut(&S) -> bool,
 ) -> Result<Arc<Observed<S>>, WaitError<S>> {
     let deadline = Deadline::after(within);
     let check = || {

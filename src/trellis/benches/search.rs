@@ -28,9 +28,7 @@ fn search(command: &str, system: &str, label: &str) -> f64 {
     let read = |file: &str| fs::read_to_string(fixture.join(file)).expect("the fixture has it");
     for app in ["etcd", "etcd-snapshots", "postgres"] {
         let file = format!("apps/{app}.toml");
-        // Earlier releases do not know that table, which comes last.
-        let text = read(&file);
-        trellis.write(&file, text.split("[promises]").next().unwrap_or_default());
+        trellis.write(&file, &read(&file));
     }
     trellis.write("a.feature", &read(&format!("explore/{system}.feature")));
     let options = ["--crash-points", "--jobs=2", "--seed=1", "--for=1h"];

@@ -306,7 +306,7 @@ impl<'a> Checker<'a> {
             // A TCP and a UDP port with one number stay one, so a template may use either.
             let twins = raw.ports.iter().filter(|(_, it)| is_twin(it.get_ref()));
             let mut names = twins.map(|(name, _)| name).chain([name]);
-            // The whole text is searched, because released files name a port only as a quoted key.
+            // The whole text is searched, because a file may name a port only as a quoted key.
             let is_used = names.any(|name| {
                 let usages = [
                     format!(".{name}."),

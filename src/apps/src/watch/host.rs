@@ -1,9 +1,6 @@
 //! The host of a watcher: the cluster that owns its tasks and knows its faults.
 
-use std::{
-    collections::BTreeMap,
-    panic::{RefUnwindSafe, UnwindSafe},
-};
+use std::collections::BTreeMap;
 
 use futures::{
     FutureExt as _,
@@ -35,10 +32,6 @@ impl WatchHost for Standalone {
 
 /// A task of a host. Dropping it ends the task.
 pub(super) struct Task(AbortHandle);
-
-// The handle only sets a flag and wakes the task. The released `Guard`, which holds one, is unwind safe.
-impl UnwindSafe for Task {}
-impl RefUnwindSafe for Task {}
 
 impl Task {
     pub(super) fn spawn(

@@ -1,6 +1,6 @@
 //! The format version of a ledger: a first line such as `{"version":2}`.
 //!
-//! A ledger without it has version 1. This program writes none, because earlier releases refuse that line.
+//! A ledger without it has version 1. That is the current one, so this program writes none.
 
 use std::{
     fs::{self, File},

@@ -1,11 +1,6 @@
 //! Configuration of the observer.
 
-use std::{
-    fmt,
-    panic::{RefUnwindSafe, UnwindSafe},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fmt, sync::Arc, time::Duration};
 
 use super::ReportedWallets;
 use crate::ledger::LedgerConfig;
@@ -39,10 +34,6 @@ type History = dyn Fn(&str) -> (Option<u32>, Option<Duration>) + Send + Sync;
 /// Tells whether a node can have other data than before.
 #[derive(Clone)]
 pub(super) struct Restores(pub(super) Arc<History>);
-
-// It is only read. The released configuration is unwind safe.
-impl RefUnwindSafe for Restores {}
-impl UnwindSafe for Restores {}
 
 impl fmt::Debug for Restores {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
-    panic::{RefUnwindSafe, UnwindSafe},
     sync::Arc,
 };
 
@@ -55,10 +54,6 @@ pub struct ChainState {
     pub(super) search: super::search::Progress,
     pub(super) reports: Option<Arc<super::Reports>>,
 }
-
-// The sources in `finality` are only compared by address, and probes only measure time. The released state is unwind safe.
-impl UnwindSafe for ChainState {}
-impl RefUnwindSafe for ChainState {}
 
 impl ChainState {
     pub(super) fn new(config: &ChainObserverConfig) -> Self {

@@ -1,9 +1,6 @@
 //! The deployer for processes on this machine.
 
-use std::{
-    panic::AssertUnwindSafe,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
@@ -30,8 +27,8 @@ pub struct LocalDeployer {
     /// Created with the first cluster.
     spawner: Arc<Mutex<Option<Spawner>>>,
     faults: FaultSupport,
-    /// Created with the first cluster, if faults need it. A panic leaves it empty.
-    sandbox: AssertUnwindSafe<OnceCell<Arc<Sandbox>>>,
+    /// Created with the first cluster, if faults need it.
+    sandbox: OnceCell<Arc<Sandbox>>,
 }
 
 impl LocalDeployer {
@@ -41,7 +38,7 @@ impl LocalDeployer {
             pool: Arc::new(PortPool::new(config.host, config.ports)),
             spawner: Arc::default(),
             faults: FaultSupport::default(),
-            sandbox: AssertUnwindSafe(OnceCell::new()),
+            sandbox: OnceCell::new(),
         }
     }
 
@@ -138,7 +135,7 @@ impl Deployer for LocalDeployer {
             pool: self.pool.clone(),
             spawner: self.spawner.clone(),
             faults: support.clone(),
-            sandbox: AssertUnwindSafe(OnceCell::new()),
+            sandbox: OnceCell::new(),
         }))
     }
 

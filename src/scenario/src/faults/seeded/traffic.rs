@@ -24,7 +24,7 @@ impl Round {
         let nodes = cluster.running();
         let is_product =
             !cluster.dependencies().is_empty() || nodes.iter().any(|it| it.kind != nodes[0].kind);
-        // Only a fault whose links were never used moves, so that the seeds of earlier releases keep their faults.
+        // Only a fault whose links were never used moves, so that a stored seed keeps its faults.
         Ok(is_product.then(Counters::default))
     }
 

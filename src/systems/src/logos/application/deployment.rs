@@ -113,9 +113,8 @@ impl LogosApp {
     fn listed_deployment(&self, network: &str) -> Result<String, DynError> {
         let app = self.file_for(network)?;
         let file = self.release_file();
-        let path = DEPLOYMENT;
         let listed = |path: &str| shared_file_of_kind(&app, self.kind.as_ref(), path, network);
-        let origin = copied_from(file, path).unwrap_or_default();
+        let origin = copied_from(file, DEPLOYMENT).unwrap_or_default();
         // A node would find an included file among its own, so those come first.
         let read = |included: &Path| {
             let name = included.to_string_lossy();
@@ -125,7 +124,8 @@ impl LogosApp {
             }
             release::read_beside(file, &origin.with_file_name("").join(included))
         };
-        Ok(release::with_includes(listed(path)?, path.as_ref(), &read)?)
+        let text = listed(DEPLOYMENT)?;
+        Ok(release::with_includes(text, DEPLOYMENT.as_ref(), &read)?)
     }
 
     /// The deployment file of the release, with the genesis block of the chain on `network`.
