@@ -50,7 +50,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 pub struct FileApp {
     file: Opaque<Arc<AppFile>>,
     http: Opaque<Client>,
-    has_custom_http: bool,
     transport: Option<Transport>,
     /// The folder with the logs of the nodes, once there is a cluster.
     logs: Option<PathBuf>,
@@ -83,21 +82,10 @@ impl FileApp {
             cluster: ClusterState::new(&file, Vec::new()),
             file,
             http: Opaque::new(node_http::__private::verbatim_client()),
-            has_custom_http: false,
             transport: None,
             logs: None,
             access: PortAccess::Proxy,
             values: Variables::new(),
-        }
-    }
-
-    /// Replaces the HTTP client, for example by one with other certificates.
-    #[must_use]
-    pub fn with_http(self, http: Client) -> Self {
-        Self {
-            http: Opaque::new(http),
-            has_custom_http: true,
-            ..self
         }
     }
 
@@ -147,7 +135,6 @@ impl FileApp {
         let cluster = node.context.get();
         let cluster = cluster.unwrap_or_else(|| Arc::clone(&self.cluster));
         let mut client = NodeClient::new(&self.file, cluster, &self.http, node);
-        client.has_custom_http = self.has_custom_http;
         client.transport.clone_from(&self.transport);
         client
     }

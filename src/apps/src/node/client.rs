@@ -70,8 +70,6 @@ pub struct NodeClient {
     pub(crate) file: Opaque<Arc<AppFile>>,
     pub(super) cluster: Arc<ClusterState>,
     http: Opaque<Client>,
-    /// Whether the user has given `http`, whose settings must then apply to each request.
-    pub(crate) has_custom_http: bool,
     has_private_tls: bool,
     pub(super) transport: Option<Transport>,
     pub(crate) connection: Option<KeyConnection>,
@@ -114,7 +112,6 @@ impl NodeClient {
             node: node.clone(),
             file: Opaque::new(Arc::clone(file.of_kind(node.kind.as_ref()))),
             cluster,
-            has_custom_http: false,
             transport: None,
             connection: None,
         }

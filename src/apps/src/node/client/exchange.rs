@@ -4,17 +4,12 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_http::{
-    __private::{
-        accept_gzip, client_instead_of, for_client, needs_new_connection, verbatim_client,
-    },
+    __private::{accept_gzip, client_instead_of, for_client, verbatim_client},
     Connections, SendError,
 };
 use readable::__private::conceal_all_of;
-use reqwest::{
-    StatusCode,
-    header::{CONNECTION, HeaderMap, HeaderValue},
-};
-use url::{Position, Url};
+use reqwest::{StatusCode, header::HeaderMap};
+use url::Position;
 
 use super::{
     NodeClient, RequestError,
@@ -63,8 +58,6 @@ struct Response {
     status: StatusCode,
     headers: HeaderMap,
     body: Vec<u8>,
-    /// Where it came from, if a client of the user has followed redirects.
-    moved_to: Option<Url>,
 }
 
 impl NodeClient {
@@ -83,15 +76,13 @@ impl NodeClient {
                 status,
                 headers,
                 body,
-                moved_to,
-            } = self.deliver(request, current, route).await?;
+            } = self.deliver(current, route).await?;
 
-            let url = moved_to.as_ref().unwrap_or(current.url());
+            let url = current.url();
             if let Some(jar) = &request.cookies {
                 jar.store(url, &headers);
             }
             if request.follows_redirects
-                && !self.has_custom_http
                 && redirects < REDIRECTS_MAX
                 && let Some(next) = redirect::within_node(url, http, status, &headers)
             {
@@ -117,14 +108,10 @@ impl NodeClient {
 
     async fn deliver(
         &self,
-        request: &Request,
         http: &reqwest::Request,
         route: Route<'_>,
     ) -> Result<Response, RequestError> {
-        let kept = route
-            .connections
-            .filter(|_| !self.has_custom_http)
-            .zip(Connections::address_of(http.url()));
+        let kept = route.connections.zip(Connections::address_of(http.url()));
         let mut is_first = true;
         loop {
             let sent = if let Some(transport) = &self.transport {
@@ -133,7 +120,6 @@ impl NodeClient {
                     status,
                     headers,
                     body,
-                    moved_to: None,
                 })
             } else if let Some((connections, address)) = kept {
                 let sent = connections.send(address, http, BYTES_MAX).await;
@@ -143,12 +129,11 @@ impl NodeClient {
                         status: head.status,
                         headers: head.headers,
                         body,
-                        moved_to: None,
                     }
                 })
             } else {
                 // Boxed, so that the other way does not pay for its size.
-                let sent: BoxFuture<_> = Box::pin(self.by_client(request, http, route));
+                let sent: BoxFuture<_> = Box::pin(self.by_client(http, route));
                 sent.await
             };
             let may_resend = match route.resend {
@@ -168,7 +153,6 @@ impl NodeClient {
 
     async fn by_client(
         &self,
-        request: &Request,
         http: &reqwest::Request,
         route: Route<'_>,
     ) -> Result<Response, RequestError> {
@@ -176,31 +160,16 @@ impl NodeClient {
         if let Some(connections) = route.connections {
             for_client(connections, &mut outgoing);
         }
-        let sent = if self.has_custom_http {
-            // The client of the user cannot be made again, so each of its connections serves one of these requests.
-            if needs_new_connection() {
-                let close = HeaderValue::from_static("close");
-                outgoing.headers_mut().insert(CONNECTION, close);
-            }
-            self.http.execute(outgoing)
-        } else {
-            let make = || match self.cluster.tls() {
-                Ok(Some(tls)) if self.has_private_tls => tls.another_client(),
-                _ => verbatim_client(),
-            };
-            accept_gzip(outgoing.headers_mut());
-            client_instead_of(&self.http, make).execute(outgoing)
+        let make = || match self.cluster.tls() {
+            Ok(Some(tls)) if self.has_private_tls => tls.another_client(),
+            _ => verbatim_client(),
         };
-        let response = if self.has_custom_http && request.follows_redirects {
-            sent.await
-        } else {
-            node_http::without_redirects(sent).await
-        };
-        let response = response.map_err(failed)?;
+        accept_gzip(outgoing.headers_mut());
+        let sent = client_instead_of(&self.http, make).execute(outgoing);
+        let response = node_http::without_redirects(sent).await.map_err(failed)?;
         Ok(Response {
             status: response.status(),
             headers: response.headers().clone(),
-            moved_to: (response.url() != http.url()).then(|| response.url().clone()),
             body: node_http::body(response, BYTES_MAX).await?,
         })
     }

@@ -237,16 +237,6 @@ async fn the_wait_for_a_busy_filter_is_an_error_of_this_machine() {
 }
 
 #[tokio::test]
-async fn a_custom_client_sends_repeated_requests_too() {
-    let note = [("note".parse().unwrap(), "custom".parse().unwrap())];
-    let http = node_http::builder().default_headers(note.into_iter().collect());
-    let app = FileApp::without_file("app".parse().unwrap()).with_http(http.build().unwrap());
-    let node = app.client(node([("http", echo())]).await.node());
-    let answer = repeat(&node, Request::parse("GET /").unwrap()).await;
-    assert!(answer.unwrap().text.contains("custom"));
-}
-
-#[tokio::test]
 async fn a_body_is_decoded_and_parsed() {
     let bodies: [(_, &[u8], _); 7] = [
         ("application/json", b"\xef\xbb\xbf[1]", json!([1])),

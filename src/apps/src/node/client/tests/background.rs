@@ -5,11 +5,21 @@ use super::{super::call::Call, *};
 /// A request that is held up must not count as sent during this time.
 const HELD_FOR: Duration = Duration::from_secs(1);
 
-/// A client whose requests take the path of TLS and proxies if `is_by_client`, and its server.
+/// With a name in its address, a request takes the path of TLS and proxies.
+fn client_of(address: SocketAddr, is_by_client: bool) -> NodeClient {
+    let host = if is_by_client {
+        "localhost"
+    } else {
+        "127.0.0.1"
+    };
+    let url = format!("http://{host}:{}", address.port());
+    node_with_urls(FILE, &[("http", url)])
+}
+
+/// Such a client, and its server.
 async fn listening(is_by_client: bool) -> (NodeClient, TcpListener) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut client = node_at(&[("http", listener.local_addr().unwrap())]);
-    client.has_custom_http = is_by_client;
+    let client = client_of(listener.local_addr().unwrap(), is_by_client);
     (client, listener)
 }
 
@@ -53,8 +63,7 @@ async fn a_request_without_a_body_is_sent_unchanged_and_a_refused_one_is_not() {
         // A bound socket that does not listen refuses connections, and keeps its port from other tests.
         let closed = tokio::net::TcpSocket::new_v4().unwrap();
         closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let mut client = node_at(&[("http", closed.local_addr().unwrap())]);
-        client.has_custom_http = is_by_client;
+        let client = client_of(closed.local_addr().unwrap(), is_by_client);
         assert!(Call::begin(&client, request).await.is_err());
     }
 }
