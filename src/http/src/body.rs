@@ -37,9 +37,24 @@ pub enum BodyError {
 }
 
 /// Reads and decompresses the body of `response`, up to `bytes_max` bytes.
-pub async fn body(mut response: Response, bytes_max: usize) -> Result<Vec<u8>, BodyError> {
+pub async fn body(response: Response, bytes_max: usize) -> Result<Vec<u8>, BodyError> {
+    body_for(None, response, bytes_max).await
+}
+
+/// Like [`body`], while `listener` follows a stream of events.
+pub async fn body_for(
+    listener: Option<&Listener>,
+    mut response: Response,
+    bytes_max: usize,
+) -> Result<Vec<u8>, BodyError> {
     let announced = response.content_length().unwrap_or_default();
-    let mut reader = Reader::new(response.status(), response.headers(), announced, bytes_max)?;
+    let mut reader = Reader::new(
+        response.status(),
+        response.headers(),
+        announced,
+        bytes_max,
+        listener,
+    )?;
     let broken = |error: reqwest::Error| BodyError::Broken(error.into());
     while let Some(chunk) = response.chunk().await.map_err(broken)? {
         reader.push(&chunk)?;
@@ -52,9 +67,10 @@ pub(crate) async fn incoming(
     head: &Parts,
     mut body: Incoming,
     bytes_max: usize,
+    listener: Option<&Listener>,
 ) -> Result<Vec<u8>, BodyError> {
     let announced = body.size_hint().lower();
-    let mut reader = Reader::new(head.status, &head.headers, announced, bytes_max)?;
+    let mut reader = Reader::new(head.status, &head.headers, announced, bytes_max, listener)?;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
         reader.push(&frame.into_data().unwrap_or_default())?;
@@ -63,19 +79,20 @@ pub(crate) async fn incoming(
 }
 
 /// Collects a body, on either transport.
-struct Reader {
+struct Reader<'a> {
     read: Vec<u8>,
     is_gzip: bool,
     bytes_max: usize,
-    listener: Option<Listener>,
+    listener: Option<&'a Listener>,
 }
 
-impl Reader {
+impl<'a> Reader<'a> {
     fn new(
         status: StatusCode,
         headers: &HeaderMap,
         announced: u64,
         bytes_max: usize,
+        listener: Option<&'a Listener>,
     ) -> Result<Self, BodyError> {
         let is_gzip = is_gzip(headers)?;
         // The announced length may be wrong, so the limit is checked again while reading.
@@ -84,14 +101,14 @@ impl Reader {
             read: Vec::new(),
             is_gzip,
             bytes_max,
-            listener: Listener::of(status, headers),
+            listener: listener.filter(|it| it.begin(status, headers)),
         })
     }
 
     fn push(&mut self, chunk: &[u8]) -> Result<(), BodyError> {
         limit((self.read.len() + chunk.len()) as u64, self.bytes_max)?;
         self.read.extend_from_slice(chunk);
-        if let Some(listener) = &self.listener {
+        if let Some(listener) = self.listener {
             listener.push(chunk);
         }
         Ok(())

@@ -37,6 +37,7 @@ use crate::{
     BodyError, HttpError, body,
     client::{CONNECTED_WITHIN, accept_gzip},
     departure::{Departure, content_of},
+    events::Listener,
 };
 
 /// How long an unused connection is kept, as in the client. A firewall may have forgotten an older one.
@@ -51,6 +52,8 @@ pub struct Connections {
     /// Replaces [`IDLE_MAX`] once a node has closed an idle connection just as a request arrived.
     idle_max: OnceLock<Duration>,
     pub(crate) departure: Option<Departure>,
+    /// Set on the connections of a single request whose response may be a stream of events.
+    pub listener: Option<Listener>,
 }
 
 /// A request without a complete response.
@@ -120,7 +123,7 @@ impl Connections {
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }
             };
-            let body = body::incoming(&head, body, bytes_max);
+            let body = body::incoming(&head, body, bytes_max, self.listener.as_ref());
             let body = connection.drive(body).await?;
             self.keep(address, connection);
             return Ok(Response::from_parts(head, body));

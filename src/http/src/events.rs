@@ -2,7 +2,7 @@
 
 use reqwest::{
     StatusCode,
-    header::{CONTENT_TYPE, HeaderMap},
+    header::{CONTENT_TYPE, HeaderMap, HeaderValue},
 };
 use tokio::sync::watch;
 
@@ -11,10 +11,6 @@ use crate::body::{decompress, is_gzip};
 const MEDIA_TYPE: &[u8] = b"text/event-stream";
 /// An empty line ends an event.
 const ENDS: [&[u8]; 3] = [b"\n\n", b"\n\r\n", b"\r\r"];
-
-tokio::task_local! {
-    static LISTENER: watch::Sender<Option<EventStream>>;
-}
 
 /// A response of the type `text/event-stream`, as far as it has arrived.
 pub struct EventStream {
@@ -38,30 +34,29 @@ impl EventStream {
     }
 }
 
-/// Awaits `request`. If its response is a stream of events, `listener` follows that.
-pub async fn with_events<T>(
-    listener: watch::Sender<Option<EventStream>>,
-    request: impl Future<Output = T>,
-) -> T {
-    LISTENER.scope(listener, request).await
-}
-
-/// Passes the body of a stream on to the caller of [`with_events`].
-pub(crate) struct Listener(watch::Sender<Option<EventStream>>);
+/// Follows the response to one request, if that is a stream of events.
+#[derive(Clone, Default)]
+pub struct Listener(watch::Sender<Option<EventStream>>);
 
 impl Listener {
-    pub(crate) fn of(status: StatusCode, headers: &HeaderMap) -> Option<Self> {
-        let listener = LISTENER.try_with(Clone::clone).ok()?;
-        let media_type = headers.get(CONTENT_TYPE)?.as_bytes();
-        if !media_type.to_ascii_lowercase().starts_with(MEDIA_TYPE) {
-            return None;
+    /// The stream, from the moment at which its head has arrived.
+    pub fn stream(&self) -> watch::Receiver<Option<EventStream>> {
+        self.0.subscribe()
+    }
+
+    /// Begins to follow a response with this head. Returns `false` if it is no stream.
+    pub(crate) fn begin(&self, status: StatusCode, headers: &HeaderMap) -> bool {
+        let media_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
+        let is_stream =
+            media_type.is_some_and(|it| it.to_ascii_lowercase().starts_with(MEDIA_TYPE));
+        if is_stream {
+            self.0.send_replace(Some(EventStream {
+                status,
+                headers: headers.clone(),
+                received: Vec::new(),
+            }));
         }
-        listener.send_replace(Some(EventStream {
-            status,
-            headers: headers.clone(),
-            received: Vec::new(),
-        }));
-        Some(Self(listener))
+        is_stream
     }
 
     pub(crate) fn push(&self, chunk: &[u8]) {

@@ -37,10 +37,11 @@ pub use rate_limit::RateLimit;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::body::body_for;
     pub use crate::client::{
         accept_gzip, client_instead_of, needs_new_connection, on_a_new_connection, verbatim_client,
     };
     pub use crate::departure::{Departure, for_client};
-    pub use crate::events::{EventStream, with_events};
+    pub use crate::events::{EventStream, Listener};
     pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 }

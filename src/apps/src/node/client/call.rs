@@ -6,7 +6,7 @@ use std::{future::ready, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
 use node_http::{
-    __private::{Departure, EventStream, with_events},
+    __private::{Departure, EventStream, Listener},
     Connections,
 };
 use tokio::sync::watch;
@@ -131,10 +131,11 @@ impl Call {
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
-        manner: Manner,
+        mut manner: Manner,
     ) -> Result<(Self, Ending), RequestError> {
         let (rendered, sent) = client.render_and_show(client.own(request)?, variables)?;
-        let (listener, stream) = watch::channel(None);
+        let listener = manner.connections.listener.insert(Listener::default());
+        let stream = listener.stream();
         let call = Self {
             client: client.clone(),
             sent: Arc::new(sent),
@@ -143,7 +144,7 @@ impl Call {
         };
         let own = call.clone();
         let ending = async move {
-            let received = with_events(listener, own.receive(&rendered, &manner)).await?;
+            let received = own.receive(&rendered, &manner).await?;
             own.read(received, manner.within).await
         };
         Ok((call, ending.boxed()))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_http::{
-    __private::{accept_gzip, client_instead_of, for_client, verbatim_client},
+    __private::{accept_gzip, body_for, client_instead_of, for_client, verbatim_client},
     Connections, SendError,
 };
 use readable::__private::conceal_all_of;
@@ -167,10 +167,11 @@ impl NodeClient {
         accept_gzip(outgoing.headers_mut());
         let sent = client_instead_of(&self.http, make).execute(outgoing);
         let response = node_http::without_redirects(sent).await.map_err(failed)?;
+        let listener = route.connections.and_then(|it| it.listener.as_ref());
         Ok(Response {
             status: response.status(),
             headers: response.headers().clone(),
-            body: node_http::body(response, BYTES_MAX).await?,
+            body: body_for(listener, response, BYTES_MAX).await?,
         })
     }
 }
