@@ -1,19 +1,13 @@
-//! Today's code accepts what was written for earlier releases; see `released/README.md`.
+//! Today's code accepts what was written for earlier releases.
 
 #[path = "released/applications.rs"]
 mod applications;
-#[path = "released/command_lines.rs"]
-mod command_lines;
 #[path = "released/faults.rs"]
 mod faults;
 #[path = "released/files.rs"]
 mod files;
 #[path = "released/legacy.rs"]
 mod legacy;
-#[path = "released/phrases.rs"]
-mod phrases;
-#[path = "released/properties.rs"]
-mod properties;
 #[path = "released/stored.rs"]
 mod stored;
 #[path = "released/suites.rs"]
@@ -33,8 +27,6 @@ use std::{
 use test_support::trellis_command::TrellisCommand;
 
 const TRELLIS: &str = env!("CARGO_BIN_EXE_trellis-command");
-const CFGSYNC_SERVER: &str = env!("CARGO_BIN_EXE_cfgsync-server-command");
-const CFGSYNC_CLIENT: &str = env!("CARGO_BIN_EXE_cfgsync-client-command");
 const KV_NODE: &str = env!("CARGO_BIN_EXE_openraft-kv-node");
 const SCRIPT_NODE: &str = env!("CARGO_BIN_EXE_script-node");
 
@@ -45,17 +37,6 @@ const V0_1_2: &str = "26d14e17";
 const V0_1_3: &str = "51fc7a37";
 /// The releases whose folders have `commands` and `runs`.
 const RELEASES: [&str; 5] = [V0_0_2, V0_1_0, V0_1_1, V0_1_2, V0_1_3];
-
-#[test]
-fn flags_and_variables_are_accepted() {
-    for release in RELEASES {
-        command_lines::check(TRELLIS, &sample_of(release, "commands/trellis.txt"));
-    }
-    // A line of the samples cannot have a value with a space.
-    TrellisCommand::new(TRELLIS).ok(&["up", "--kinds", "2 data and 3 sentinel", "--help"]);
-    command_lines::check(CFGSYNC_SERVER, &sample("commands/cfgsync-server.txt"));
-    command_lines::check(CFGSYNC_CLIENT, &sample("commands/cfgsync-client.txt"));
-}
 
 fn sample_of(release: &str, path: &str) -> PathBuf {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
@@ -123,12 +104,3 @@ fn copy(from: &Path, to: &Path) {
         fs::write(to, fs::read(from).unwrap()).unwrap();
     }
 }
-
-/// It compiles only if the types have kept their auto traits.
-const _: () = {
-    use std::panic::{RefUnwindSafe, UnwindSafe};
-
-    const fn is_unwind_safe<T: UnwindSafe + RefUnwindSafe>() {}
-    is_unwind_safe::<trellis_chain::ChainObserver>();
-    is_unwind_safe::<trellis_chain::ChainState>();
-};

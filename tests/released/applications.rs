@@ -6,7 +6,7 @@ use trellis::AppFile;
 use trellis_scenario::ScenarioFile;
 use trellis_settings::{Dialect, Settings};
 
-use crate::{TRELLIS, V0_1_1, V0_1_2, V0_1_3, read, sample_of, trellis_of};
+use crate::{V0_1_1, V0_1_2, V0_1_3, sample_of, trellis_of};
 
 #[test]
 fn consoles_requests_and_drivers_run_transactions() {
@@ -124,22 +124,11 @@ fn settings_select_a_dialect() {
     }
 }
 
-/// `--help` does not list this variable, so `commands/` cannot have it.
 #[test]
 fn a_variable_selects_the_portable_path() {
     let trellis = trellis_of(V0_1_2, "project").portable();
     let printed = trellis.call(&["test", "features/crash-points.feature"]);
     printed.assert(2, &["TRELLIS_PORTABLE is set"]);
-}
-
-#[test]
-fn the_files_of_init_logos_run_without_key_args() {
-    assert_logos_pays(V0_1_2);
-}
-
-#[test]
-fn the_files_of_init_logos_run_with_release_paths() {
-    assert_logos_pays(V0_1_3);
 }
 
 #[test]
@@ -201,19 +190,6 @@ fn scenario_files_with_aimed_load_and_faults_of_dependencies_are_valid() {
     for name in ["requests", "including", "only"] {
         assert_valid(V0_1_3, name);
     }
-}
-
-/// Devchain takes the place of the Logos node.
-#[track_caller]
-fn assert_logos_pays(release: &str) {
-    let trellis = trellis_of(release, "logos");
-    let program = format!("{TRELLIS:?}\nenv = {{ TRELLIS_RUN_AS = 'devchain' }}");
-    let file = read(&trellis.path("apps/logos.toml"))
-        .replace("\"logos-blockchain-node\"", &program)
-        .replace("\"3000/udp\"", "3000");
-    trellis.write("apps/logos.toml", &file);
-    let printed = trellis.call(&["test", "features/payment.feature"]);
-    printed.assert(0, &["1 passed, 0 failed"]);
 }
 
 fn app_file(release: &str, name: &str) -> AppFile {

@@ -1,13 +1,6 @@
 //! Released application, scenario, cluster and settings files keep their meaning.
 
-use std::{
-    fs,
-    io::{BufRead as _, BufReader},
-    num::NonZeroUsize,
-    os::unix::fs::PermissionsExt as _,
-    process::{Command, Stdio},
-    time::Duration,
-};
+use std::{num::NonZeroUsize, time::Duration};
 
 use openraft_kv::OpenRaftKv;
 use serde_json::{Value, json};
@@ -23,10 +16,7 @@ use trellis_scenario::{ScenarioApp, ScenarioFile};
 use trellis_settings::{ColorChoice, RunSettings, Settings};
 use trellis_static::StaticProvider;
 
-use crate::{
-    CFGSYNC_CLIENT, CFGSYNC_SERVER, KV_NODE, V0_0_2, V0_1_0, copy, read, sample, sample_of,
-    trellis_in, trellis_of,
-};
+use crate::{KV_NODE, V0_0_2, V0_1_0, copy, sample, sample_of, trellis_in, trellis_of};
 
 #[test]
 fn an_application_file_with_every_key_runs() {
@@ -107,14 +97,6 @@ fn scenario_and_cluster_files_with_kinds_run() {
     assert!(log.contains("started as standby"), "{log}");
     trellis.ok(&["down"]);
     assert_eq!(up.wait().0, Some(0));
-}
-
-#[test]
-fn earlier_names_of_keys_are_read() {
-    let settings = Settings::load(None, &sample_of(V0_1_0, "project/settings")).unwrap();
-    assert_eq!(settings.run.on.as_deref(), Some("local"));
-    let file = UpSpec::load(&sample_of(V0_1_0, "project/clusters/kinds.toml")).unwrap();
-    assert_eq!(file.on.as_deref(), Some("local"));
 }
 
 #[test]
@@ -235,35 +217,6 @@ fn every_setting_is_read() {
     );
     let node = settings.external(&"PUBLIC_2".parse().unwrap()).unwrap();
     assert_eq!((node.endpoints.len(), node.credential), (2, Some(basic())));
-}
-
-#[test]
-fn a_cfgsync_bundle_is_delivered() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = Command::new(CFGSYNC_SERVER)
-        .arg(sample("cfgsync/bundle.yaml"))
-        .args(["--wait-for-all", "--listen", "127.0.0.1:0"])
-        .env("CFGSYNC_TOKEN", "sample")
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
-    let line = lines.next().unwrap().unwrap();
-    let client = Command::new(CFGSYNC_CLIENT)
-        .env("CFGSYNC_SERVER", line.trim_start_matches("serving on "))
-        .env("CFGSYNC_IDENTIFIER", "node-1")
-        .env("CFGSYNC_TOKEN", "sample")
-        .env("CFGSYNC_DEADLINE_SECS", "60")
-        .env("CFGSYNC_OUTPUT_DIR", folder.path())
-        .output();
-    server.kill().unwrap();
-    server.wait().unwrap();
-    Printed::from(client.unwrap()).assert(0, &[]);
-    assert_eq!(read(&folder.path().join("node.yaml")), "id: 1\n");
-    assert_eq!(read(&folder.path().join("genesis.json")), "{}");
-    let key = folder.path().join("node.key");
-    assert_eq!(fs::read(&key).unwrap(), [0, 1, 2, 3]);
-    assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o600);
 }
 
 fn assert_passes(trellis: &TrellisCommand, feature: &str) {

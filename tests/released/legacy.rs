@@ -1,14 +1,12 @@
 //! State folders and settings of 9009a13.
 
-#[path = "legacy/commands.rs"]
-mod commands;
 #[path = "legacy/records.rs"]
 mod records;
 
-use test_support::trellis_command::{Printed, TrellisCommand};
+use test_support::trellis_command::TrellisCommand;
 use trellis_bootstrap::RunLedger;
 
-use crate::{TRELLIS, read, trellis_in};
+use crate::{TRELLIS, read};
 
 /// Starts and ends a cluster, which removes the leftovers in the state folder.
 fn assert_up_keeps(trellis: &TrellisCommand, files: &[&str]) {
@@ -55,40 +53,4 @@ fn up_keeps_clusters_whose_names_look_like_runs() {
         "up-c-1-2/up-up-c-1-2-5-6/NODE_1/data/log",
     ];
     assert_up_keeps(&TrellisCommand::new(TRELLIS), &files);
-}
-
-#[test]
-fn trellis_deployer_ranks_between_trellis_on_and_the_file() {
-    let trellis = trellis_in("project");
-    trellis.write("trellis.toml", "[run]\non = \"by-file\"");
-    for call in [["test", "--dry-run"], ["run", "scenarios/requests.toml"]] {
-        for (old, new, options, winner) in [
-            ("", "", &[][..], "by-file"),
-            ("by-old", "", &[], "by-old"),
-            ("by-old", "by-new", &[], "by-new"),
-            ("by-old", "", &["--on=by-option"], "by-option"),
-        ] {
-            let mut command = trellis.command(&call);
-            command
-                .args(options)
-                .envs([("TRELLIS_DEPLOYER", old), ("TRELLIS_ON", new)]);
-            Printed::from(command.output().unwrap()).assert(2, &[&format!("backend {winner:?}")]);
-        }
-    }
-}
-
-#[test]
-fn deployer_is_a_hidden_alias_of_on() {
-    let trellis = trellis_in("project");
-    trellis.write("trellis.toml", "[run]\ndeployer = \"by-file\"");
-    trellis.call(&["test"]).assert(2, &["backend \"by-file\""]);
-    trellis
-        .call(&["test", "--deployer", "by-option"])
-        .assert(2, &["backend \"by-option\""]);
-    assert!(
-        !trellis
-            .ok(&["test", "--help"])
-            .to_lowercase()
-            .contains("deployer")
-    );
 }

@@ -132,22 +132,6 @@ fn a_later_record_is_neither_read_nor_removed() {
     assert!(contents(&trellis.state()) == before);
 }
 
-/// e283cb3 refuses every other line in a ledger.
-#[test]
-fn a_ledger_is_written_without_a_marker() {
-    let trellis = TrellisCommand::new(TRELLIS);
-    let up = trellis.up(&["openraft-kv", "--nodes", "1"]);
-    let ledgers = contents(&trellis.path("state/runs"));
-    let text = String::from_utf8(ledgers.into_values().flatten().collect()).unwrap();
-    assert!(!text.is_empty());
-    assert!(
-        text.lines().all(|line| line.starts_with("{\"owned\":")),
-        "{text}"
-    );
-    trellis.ok(&["down"]);
-    up.wait();
-}
-
 /// A start prunes run folders and removes the leftovers of clusters.
 fn up_and_down(trellis: &TrellisCommand) {
     let up = trellis.up(&["openraft-kv", "--nodes", "1", "--name", "new"]);

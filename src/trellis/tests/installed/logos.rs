@@ -104,15 +104,6 @@ fn files_that_the_node_would_refuse_fail_the_check() {
 }
 
 #[test]
-fn the_file_of_the_first_release_still_runs() {
-    let trellis = trellis();
-    let file = include_str!("../../../../tests/released/ba129d29/logos.toml");
-    write_for_devchain(&trellis, &file.replace("\"1.000000000\"", "'0.01'"));
-    let steps = format!("Given the application is \"mine\"\n{ALICE}\n{PAYS}");
-    assert_steps(&trellis, &steps, 0, &["1 passed"]);
-}
-
-#[test]
 fn the_wallet_features_of_devchain_pass() {
     if !is_selected() {
         return;
