@@ -319,12 +319,12 @@ fn a_late_secret_is_masked_in_the_source_even_if_that_breaks_its_syntax() {
 }
 
 #[test]
-fn the_log_of_an_earlier_release_gives_messages() {
+fn a_stored_log_gives_messages() {
     if !has_cucumber() {
         return;
     }
     let trellis = project();
-    let sample = repository().join("tests/released/e283cb3/runs/features/events.ndjson");
+    let sample = repository().join("tests/stored/event-log/1/0.0.2/features/events.ndjson");
     let events = fs::read_to_string(sample).unwrap();
     trellis.write(&format!("{LATEST}/events.ndjson"), &events);
     write_messages(&trellis.path(LATEST)).unwrap();
