@@ -12,7 +12,6 @@ mod external;
 mod index;
 mod meaning;
 mod media_type;
-mod own_effect;
 mod parameters;
 mod planned;
 mod reads;
@@ -29,7 +28,9 @@ pub(crate) use catalogue::PhraseDoc;
 pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
 pub(crate) use declaration::{Companion, Declaration, Declared, Position, Reach};
-pub(crate) use effect::EffectsFn;
+pub(crate) use effect::{
+    Absence, ChainEffect, ChainOption, EffectClaim, EffectsFn, KindEffect, Rise, SnapshotEffect,
+};
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
 pub(crate) use expressions::{Decompiler, compile, pattern_of, regex_of, required_words};
 pub use external::ExternalRow;
@@ -40,9 +41,6 @@ pub(crate) use meaning::{
     require,
 };
 pub(crate) use media_type::media_type_of;
-pub(crate) use own_effect::{
-    Absence, ChainEffect, EffectClaim, KindEffect, OwnEffect, Rise, SnapshotEffect,
-};
 pub use parameters::{Count, NodeRef, ParameterType, Within};
 pub(crate) use parameters::{Percent, invisible_in, parameter, unescape};
 pub(crate) use phrase_macro::phrase;

@@ -1,4 +1,4 @@
-//! The shipped phrases, by subject. Each file declares its phrases with `declare!`, beside their steps.
+//! The shipped phrases, by subject. The attribute `#[phrase]` of each function declares what it needs and does.
 
 pub(crate) mod chain;
 pub(crate) mod cluster;

@@ -25,7 +25,7 @@ use std::{
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::DescribedCluster;
-use trellis_domain::{AppName, KindName, NodeName, Operation, start_waves};
+use trellis_domain::{AppName, KindName, ManagedNode, NodeName, Operation, start_waves};
 use trellis_sessions::{FindError, Program};
 
 pub(crate) use self::lookup::Lookup;
@@ -39,9 +39,7 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{
-        Effect, Meaning, NodeRef, OwnEffect, PlannedStep, SnapshotEffect, StepArguments, StepRole,
-    },
+    phrase::{Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole},
     phrases::{cluster::already_in_cluster, values::stubs::lacks_stub},
     world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
@@ -186,10 +184,10 @@ impl Planner<'_> {
         let meaning = definition.meaning(&arguments);
         if let Ok(meaning) = &meaning {
             self.plan_role(definition, meaning, step);
-            self.follow_faults(&meaning.effects, meaning.own.as_ref(), step);
+            self.follow_faults(&meaning.effects, step);
             self.plan_marks(definition, meaning, &arguments);
             if let Some(against) = &lookup.against
-                && self.plan_against(against, &meaning.effects, meaning.own.as_ref(), step)
+                && self.plan_against(against, &meaning.effects, step)
             {
                 self.focus = dependencies::Focus::default();
                 return Some(definition);
@@ -219,9 +217,6 @@ impl Planner<'_> {
                     }
                     self.effect(effect, step);
                 }
-                if let Some(effect) = meaning.own {
-                    self.own_effect(effect, step);
-                }
             }
             Err(message) => {
                 self.uncertain = true;
@@ -238,48 +233,13 @@ impl Planner<'_> {
         let planned = PlannedStep {
             text: step.value.clone(),
             role: declared.or(definition.is_assertion.then_some(StepRole::Claims)),
-            faults: match &meaning.own {
-                Some(OwnEffect::InjectsRandom(faults)) => Some(faults.clone()),
+            faults: meaning.effects.iter().find_map(|it| match it {
+                Effect::InjectsRandom(faults) => Some(faults.clone()),
                 _ => None,
-            },
+            }),
         };
         let current = self.plan.steps.last_mut();
         current.expect("each step has an entry").push(planned);
-    }
-
-    fn own_effect(&mut self, effect: OwnEffect, step: &Step) {
-        match effect {
-            OwnEffect::Ends(_) | OwnEffect::ReadsAbsence(_) | OwnEffect::Claims(_) => {}
-            OwnEffect::AllowsAlarms => self.plan.last_allowance = self.step_number,
-            OwnEffect::Isolates => self.has_isolated = true,
-            OwnEffect::ChoosesVictim => {
-                self.has_victim = true;
-                self.plan.uses_keys = true;
-            }
-            OwnEffect::NeedsStub => self.check_app(|app| lacks_stub(&app.file()), step),
-            OwnEffect::Partitions => self.check_partition(step),
-            OwnEffect::OnPort(port, effect) => {
-                self.check_port(&port, step);
-                if let Some(effect) = effect {
-                    self.own_effect(*effect, step);
-                }
-            }
-            OwnEffect::Injects(name) => self.check_declared(&name, false, step),
-            OwnEffect::Heals(name) => self.check_declared(&name, true, step),
-            OwnEffect::InjectsRandom(faults) => self.check_random(&faults.kinds, step),
-            OwnEffect::GetsAnswer => self.answer_step = self.step_number,
-            OwnEffect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
-                value,
-                steps: self.answer_step..self.step_number,
-            }),
-            OwnEffect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
-            OwnEffect::NamesTransactions => self.names.has_transactions = true,
-            OwnEffect::CountsTransactions => self.require_transactions(step),
-            OwnEffect::Kind(effect) => self.plan_kinds(effect, step),
-            OwnEffect::Snapshot(_) if self.focus.app.is_some() => {}
-            OwnEffect::Snapshot(effect) => self.snapshots.follow(effect, step),
-            OwnEffect::Chain(effect) => self.plan_chain(effect, step),
-        }
     }
 
     fn require_prometheus(&mut self, step: &Step) {
@@ -312,16 +272,7 @@ impl Planner<'_> {
 
     fn effect(&mut self, effect: Effect, step: &Step) {
         match effect {
-            Effect::Uses(app) => {
-                let known = self.facts.apps.iter();
-                let known: Vec<&str> = known.map(|known| known.name.as_str()).collect();
-                if !known.contains(&app.as_str()) {
-                    let message = format!("unknown application {:?}", app.as_str());
-                    let help = format!("known applications: {}", known.join(", "));
-                    self.problem(step, message, Some(help));
-                }
-                self.app = Some(app);
-            }
+            Effect::Uses(app) => self.use_app(app, step),
             Effect::Founds(names) => {
                 self.replace_cluster(step);
                 self.begin(step);
@@ -338,26 +289,8 @@ impl Planner<'_> {
             Effect::BootsBorrowed => self.boot_borrowed(step),
             Effect::Adopts(name) => self.adopt(name, step),
             Effect::OptsIn(name, capability) => self.opt_in(name, capability, step),
-            Effect::Starts(name) => {
-                self.down.remove(&name);
-                self.follow_damage(Operation::Start, Some(&name), step);
-                if self.described.is_some() {
-                    self.mention(&NodeRef::Named(name), step);
-                } else if !self.knows(&name) && self.focus.app.is_none() {
-                    self.begin(step);
-                    self.declare(name, step);
-                }
-            }
-            Effect::StartsAll(nodes) => {
-                for node in &nodes {
-                    self.effect(Effect::Starts(node.name.clone()), step);
-                }
-                if let Err(error) = start_waves(&nodes, &self.known_nodes())
-                    && !self.uncertain
-                {
-                    self.problem(step, error.to_string(), None);
-                }
-            }
+            Effect::Starts(name) => self.start(name, step),
+            Effect::StartsAll(nodes) => self.start_all(&nodes, step),
             Effect::Configures(name) => {
                 if self.knows(&name) {
                     self.problem(step, already_in_cluster(&name), None);
@@ -384,6 +317,65 @@ impl Planner<'_> {
             Effect::QueriesMetrics => self.require_prometheus(step),
             Effect::Reads(reads) => self.check_reads(&reads, step),
             Effect::Recalls(kind, name) => self.recall(kind, &name, step),
+            // The checkpoints and the windows follow these.
+            Effect::Ends(_) | Effect::ReadsAbsence(_) | Effect::Claims(_) => {}
+            Effect::AllowsAlarms => self.plan.last_allowance = self.step_number,
+            Effect::Isolates => self.has_isolated = true,
+            Effect::ChoosesVictim => {
+                self.has_victim = true;
+                self.plan.uses_keys = true;
+            }
+            Effect::NeedsStub => self.check_app(|app| lacks_stub(&app.file()), step),
+            Effect::Partitions => self.check_partition(step),
+            Effect::OnPort(port) => self.check_port(&port, step),
+            Effect::Injects(name) => self.check_declared(&name, false, step),
+            Effect::Heals(name) => self.check_declared(&name, true, step),
+            Effect::InjectsRandom(faults) => self.check_random(&faults.kinds, step),
+            Effect::GetsAnswer => self.answer_step = self.step_number,
+            Effect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
+                value,
+                steps: self.answer_step..self.step_number,
+            }),
+            Effect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
+            Effect::NamesTransactions => self.names.has_transactions = true,
+            Effect::CountsTransactions => self.require_transactions(step),
+            Effect::Kind(effect) => self.plan_kinds(effect, step),
+            Effect::Snapshot(_) if self.focus.app.is_some() => {}
+            Effect::Snapshot(effect) => self.snapshots.follow(effect, step),
+            Effect::Chain(effect) => self.plan_chain(effect, step),
+        }
+    }
+
+    fn use_app(&mut self, app: AppName, step: &Step) {
+        let known = self.facts.apps.iter();
+        let known: Vec<&str> = known.map(|known| known.name.as_str()).collect();
+        if !known.contains(&app.as_str()) {
+            let message = format!("unknown application {:?}", app.as_str());
+            let help = format!("known applications: {}", known.join(", "));
+            self.problem(step, message, Some(help));
+        }
+        self.app = Some(app);
+    }
+
+    fn start(&mut self, name: NodeName, step: &Step) {
+        self.down.remove(&name);
+        self.follow_damage(Operation::Start, Some(&name), step);
+        if self.described.is_some() {
+            self.mention(&NodeRef::Named(name), step);
+        } else if !self.knows(&name) && self.focus.app.is_none() {
+            self.begin(step);
+            self.declare(name, step);
+        }
+    }
+
+    fn start_all(&mut self, nodes: &[ManagedNode], step: &Step) {
+        for node in nodes {
+            self.start(node.name.clone(), step);
+        }
+        if let Err(error) = start_waves(nodes, &self.known_nodes())
+            && !self.uncertain
+        {
+            self.problem(step, error.to_string(), None);
         }
     }
 

@@ -2,13 +2,19 @@
 //!
 //! A phrase without registered effects mentions the nodes that it names. Register others next to the step with [`effects!`](crate::effects).
 
+mod details;
+
 use std::{fmt, ops::Deref};
 
 use cucumber::gherkin::Step;
-use trellis_domain::{AppName, Capability, ManagedNode, NodeName, Operation};
+use trellis_domain::{AppName, Capability, EndpointName, ManagedNode, NodeName, Operation};
 use trellis_sessions::Program;
 
-use super::{external::ExternalRow, parameters::NodeRef, reads::Reads};
+use super::{ExternalRow, NodeRef, RandomFaults, Reads, ValueText};
+
+pub(crate) use details::{
+    Absence, ChainEffect, ChainOption, EffectClaim, KindEffect, Rise, SnapshotEffect,
+};
 
 /// Step expressions with their effects. Register them with [`effects!`](crate::effects).
 pub struct StepEffects(pub &'static [(&'static str, EffectsFn)]);
@@ -49,7 +55,9 @@ impl Deref for StepArguments<'_> {
 }
 
 /// An action or requirement of a step.
+// The hidden variants serve the shipped phrases, and are no part of the supported API.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Effect {
     /// The scenario uses this application.
     Uses(AppName),
@@ -105,6 +113,66 @@ pub enum Effect {
     QueriesMetrics,
     /// The step uses a recorded value.
     Recalls(Recorded, String),
+    /// Later steps may refer to `the isolated node`.
+    #[doc(hidden)]
+    Isolates,
+    /// Later steps may refer to `the victim node`.
+    #[doc(hidden)]
+    ChoosesVictim,
+    /// Splits the network as its table says.
+    #[doc(hidden)]
+    Partitions,
+    /// Limits the network fault of the step to this port.
+    #[doc(hidden)]
+    OnPort(EndpointName),
+    /// Injects the declared fault of this name.
+    #[doc(hidden)]
+    Injects(String),
+    /// Heals the declared fault of this name.
+    #[doc(hidden)]
+    Heals(String),
+    /// Ends faults that this operation has caused.
+    #[doc(hidden)]
+    Ends(Operation),
+    /// Claims that keys are missing.
+    #[doc(hidden)]
+    ReadsAbsence(Absence),
+    /// Injects random faults.
+    #[doc(hidden)]
+    InjectsRandom(RandomFaults),
+    /// Claims an effect of earlier steps.
+    #[doc(hidden)]
+    Claims(EffectClaim),
+    /// Allows alarms, also those before it.
+    #[doc(hidden)]
+    AllowsAlarms,
+    /// Works only on a stub.
+    #[doc(hidden)]
+    NeedsStub,
+    /// Replaces the last answer.
+    #[doc(hidden)]
+    GetsAnswer,
+    /// Records this value of the last answer as a secret.
+    #[doc(hidden)]
+    RecordsSecret(ValueText),
+    /// Uses the transactions whose names begin with this.
+    #[doc(hidden)]
+    RecallsPrefix(String),
+    /// Starts load that names its transactions.
+    #[doc(hidden)]
+    NamesTransactions,
+    /// Claims something about all final transactions.
+    #[doc(hidden)]
+    CountsTransactions,
+    /// Sets or changes the kinds of nodes.
+    #[doc(hidden)]
+    Kind(KindEffect),
+    /// Takes or uses a snapshot.
+    #[doc(hidden)]
+    Snapshot(SnapshotEffect),
+    /// Configures the chain, or its declared scenario.
+    #[doc(hidden)]
+    Chain(ChainEffect),
 }
 
 /// The names of the next `count` foreign nodes after `present` ones: `THEIRS_1` and so on.

@@ -7,15 +7,14 @@ use std::{fmt::Display, str::FromStr};
 use trellis_domain::Operation;
 
 use super::{
-    Amount, ChainEffect, Count, Effect, KindEffect, NodeRef, OwnEffect, Percent, Recorded,
+    Amount, ChainEffect, Count, Effect, EffectClaim, KindEffect, NodeRef, Percent, Recorded,
     SnapshotEffect, Template, Within, template::Unrecorded,
 };
 
 #[derive(Default)]
 pub(crate) struct Meaning {
+    /// In the order in which the check follows them.
     pub(crate) effects: Vec<Effect>,
-    /// The effect that follows those.
-    pub(crate) own: Option<OwnEffect>,
     /// The names in its templates, each with what happens unless a step has recorded it.
     pub(crate) names: Vec<(String, Unrecorded)>,
     pub(crate) uploads: Vec<String>,
@@ -88,6 +87,14 @@ impl Meaning {
         Ok(self)
     }
 
+    /// What it claims about an effect of earlier steps.
+    pub(crate) fn claim(&self) -> Option<EffectClaim> {
+        self.effects.iter().find_map(|it| match it {
+            Effect::Claims(claim) => Some(claim.clone()),
+            _ => None,
+        })
+    }
+
     pub(super) fn mention(&mut self, node: Option<NodeRef>) {
         self.mentioned.extend(node);
     }
@@ -156,6 +163,24 @@ impl Effects for Effect {
     }
 }
 
+impl Effects for KindEffect {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.effects.push(Effect::Kind(self));
+    }
+}
+
+impl Effects for SnapshotEffect {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.effects.push(Effect::Snapshot(self));
+    }
+}
+
+impl Effects for ChainEffect {
+    fn add_to(self, meaning: &mut Meaning) {
+        meaning.effects.push(Effect::Chain(self));
+    }
+}
+
 impl Effects for Denies {
     fn add_to(self, meaning: &mut Meaning) {
         meaning.denies |= self.0;
@@ -202,15 +227,3 @@ impl<A: Effects, B: Effects> Effects for (A, B) {
         self.1.add_to(meaning);
     }
 }
-
-macro_rules! own_effects {
-    ($($kind:ty),+) => {
-        $(impl Effects for $kind {
-            fn add_to(self, meaning: &mut Meaning) {
-                meaning.own = Some(self.into());
-            }
-        })+
-    };
-}
-
-own_effects!(OwnEffect, KindEffect, SnapshotEffect, ChainEffect);

@@ -43,7 +43,7 @@ pub(crate) struct NodesRef(String);
     name = "value",
     regex = "(?:[A-Za-z][A-Za-z0-9_-]*)?`[^`]+`|metric [A-Za-z_:][A-Za-z0-9_:]*(?:\\{(?:\"(?:[^\"\\\\]|\\\\.)*\"|[^}\"])*\\})?|[A-Za-z][A-Za-z0-9_-]*(?:/[^\\s,]*)?|/[^\\s,]*"
 )]
-pub(crate) struct ValueText(Text, Sample<ValueRef>);
+pub struct ValueText(Text, Sample<ValueRef>);
 
 /// A test of a value, such as `status/term >= 2` or `/name containing tea`.
 /// The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, `containing` and `matching`.
@@ -166,6 +166,15 @@ impl Argument for SearchedText {
         Ok(())
     }
 }
+
+// The sample is only a cache.
+impl PartialEq for ValueText {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl Eq for ValueText {}
 
 impl ValueText {
     /// The effect of a step that reads it from the watches of the nodes.

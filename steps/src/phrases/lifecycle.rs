@@ -17,8 +17,8 @@ use super::chain::await_online;
 use crate::{
     phrase::{
         Declaration,
-        Effect::{self, Does, DoesToAll, Overrides},
-        NodeRef, OwnEffect, Reach, SnapshotEffect, Topic, Within, phrase, require,
+        Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
+        NodeRef, Reach, SnapshotEffect, Topic, Within, phrase, require,
     },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
@@ -406,7 +406,7 @@ async fn ends(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Verdic
 /// Given log lines with "No space left on device" are allowed
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(check = check_log_text(&text), effect = OwnEffect::AllowsAlarms)]
+#[phrase(check = check_log_text(&text), effect = AllowsAlarms)]
 #[given(expr = "log lines with {string} are allowed")]
 fn allow_alarm(world: &mut TrellisWorld, text: String) {
     world.attempt.journal.allow_alarm(&text);

@@ -9,7 +9,7 @@ use trellis_apps::Quantifier;
 use trellis_domain::Operation;
 
 use super::Definition;
-use crate::phrase::{Effect, EffectClaim, Meaning, NodesRef, OwnEffect};
+use crate::phrase::{Effect, EffectClaim, Meaning, NodesRef};
 
 /// The steps of a scenario so far, each with a `T`. An own phrase counts as its steps.
 pub(crate) struct Windows<T> {
@@ -95,7 +95,7 @@ impl<T> Windows<T> {
             opens: can_open && std::mem::take(&mut self.is_due),
             has_ended: false,
             is_fault: role != Role::Passive && meaning.effects.iter().any(is_fault),
-            claim: meaning.own.as_ref().and_then(OwnEffect::claim),
+            claim: meaning.claim(),
             text: argument("string").cloned(),
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),

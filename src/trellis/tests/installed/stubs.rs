@@ -96,8 +96,22 @@ fn a_condition_can_have_the_time() {
 
 #[test]
 fn the_check_refuses_these_steps_for_another_node() {
-    let steps = format!("{ONE}\nAnd NODE_1 responds to GET / with 503");
-    assert_steps(&with_stub(""), &steps, 2, &["needs a stub"]);
+    let trellis = with_stub("");
+    for step in [
+        "responds to GET / with 503",
+        "responds to GET / with 503:\n```\n{}\n```",
+        "responds to GET / with 503 after 1 second",
+        "responds to GET / with 503 after 1 second:\n```\n{}\n```",
+        "has received exactly 1 request for GET / within 1 second",
+    ] {
+        let steps = format!("{ONE}\nAnd NODE_1 {step}");
+        assert_steps(
+            &trellis,
+            &steps,
+            2,
+            &["needs a stub", "nothing was started"],
+        );
+    }
 }
 
 #[test]

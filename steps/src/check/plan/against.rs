@@ -10,7 +10,7 @@ use trellis_bootstrap::{
 use trellis_domain::{KindName, NodeName, Operation, Origin};
 
 use super::Planner;
-use crate::phrase::{Effect, KindEffect, OwnEffect};
+use crate::phrase::{Effect, KindEffect};
 
 type Nodes = BTreeMap<NodeName, Option<KindName>>;
 
@@ -42,7 +42,6 @@ impl Planner<'_> {
         &mut self,
         against: &Against,
         effects: &[Effect],
-        own_effect: Option<&OwnEffect>,
         step: &Step,
     ) -> bool {
         let sets_up = |effect: &Effect| match effect {
@@ -55,19 +54,15 @@ impl Planner<'_> {
             | Effect::Configures(_)
             | Effect::Overrides(..)
             | Effect::OverridesDeployment(..)
+            | Effect::Kind(KindEffect::Upgrades(..) | KindEffect::UpgradesAll(..))
             | Effect::Does(Operation::LimitDisk, _) => true,
             _ => false,
         };
-        let upgrades = matches!(
-            own_effect,
-            Some(OwnEffect::Kind(
-                KindEffect::Upgrades(..) | KindEffect::UpgradesAll(..)
-            ))
-        );
         match effects {
-            [Effect::Founds(names)] => {
+            [Effect::Founds(names)]
+            | [Effect::Founds(names), Effect::Kind(_) | Effect::Chain(_)] => {
                 let mut nodes: Nodes = names.iter().map(|name| (name.clone(), None)).collect();
-                if let Some(OwnEffect::Kind(KindEffect::Founds(kinds))) = own_effect {
+                if let [_, Effect::Kind(KindEffect::Founds(kinds))] = effects {
                     nodes.extend(
                         kinds
                             .iter()
@@ -76,7 +71,7 @@ impl Planner<'_> {
                 }
                 self.borrow_instead(against, nodes, step);
             }
-            _ if upgrades || effects.iter().any(sets_up) => {
+            _ if effects.iter().any(sets_up) => {
                 self.uncertain = true;
                 let message = format!(
                     "this step sets up nodes, but the run borrows those of {}",

@@ -45,7 +45,7 @@ impl Planner<'_> {
         let planned = &mut self.chain;
         let mut options = planned.options.clone();
         match effect {
-            ChainEffect::Sets(change) => change(&mut options),
+            ChainEffect::Sets(option) => option.set_in(&mut options),
             ChainEffect::StartsPublicChain(nodes) => planned.public_nodes = Some(nodes),
             ChainEffect::RoughensPeers => return self.check_roughness(step),
             ChainEffect::DeclaresNodes(nodes) => planned.declared.set_nodes(nodes),

@@ -10,7 +10,7 @@ use trellis_scenario::Upcoming;
 
 use super::{Definition, Planner, nodes::are_different};
 use crate::{
-    phrase::{Effect, EffectClaim, Meaning, OwnEffect, StepArguments},
+    phrase::{Absence, Effect, EffectClaim, Meaning, StepArguments},
     world::StepKey,
 };
 
@@ -24,39 +24,26 @@ pub(super) struct OpenFault {
 }
 
 impl Planner<'_> {
-    pub(super) fn follow_faults(
-        &mut self,
-        effects: &[Effect],
-        own: Option<&OwnEffect>,
-        step: &Step,
-    ) {
+    pub(super) fn follow_faults(&mut self, effects: &[Effect], step: &Step) {
         let named = effects.iter().find_map(|it| match it {
             Effect::Does(_, node) => node.name(),
             _ => None,
         });
-        match own {
-            // It heals all of its own.
-            Some(OwnEffect::InjectsRandom(_)) => {}
-            Some(OwnEffect::Heals(_)) => self.heal(named, |it| it.operation == InjectDeclared),
-            Some(OwnEffect::Ends(operation)) => {
-                let node = named.filter(|_| *operation != DisturbNetwork);
-                self.heal(node, |it| it.operation == *operation);
-            }
-            Some(OwnEffect::ReadsAbsence(absence)) => {
-                for fault in &self.open_faults {
-                    let planned = self
-                        .plan
-                        .probes
-                        .entry(fault.step.clone())
-                        .or_insert(*absence);
-                    *planned = (*absence).max(*planned);
+        for effect in effects {
+            // A step that ends a fault declares the operation of that fault, but opens none.
+            match effect {
+                // It heals all of its own.
+                Effect::InjectsRandom(_) => return,
+                Effect::Heals(_) => return self.heal(named, |it| it.operation == InjectDeclared),
+                Effect::Ends(operation) => {
+                    let node = named.filter(|_| *operation != DisturbNetwork);
+                    return self.heal(node, |it| it.operation == *operation);
                 }
+                _ => {}
             }
-            _ => {
-                for effect in effects {
-                    self.follow_fault(effect, step);
-                }
-            }
+        }
+        for effect in effects {
+            self.follow_fault(effect, step);
         }
     }
 
@@ -66,7 +53,7 @@ impl Planner<'_> {
         meaning: &Meaning,
         step: &StepArguments,
     ) {
-        let claim = meaning.own.as_ref().and_then(OwnEffect::claim);
+        let claim = meaning.claim();
         let key = (self.step_number, step.value.clone());
         let index = self.windows.begin(definition, step.values, meaning, key);
         if matches!(
@@ -96,6 +83,7 @@ impl Planner<'_> {
             Effect::Founds(_) | Effect::Capacity(_) | Effect::Describes(_) => {
                 return self.plan_checkpoints();
             }
+            Effect::ReadsAbsence(absence) => return self.plan_probes(*absence),
             Effect::Starts(name) => (Start, Some(name), Upcoming::Action),
             Effect::Does(operation, node) => (*operation, node.name(), Upcoming::LastingFault),
             Effect::DoesToAll(DisturbNetwork) => (DisturbNetwork, None, Upcoming::LastingFault),
@@ -119,6 +107,17 @@ impl Planner<'_> {
                 node,
                 upcoming,
             }));
+    }
+
+    fn plan_probes(&mut self, absence: Absence) {
+        for fault in &self.open_faults {
+            let planned = self
+                .plan
+                .probes
+                .entry(fault.step.clone())
+                .or_insert(absence);
+            *planned = absence.max(*planned);
+        }
     }
 
     /// In doubt a fault counts as healed, since a checkpoint would change its timing.

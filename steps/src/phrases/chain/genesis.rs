@@ -6,12 +6,13 @@ use cucumber::gherkin::Step;
 use trellis_domain::NodeName;
 use trellis_sessions::{
     StepError, StepResult,
-    chain::{ChainApp, ChainOptions, FeeSponsor, WalletResource},
+    chain::{ChainApp, FeeSponsor, WalletResource},
 };
 
 use crate::{
     phrase::{
-        ChainEffect, Declaration,
+        ChainEffect::{self, Sets},
+        ChainOption, Declaration,
         Effect::{Capacity, OverridesDeployment},
         Topic, Within, cell, phrase, rows_of,
     },
@@ -23,14 +24,8 @@ const GROUPS: [&str; 2] = ["group_name", "node_name"];
 
 const PHRASE: Declaration = Topic::Chains.phrase();
 
-/// The effect of a step that sets an option to `value`.
-/// The effect of a step that changes the options of the chain.
-fn sets(change: impl FnOnce(&mut ChainOptions) + 'static) -> ChainEffect {
-    ChainEffect::Sets(Box::new(change))
-}
-
 fn begins_in(delay: Duration) -> ChainEffect {
-    sets(move |it| it.begins_in = Some(delay.min(Duration::from_hours(24))))
+    Sets(ChainOption::BeginsIn(delay.min(Duration::from_hours(24))))
 }
 
 fn resources(step: &Step) -> Result<Vec<WalletResource>, String> {
@@ -65,7 +60,7 @@ fn groups(step: &Step) -> Result<Vec<(String, NodeName)>, String> {
 ///   | env(PEER_ADDRESS) |
 /// When I start NODE_1
 /// ```
-#[phrase(effect = Capacity(nodes), effect = sets(|it| it.joins_existing = true))]
+#[phrase(effect = Capacity(nodes), effect = Sets(ChainOption::JoinsExisting))]
 #[given(expr = "I have a devnet cluster with capacity of {int} nodes")]
 async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
     world.replace_cluster().await?;
@@ -86,7 +81,7 @@ async fn devnet(world: &mut TrellisWorld, nodes: usize) -> StepResult {
 ///   | env(PEER_ADDRESS) |
 /// And a cluster of 1 node
 /// ```
-#[phrase(effect = sets(|it| it.joins_existing = true))]
+#[phrase(effect = Sets(ChainOption::JoinsExisting))]
 #[given(expr = "we join an external network")]
 fn join_external(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.joins_existing = true;
@@ -105,7 +100,7 @@ fn join_external(world: &mut TrellisWorld) -> StepResult {
 ///   | 2             | 1           | 500          |
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = resources(step).map(|more| sets(|it| it.resources.extend(more)))?)]
+#[phrase(effect = Sets(ChainOption::Resources(resources(step)?)))]
 #[given(expr = "the genesis block has the following wallet resources:")]
 fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let resources = resources(step).map_err(StepError::mistake)?;
@@ -120,7 +115,7 @@ fn genesis_resources(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// Given we have a sponsored genesis fee account with 10 tokens of 10000 value each
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(move |it| it.sponsor = Some(FeeSponsor { tokens, value })))]
+#[phrase(effect = Sets(ChainOption::Sponsor(FeeSponsor { tokens, value })))]
 #[given(expr = "we have a sponsored genesis fee account with {int} tokens of {int} value each")]
 fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
     world.draft()?.chain.sponsor = Some(FeeSponsor { tokens, value });
@@ -135,7 +130,7 @@ fn sponsor(world: &mut TrellisWorld, tokens: u64, value: u64) -> StepResult {
 /// Given the first 2 nodes are declared as blend providers
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(move |it| it.blend_providers = Some(count)))]
+#[phrase(effect = Sets(ChainOption::BlendProviders(Some(count))))]
 #[given(expr = "the first {int} nodes are declared as blend providers")]
 fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
     declare_blend(world, count)
@@ -149,7 +144,7 @@ fn blend_providers(world: &mut TrellisWorld, count: usize) -> StepResult {
 /// Given no nodes are declared as blend providers
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(|it| it.blend_providers = None))]
+#[phrase(effect = Sets(ChainOption::BlendProviders(None)))]
 #[given(expr = "no nodes are declared as blend providers")]
 fn no_blend_providers(world: &mut TrellisWorld) -> StepResult {
     declare_blend(world, 0)
@@ -189,7 +184,7 @@ fn begins(world: &mut TrellisWorld, seconds: u64) -> StepResult {
 /// Given we use IBD peers
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(|it| it.uses_ibd = true))]
+#[phrase(effect = Sets(ChainOption::UsesIbd))]
 #[given(expr = "we use IBD peers")]
 fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
     world.draft()?.chain.uses_ibd = true;
@@ -207,7 +202,7 @@ fn use_ibd_peers(world: &mut TrellisWorld) -> StepResult {
 ///   | NODE_1   |
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(check = ibd_peers(step), effect = sets(|it| it.uses_ibd = true))]
+#[phrase(check = ibd_peers(step), effect = Sets(ChainOption::UsesIbd))]
 #[given(expr = "I have IBD peers:")]
 fn have_ibd_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let peers = ibd_peers(step).map_err(StepError::mistake)?;
@@ -278,7 +273,7 @@ fn deployment_override(world: &mut TrellisWorld, path: String, value: String) ->
 /// Given the cluster uses cryptarchia security parameter 5
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(move |it| it.security_parameter = Some(k)))]
+#[phrase(effect = Sets(ChainOption::SecurityParameter(k)))]
 #[given(expr = "the cluster uses cryptarchia security parameter {int}")]
 fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
     world.draft()?.chain.security_parameter = Some(k);
@@ -292,7 +287,7 @@ fn security_parameter(world: &mut TrellisWorld, k: u32) -> StepResult {
 /// Given the cluster uses prolonged bootstrap period of 10 seconds
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = sets(move |it| it.prolonged_bootstrap = Some(Duration::from_secs(seconds))))]
+#[phrase(effect = Sets(ChainOption::ProlongedBootstrap(Duration::from_secs(seconds))))]
 #[given(expr = "the cluster uses prolonged bootstrap period of {int} seconds")]
 fn prolonged_bootstrap(world: &mut TrellisWorld, seconds: u64) -> StepResult {
     world.draft()?.chain.prolonged_bootstrap = Some(Duration::from_secs(seconds));

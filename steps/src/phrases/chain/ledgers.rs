@@ -7,9 +7,9 @@ use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 use super::wallets::Wallets;
 use crate::{
     phrase::{
-        Count, Declaration, NodesRef,
-        OwnEffect::{CountsTransactions, NamesTransactions},
-        RequestText, Topic, ValueText, Within, phrase, require,
+        Count, Declaration,
+        Effect::{CountsTransactions, NamesTransactions},
+        NodesRef, RequestText, Topic, ValueText, Within, phrase, require,
     },
     phrases::values::{
         load::{LOAD, SENDING, Sending, check_aim, checked_rate, run_in_background},

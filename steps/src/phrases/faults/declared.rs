@@ -5,7 +5,11 @@ use trellis_runtime::{DeclaredFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
-    phrase::{Declaration, Effect::Does, NodeRef, OwnEffect, Topic, phrase},
+    phrase::{
+        Declaration,
+        Effect::{Does, Heals, Injects},
+        NodeRef, Topic, phrase,
+    },
     world::TrellisWorld,
 };
 
@@ -17,7 +21,7 @@ const PHRASE: Declaration = Topic::Faults.phrase();
 /// ```gherkin
 /// When I inject defragmentation on NODE_1
 /// ```
-#[phrase(effect = Does(Operation::InjectDeclared, node), effect = OwnEffect::Injects(name))]
+#[phrase(effect = Does(Operation::InjectDeclared, node), effect = Injects(name))]
 #[when(expr = "I inject {word} on {node}")]
 async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let fault = DeclaredFault::of(name, world.resolve(&node).await?);
@@ -34,7 +38,7 @@ async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepRe
 /// And the cluster runs for 5 seconds
 /// And I heal maintenance on NODE_1
 /// ```
-#[phrase(effect = Does(Operation::InjectDeclared, node), effect = OwnEffect::Heals(name))]
+#[phrase(effect = Does(Operation::InjectDeclared, node), effect = Heals(name))]
 #[when(expr = "I heal {word} on {node}")]
 async fn heal(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let is_lasting = world.values()?.file().is_lasting_fault(&name);

@@ -8,7 +8,9 @@ use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     phrase::{
-        Companion, Count, Declaration, Effect::Does, NodeRef, OwnEffect, Position, Topic, phrase,
+        Companion, Count, Declaration,
+        Effect::{Does, Ends},
+        NodeRef, Position, Topic, phrase,
     },
     world::TrellisWorld,
 };
@@ -72,7 +74,7 @@ async fn fill(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[phrase(
     companions(&[(Position::Earlier, FILL)]),
     effect = Does(Operation::LimitDisk, node),
-    effect = OwnEffect::Ends(Operation::LimitDisk)
+    effect = Ends(Operation::LimitDisk)
 )]
 #[when(expr = "I make room on the disk of {node}")]
 async fn make_room(world: &mut TrellisWorld, node: NodeRef) -> StepResult {

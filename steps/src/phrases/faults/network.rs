@@ -19,9 +19,9 @@ use trellis_sessions::{StepError, StepResult};
 use crate::{
     phrase::{
         Companion, Declaration,
-        Effect::{self, Does},
-        NodeRef, OwnEffect, Percent, Position, Reach, Topic, Within, does_to_each, parameter,
-        phrase, plain_argument,
+        Effect::{self, Does, Ends, Isolates, Partitions},
+        NodeRef, Percent, Position, Reach, Topic, Within, does_to_each, parameter, phrase,
+        plain_argument,
     },
     world::{TrellisWorld, managed_nodes},
 };
@@ -87,7 +87,7 @@ fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
 #[phrase(
     counts_as(&[FAULT]),
     effect = Does(Operation::DisturbNetwork, node),
-    effect = OwnEffect::Isolates
+    effect = Isolates
 )]
 #[when(expr = "I isolate {node}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
@@ -110,7 +110,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 ///   | NODE_1, NODE_2  |
 ///   | the other nodes |
 /// ```
-#[phrase(counts_as(&[FAULT]), effect = partitions(step)?, effect = OwnEffect::Partitions)]
+#[phrase(counts_as(&[FAULT]), effect = partitions(step)?, effect = Partitions)]
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
     disturb(world, partition_of(world, step).await?).await
@@ -218,7 +218,7 @@ async fn carry(world: &mut TrellisWorld, node: NodeRef, rate: RateText) -> StepR
 #[phrase(
     companions(&[(Position::Earlier, CUT)]),
     effect = does_to_each(Operation::DisturbNetwork, [from, to]),
-    effect = OwnEffect::Ends(Operation::DisturbNetwork)
+    effect = Ends(Operation::DisturbNetwork)
 )]
 #[when(expr = "I heal the link from {node} to {node}")]
 async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
@@ -249,7 +249,7 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
 /// ```
 #[phrase(
     companions(&[(Position::Earlier, FAULT)]),
-    effect = OwnEffect::Ends(Operation::DisturbNetwork)
+    effect = Ends(Operation::DisturbNetwork)
 )]
 #[when(expr = "I heal the network")]
 async fn heal(world: &mut TrellisWorld) -> StepResult {

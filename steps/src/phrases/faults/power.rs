@@ -12,8 +12,8 @@ use trellis_sessions::{StepError, StepResult};
 use crate::{
     phrase::{
         Companion, Declaration,
-        Effect::{Does, DoesToAll},
-        NodeRef, OwnEffect, Position, Topic, Within, parameter, phrase, plain_argument,
+        Effect::{Does, DoesToAll, Ends},
+        NodeRef, Position, Topic, Within, parameter, phrase, plain_argument,
     },
     world::{TrellisWorld, member_nodes},
 };
@@ -216,7 +216,7 @@ async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[phrase(
     companions(&[(Position::Earlier, SYNC_FAULT)]),
     effect = Does(Operation::DisturbSyncs, node),
-    effect = OwnEffect::Ends(Operation::DisturbSyncs)
+    effect = Ends(Operation::DisturbSyncs)
 )]
 #[when(expr = "I repair the disk of {node}")]
 async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {

@@ -10,7 +10,7 @@ use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     phrase::{
-        Declaration, Effect, NodeRef, OwnEffect, RandomFaults, Topic, Within, parameter, phrase,
+        Declaration, Effect, NodeRef, RandomFaults, Topic, Within, parameter, phrase,
         plain_argument,
     },
     world::TrellisWorld,
@@ -64,7 +64,7 @@ fn injects(
     FaultKinds(kinds): FaultKinds,
     duration: Within,
     scope: &Scope,
-) -> Result<(Vec<Effect>, OwnEffect), String> {
+) -> Result<Vec<Effect>, String> {
     Schedule::check(&kinds, *duration)?;
     scope.check(&kinds)?;
     let effects = scope
@@ -74,14 +74,15 @@ fn injects(
             Some(name) => Effect::Does(operation, NodeRef::Named(name.clone())),
             None => Effect::DoesToAll(operation),
         });
-    let effects = effects.collect();
+    let mut effects: Vec<Effect> = effects.collect();
     let faults = RandomFaults {
         kinds,
         duration: *duration,
         has_scope: !matches!(scope, Scope::Members | Scope::Minority),
         spares_majority: *scope == Scope::Minority,
     };
-    Ok((effects, OwnEffect::InjectsRandom(faults)))
+    effects.push(Effect::InjectsRandom(faults));
+    Ok(effects)
 }
 
 /// Injects [a random schedule](../how-to/find-bugs.md#random-faults) with each of these kinds of faults into the managed nodes.

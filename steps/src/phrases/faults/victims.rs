@@ -15,7 +15,9 @@ use trellis_sessions::{
 
 use crate::{
     phrase::{
-        Companion, Declaration, Effect::DoesToAll, NodeRef, OwnEffect, Position, Topic, phrase,
+        Companion, Declaration,
+        Effect::{ChoosesVictim, DoesToAll},
+        NodeRef, Position, Topic, phrase,
     },
     phrases::lifecycle::{kill_nodes, start_again},
     world::{TrellisWorld, Victim, member_nodes},
@@ -41,7 +43,7 @@ const PHRASE: Declaration = Topic::Faults.phrase();
 /// And I kill the victim node
 /// And I start the victim node
 /// ```
-#[phrase(counts_as(&[CHOICE]), passive, effect = OwnEffect::ChoosesVictim)]
+#[phrase(counts_as(&[CHOICE]), passive, effect = ChoosesVictim)]
 #[when(expr = "I choose {node} as the victim")]
 async fn choose(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;

@@ -16,7 +16,7 @@ use trellis_sessions::{
 use super::histories::JUDGEMENT;
 use crate::{
     phrase::{
-        Absence, Count, Declaration, Denies, NodeRef, OwnEffect, StepRole, Template, Topic, Within,
+        Absence, Count, Declaration, Denies, Effect, NodeRef, StepRole, Template, Topic, Within,
         phrase,
     },
     phrases::{cluster::require_reachable, values::load::LOAD},
@@ -178,7 +178,7 @@ async fn key_reads(
 #[phrase(
     effect = Template::plain(key),
     effect = Denies(true),
-    effect = OwnEffect::ReadsAbsence(Absence::OfNamedKey)
+    effect = Effect::ReadsAbsence(Absence::OfNamedKey)
 )]
 #[then(expr = "key {string} reads nothing on {node}")]
 async fn key_is_absent(world: &mut TrellisWorld, key: String, node: NodeRef) -> Verdict {
@@ -234,7 +234,7 @@ async fn expect_read(
 #[phrase(
     needs_kv(&[KvFeature::Clients]),
     role(StepRole::ClaimsData),
-    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+    effect = Effect::ReadsAbsence(Absence::OfDeletedKeys)
 )]
 #[then(expr = "every node has every acknowledged write within {duration}")]
 async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
@@ -256,7 +256,7 @@ async fn replicated(world: &mut TrellisWorld, within: Within) -> Verdict {
     needs_kv(&[KvFeature::Clients]),
     counts_as(&[JUDGEMENT]),
     role(StepRole::ClaimsWorkOfClients),
-    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+    effect = Effect::ReadsAbsence(Absence::OfDeletedKeys)
 )]
 #[then(expr = "no acknowledged write is lost")]
 async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
@@ -273,7 +273,7 @@ async fn nothing_lost(world: &mut TrellisWorld) -> Verdict {
 #[phrase(
     variant,
     role(StepRole::ClaimsData),
-    effect = OwnEffect::ReadsAbsence(Absence::OfDeletedKeys)
+    effect = Effect::ReadsAbsence(Absence::OfDeletedKeys)
 )]
 #[then(expr = "a linearizable read of every acknowledged key gives its value")]
 async fn linearizable(world: &mut TrellisWorld) -> Verdict {

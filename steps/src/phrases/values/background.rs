@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     phrase::{
-        Companion, Declaration, NodeRef, OwnEffect,
+        Companion, Declaration, Effect, NodeRef,
         Position::{Earlier, Later},
         RequestText, Topic, Within, phrase,
     },
@@ -291,7 +291,7 @@ async fn begin(
 /// Then the answer arrives within 20 seconds
 /// And the answer has /id
 /// ```
-#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = Effect::GetsAnswer)]
 #[then(expr = "the answer arrives within {duration}")]
 async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
     await_answer(world, *within, None).await
@@ -303,7 +303,7 @@ async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// When I begin sending POST /orders to NODE_1
 /// Then the answer arrives within 20 seconds, expecting 201
 /// ```
-#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = Effect::GetsAnswer)]
 #[then(expr = "the answer arrives within {duration}, expecting {int}")]
 async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32) -> Verdict {
     await_answer(world, *within, Some(status)).await
@@ -333,7 +333,7 @@ async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option
 /// And I kill NODE_1
 /// Then the request ends within 5 seconds
 /// ```
-#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = OwnEffect::GetsAnswer)]
+#[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = Effect::GetsAnswer)]
 #[then(expr = "the request ends within {duration}")]
 async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;

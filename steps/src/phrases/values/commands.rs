@@ -18,8 +18,7 @@ use super::{
 };
 use crate::{
     phrase::{
-        CommandText, ConditionText, Declaration, NodeRef, NodesRef, OwnEffect, Topic, Within,
-        phrase,
+        CommandText, ConditionText, Declaration, Effect, NodeRef, NodesRef, Topic, Within, phrase,
     },
     world::{TrellisWorld, Verdict},
 };
@@ -48,7 +47,7 @@ fn check_of_output(condition: &ConditionText) -> Result<(), String> {
 /// When I run "redis-cli -p {{ node.client.port }} ping" on NODE_1
 /// Then the answer is "PONG"
 /// ```
-#[phrase(effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}")]
 async fn run(world: &mut TrellisWorld, command: CommandText, node: NodeRef) -> StepResult {
     run_command(world, &command, &node, 0, None).await
@@ -59,7 +58,7 @@ async fn run(world: &mut TrellisWorld, command: CommandText, node: NodeRef) -> S
 /// ```gherkin
 /// When I run "test -e {{ node.data }}/lock" on NODE_1, expecting exit code 1
 /// ```
-#[phrase(effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}, expecting exit code {int}")]
 async fn run_expecting(
     world: &mut TrellisWorld,
@@ -79,7 +78,7 @@ async fn run_expecting(
 ///   set colour blue
 ///   """
 /// ```
-#[phrase(effect = input(step)?, effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = input(step)?, effect = Effect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}:")]
 async fn run_input(
     world: &mut TrellisWorld,
@@ -98,7 +97,7 @@ async fn run_input(
 ///   select * from missing;
 ///   """
 /// ```
-#[phrase(effect = input(step)?, effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = input(step)?, effect = Effect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}, expecting exit code {int}:")]
 async fn run_input_expecting(
     world: &mut TrellisWorld,
@@ -176,7 +175,7 @@ async fn succeeds(
 #[phrase(
     check = check_of_output(&condition),
     check = nodes.check_awaitable(),
-    effect = OwnEffect::GetsAnswer
+    effect = Effect::GetsAnswer
 )]
 #[then(expr = "{string} succeeds on {nodes} with {condition} within {duration}")]
 async fn output_meets(

@@ -8,8 +8,7 @@ use trellis_sessions::{StepError, StepResult};
 use super::{ValueState, await_claim, effects::check_wait};
 use crate::{
     phrase::{
-        Count, Declaration, EffectClaim, NodesRef, OwnEffect, Rise, Topic, ValueText, Within,
-        phrase,
+        Count, Declaration, Effect, EffectClaim, NodesRef, Rise, Topic, ValueText, Within, phrase,
     },
     phrases::cluster::kinds::KindRef,
     world::{Marks, TrellisWorld, Verdict},
@@ -17,9 +16,9 @@ use crate::{
 
 const PHRASE: Declaration = Topic::Values.phrase();
 
-fn claims_rise(value: &ValueText, nodes: &NodesRef) -> OwnEffect {
+fn claims_rise(value: &ValueText, nodes: &NodesRef) -> Effect {
     let rise = rise_of(value, nodes);
-    OwnEffect::Claims(if nodes.is_zero() {
+    Effect::Claims(if nodes.is_zero() {
         EffectClaim::NeverRises(rise)
     } else {
         EffectClaim::Rises(rise)

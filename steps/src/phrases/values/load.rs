@@ -34,7 +34,7 @@ use super::{
 };
 use crate::{
     phrase::{
-        Companion, Count, Declaration, NodesRef, OwnEffect, Percent, Position, RequestText, Topic,
+        Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText, Topic,
         VALUE, ValueText, Within, phrase,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
@@ -449,7 +449,7 @@ impl Sending<'_> {
 /// And I send GET /orders to NODE_1
 /// Then the answer has /count >= {{ placed }}
 /// ```
-#[phrase(passive, companions(&[(Position::Earlier, SENDING)]), effect = OwnEffect::GetsAnswer)]
+#[phrase(passive, companions(&[(Position::Earlier, SENDING)]), effect = Effect::GetsAnswer)]
 #[when(expr = "I stop sending")]
 async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
     let load = current_load(world)?;

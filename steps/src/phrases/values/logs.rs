@@ -23,8 +23,8 @@ use super::{
 };
 use crate::{
     phrase::{
-        Amount, Declaration, Denies, EffectClaim, NodeRef, NodesRef, OwnEffect, SearchedText,
-        Topic, Within, phrase, require,
+        Amount, Declaration, Denies, Effect, EffectClaim, NodeRef, NodesRef, SearchedText, Topic,
+        Within, phrase, require,
     },
     phrases::lifecycle::check_log_text,
     world::{Marks, TrellisWorld, Verdict},
@@ -35,7 +35,7 @@ const QUOTED_MAX: usize = 5;
 
 const PHRASE: Declaration = Topic::Values.phrase();
 
-fn claims_line(nodes: &NodesRef, within: Within) -> Result<OwnEffect, String> {
+fn claims_line(nodes: &NodesRef, within: Within) -> Result<Effect, String> {
     if nodes.quantifier() == Ok(Quantifier::No) {
         return Err(
             "`no node logs .. within` would pass at once; write `for 10 seconds, no node logs ..`"
@@ -43,7 +43,7 @@ fn claims_line(nodes: &NodesRef, within: Within) -> Result<OwnEffect, String> {
         );
     }
     check_wait(nodes, within)?;
-    Ok(OwnEffect::Claims(if nodes.is_zero() {
+    Ok(Effect::Claims(if nodes.is_zero() {
         EffectClaim::LogsNowhere
     } else {
         EffectClaim::Logs
@@ -324,7 +324,7 @@ fn pattern(text: &str) -> Result<Regex, String> {
     check = check_log_text(text.as_str()),
     check = takes_time(duration),
     effect = Denies(true),
-    effect = OwnEffect::Claims(EffectClaim::NeverLogs)
+    effect = Effect::Claims(EffectClaim::NeverLogs)
 )]
 #[then(expr = "for {duration}, no node logs {string}")]
 async fn never_logs(world: &mut TrellisWorld, duration: Within, text: SearchedText) -> Verdict {

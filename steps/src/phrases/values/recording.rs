@@ -16,7 +16,7 @@ use super::{
     last_answer::{unread_answer, value_in_answer},
 };
 use crate::{
-    phrase::{Declaration, OwnEffect, Topic, ValueText, phrase},
+    phrase::{Declaration, Effect, Topic, ValueText, phrase},
     world::TrellisWorld,
 };
 
@@ -46,7 +46,7 @@ async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String)
 ///   | header        | value              |
 ///   | Authorization | Bearer {{ token }} |
 /// ```
-#[phrase(effect = records(name)?, effect = OwnEffect::RecordsSecret(value))]
+#[phrase(effect = records(name)?, effect = Effect::RecordsSecret(value))]
 #[when(expr = "I record {value} of the answer as secret {string}")]
 async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     expect_secret(world);

@@ -19,7 +19,7 @@ use super::{
     outgoing::{body, cell_template, request_of},
 };
 use crate::{
-    phrase::{Declaration, NodeRef, OwnEffect, RequestText, Template, Topic, phrase, rows_of},
+    phrase::{Declaration, Effect, NodeRef, RequestText, Template, Topic, phrase, rows_of},
     world::TrellisWorld,
 };
 
@@ -34,7 +34,7 @@ const PHRASE: Declaration = Topic::Values.phrase();
 /// ```gherkin
 /// When I send GET /health to NODE_1
 /// ```
-#[phrase(effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}")]
 async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
     send_request(world, &request, &node, &[], None).await
@@ -54,7 +54,7 @@ async fn send(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> 
 ///   | field | value    |
 ///   | user  | customer |
 /// ```
-#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = body(step)?, effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}:")]
 async fn send_body(
     world: &mut TrellisWorld,
@@ -71,7 +71,7 @@ async fn send_body(
 /// ```gherkin
 /// When I send GET /missing to NODE_1, expecting 404
 /// ```
-#[phrase(effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int}")]
 async fn send_expecting(
     world: &mut TrellisWorld,
@@ -90,7 +90,7 @@ async fn send_expecting(
 ///   {"name": "tea", "price": -1}
 ///   """
 /// ```
-#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = body(step)?, effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int}:")]
 async fn send_body_expecting(
     world: &mut TrellisWorld,
@@ -108,7 +108,7 @@ async fn send_body_expecting(
 /// ```gherkin
 /// When I send DELETE /products/tea to NODE_1, expecting 204 or 404
 /// ```
-#[phrase(effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int} or {int}")]
 async fn send_expecting_either(
     world: &mut TrellisWorld,
@@ -128,7 +128,7 @@ async fn send_expecting_either(
 ///   {"name": "tea", "price": 4}
 ///   """
 /// ```
-#[phrase(effect = body(step)?, effect = OwnEffect::GetsAnswer)]
+#[phrase(effect = body(step)?, effect = Effect::GetsAnswer)]
 #[when(expr = "I send {request} to {node}, expecting {int} or {int}:")]
 async fn send_body_expecting_either(
     world: &mut TrellisWorld,

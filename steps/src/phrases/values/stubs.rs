@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     phrase::{
-        Amount, Declaration, Denies, NodeRef, OwnEffect, RequestText, Template, Topic, Within,
+        Amount, Declaration, Denies, Effect, NodeRef, RequestText, Template, Topic, Within,
         media_type_of, phrase, require,
     },
     world::{TrellisWorld, Verdict},
@@ -66,7 +66,7 @@ fn body(step: &Step) -> Result<Template, String> {
 /// ```gherkin
 /// Given PAYMENTS responds to POST /charges with 503
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = OwnEffect::NeedsStub)]
+#[phrase(check = check_pattern(&request), check = check_status(status), effect = Effect::NeedsStub)]
 #[given(expr = "{node} responds to {request} with {int}")]
 async fn responds(
     world: &mut TrellisWorld,
@@ -86,7 +86,7 @@ async fn responds(
 ///   {"id": "charge-1"}
 ///   """
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = OwnEffect::NeedsStub)]
+#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
 #[given(expr = "{node} responds to {request} with {int}:")]
 async fn responds_with_body(
     world: &mut TrellisWorld,
@@ -103,7 +103,7 @@ async fn responds_with_body(
 /// ```gherkin
 /// Given PAYMENTS responds to POST /charges with 200 after 5 seconds
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = OwnEffect::NeedsStub)]
+#[phrase(check = check_pattern(&request), check = check_status(status), effect = Effect::NeedsStub)]
 #[given(expr = "{node} responds to {request} with {int} after {duration}")]
 async fn responds_late(
     world: &mut TrellisWorld,
@@ -123,7 +123,7 @@ async fn responds_late(
 ///   {"id": "charge-1"}
 ///   """
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = OwnEffect::NeedsStub)]
+#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
 #[given(expr = "{node} responds to {request} with {int} after {duration}:")]
 async fn responds_late_with_body(
     world: &mut TrellisWorld,
@@ -184,8 +184,8 @@ async fn add_rule(
     check = check_pattern(&request),
     check = require(amount != Amount::AtLeast(0), "every stub has received 0 or more requests; expect at least 1"),
     effect = Denies(matches!(amount, Amount::AtMost(_) | Amount::Exactly(0))),
-    effect = OwnEffect::NeedsStub,
-    effect = OwnEffect::GetsAnswer
+    effect = Effect::NeedsStub,
+    effect = Effect::GetsAnswer
 )]
 #[then(expr = "{node} has received {amount} request(s) for {request} within {duration}")]
 async fn has_received(

@@ -20,9 +20,7 @@ use super::{
     outgoing::{body, request_of},
 };
 use crate::{
-    phrase::{
-        ConditionText, Declaration, Effect, NodesRef, OwnEffect, RequestText, Topic, Within, phrase,
-    },
+    phrase::{ConditionText, Declaration, Effect, NodesRef, RequestText, Topic, Within, phrase},
     world::{TrellisWorld, Verdict, names::condition_of},
 };
 
@@ -108,7 +106,7 @@ fn keep_last_exchanges(
     check = nodes.check_awaitable(),
     check = check_of_answer(&condition),
     effect = polls(&request),
-    effect = OwnEffect::GetsAnswer
+    effect = Effect::GetsAnswer
 )]
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}")]
 async fn answer_meets(
@@ -144,7 +142,7 @@ async fn answer_meets(
     check = check_of_answer(&condition),
     effect = polls(&request),
     effect = body(step)?,
-    effect = OwnEffect::GetsAnswer
+    effect = Effect::GetsAnswer
 )]
 #[then(expr = "{nodes} answer(s) {request} with {condition} within {duration}:")]
 async fn answer_to_body_meets(

@@ -15,8 +15,8 @@ use super::node_names;
 use crate::{
     phrase::{
         Declaration,
-        Effect::{Mentions, Recalls, Records},
-        NodeRef, OwnEffect, Recorded, Topic, ValueText, Within, phrase,
+        Effect::{Mentions, Recalls, RecallsPrefix, Records},
+        NodeRef, Recorded, Topic, ValueText, Within, phrase,
     },
     phrases::{
         chain::{
@@ -112,7 +112,7 @@ async fn one_finalized(
 /// ```
 #[phrase(
     needs_chain(&[ChainFeature::Transactions, ChainFeature::Finality]),
-    effect = OwnEffect::RecallsPrefix(prefix)
+    effect = RecallsPrefix(prefix)
 )]
 #[then(expr = "all transactions with prefix {string} are finalized on {node} in {duration}")]
 async fn finalized(

@@ -10,8 +10,9 @@ use trellis_sessions::{StepError, StepResult};
 use super::{CUT, FAULT, RateText, cuts, delay, disturb, loss, partition_of, partitions};
 use crate::{
     phrase::{
-        Declaration, Effect::Does, NodeRef, OwnEffect, Percent, Reach, Topic, Within, parameter,
-        phrase, plain_argument,
+        Declaration,
+        Effect::{Does, Isolates, OnPort, Partitions},
+        NodeRef, Percent, Reach, Topic, Within, parameter, phrase, plain_argument,
     },
     world::TrellisWorld,
 };
@@ -46,7 +47,8 @@ const PHRASE: Declaration = Topic::Faults
 /// ```
 #[phrase(
     effect = Does(Operation::DisturbNetwork, node),
-    effect = port.limiting(Some(OwnEffect::Isolates))
+    effect = OnPort(port.0),
+    effect = Isolates
 )]
 #[when(expr = "I isolate {node} on port {port_name}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef, port: PortName) -> StepResult {
@@ -65,7 +67,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef, port: PortName) -> Ste
 ///   | NODE_1, NODE_2 |
 ///   | NODE_3         |
 /// ```
-#[phrase(effect = partitions(step)?, effect = port.limiting(Some(OwnEffect::Partitions)))]
+#[phrase(effect = partitions(step)?, effect = OnPort(port.0), effect = Partitions)]
 #[when(expr = "I partition the network on port {port_name} into:")]
 async fn partition(world: &mut TrellisWorld, port: PortName, step: &Step) -> StepResult {
     port.disturb(world, partition_of(world, step).await?).await
@@ -77,7 +79,7 @@ async fn partition(world: &mut TrellisWorld, port: PortName, step: &Step) -> Ste
 /// ```gherkin
 /// When I cut the link from NODE_1 to NODE_2 on port p2p
 /// ```
-#[phrase(counts_as(&[FAULT, CUT]), effect = cuts(from, to)?, effect = port.limiting(None))]
+#[phrase(counts_as(&[FAULT, CUT]), effect = cuts(from, to)?, effect = OnPort(port.0))]
 #[when(expr = "I cut the link from {node} to {node} on port {port_name}")]
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef, port: PortName) -> StepResult {
     let from = world.resolve(&from).await?;
@@ -93,7 +95,7 @@ async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef, port: PortNam
 #[phrase(
     check = delay(mean, Duration::ZERO),
     effect = Does(Operation::DisturbNetwork, node),
-    effect = port.limiting(None)
+    effect = OnPort(port.0)
 )]
 #[when(expr = "the links of {node} have {duration} delay on port {port_name}")]
 async fn have_delay(
@@ -114,7 +116,7 @@ async fn have_delay(
 #[phrase(
     check = delay(mean, *jitter),
     effect = Does(Operation::DisturbNetwork, node),
-    effect = port.limiting(None)
+    effect = OnPort(port.0)
 )]
 #[when(
     expr = "the links of {node} have {duration} delay with {duration} jitter on port {port_name}"
@@ -138,7 +140,7 @@ async fn have_jitter(
 #[phrase(
     check = loss(share),
     effect = Does(Operation::DisturbNetwork, node),
-    effect = port.limiting(None)
+    effect = OnPort(port.0)
 )]
 #[when(expr = "the links of {node} lose {percent} of packets on port {port_name}")]
 async fn lose(
@@ -156,7 +158,7 @@ async fn lose(
 /// ```gherkin
 /// When the links of NODE_1 carry at most 1 Mbit/s on port p2p
 /// ```
-#[phrase(effect = Does(Operation::DisturbNetwork, node), effect = port.limiting(None))]
+#[phrase(effect = Does(Operation::DisturbNetwork, node), effect = OnPort(port.0))]
 #[when(expr = "the links of {node} carry at most {rate} on port {port_name}")]
 async fn carry(
     world: &mut TrellisWorld,
@@ -168,11 +170,6 @@ async fn carry(
 }
 
 impl PortName {
-    /// The effect of a fault on this port, which may have an `effect` of its own.
-    fn limiting(self, effect: Option<OwnEffect>) -> OwnEffect {
-        OwnEffect::OnPort(self.0, effect.map(Box::new))
-    }
-
     async fn impair(
         self,
         world: &TrellisWorld,
