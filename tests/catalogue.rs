@@ -119,7 +119,7 @@ fn each_shipped_phrase_is_in_the_part_of_its_topic() {
         let phrases = module.steps.into_iter().flat_map(|step| step.expressions);
         titles.extend(phrases.map(|phrase| (phrase, part.map(|it| it.title))));
     }
-    let mut topics = trellis::steps::topics();
+    let mut topics = trellis_steps::topics();
     for (phrase, topic) in &topics {
         assert_eq!(titles[*phrase], Some(*topic), "{phrase}");
     }

@@ -13,9 +13,10 @@ use std::{
 use socket2::{Domain, Socket, Type};
 use trellis::{
     LocalConfig, LocalDeployer, StepResult,
-    network::{Host, Impairment, LocalNetwork, Namespaces, NetworkControl as _, NetworkFault},
+    network::{Impairment, NetworkControl as _, NetworkFault},
     scenario::{DeployScenario as _, NetworkFaults, Scenario, Topology},
 };
+use trellis_network::{Host, LocalNetwork, Namespaces};
 
 /// The file that `trellis init etcd` writes.
 const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../src/systems/apps/etcd.toml");

@@ -323,6 +323,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-cucumber",
             "trellis-domain",
             "trellis-local",
+            "trellis-network",
             "trellis-scenario",
             "trellis-steps",
         ],

@@ -2,7 +2,7 @@
 
 use std::{env, process::Command};
 
-use trellis::network::{LocalNetwork, Namespaces};
+use trellis_network::{LocalNetwork, Namespaces};
 
 use crate::skip::skip;
 

@@ -63,10 +63,7 @@ mod testing;
 
 #[doc(hidden)]
 pub use crate::{
-    audit::LedgerViolation,
-    error::optional,
-    finals::FinalTransaction,
-    position::{BlockPosition, NetworkIdentity},
+    audit::LedgerViolation, error::optional, finals::FinalTransaction, position::NetworkIdentity,
 };
 pub use crate::{
     error::{SourceError, SourceErrorKind},
@@ -80,6 +77,7 @@ pub use crate::{
         ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReplacedFinal,
         ReportedWallets, StartAt,
     },
+    position::BlockPosition,
     source::ChainSource,
     view::{ChainView, NodeView, WalletUnknown},
     wallet::{Submitted, Wallet},

@@ -31,7 +31,7 @@
 //! | a backend | [`Deployer`], [`NodeControl`] | [`Harness::deployer`] |
 //! | steps | functions with [`given`], [`when`] or [`then`] | `extern crate trellis as cucumber;` |
 //!
-//! These pages show the supported API. Other public items of the layers keep working, but serve Trellis itself.
+//! These pages show the supported API. Hidden items, and the crates below this one, may change in any release.
 
 mod backends;
 pub mod builder;

@@ -1,84 +1,81 @@
 //! The modules of the facade, one for each layer.
 //!
 //! Each names its supported items: those that the manual and its samples use, and the types in their signatures.
-//! A hidden glob keeps all other paths of the layer working. `api.txt` lists the supported names.
+//! Every name here is a promise to users, and has a line in `tests/surface.txt`.
 
 /// Applications that a file describes.
 pub mod apps {
-    #[doc(hidden)]
-    pub use trellis_apps::*;
     pub use trellis_apps::{
         Answer, AppFile, ChainClient, ChainTable, FileApp, NodeClient, Request, RequestError,
         Variables,
     };
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
 }
 
 /// The ports that applications and backends implement.
 pub mod bootstrap {
-    #[doc(hidden)]
-    pub use trellis_bootstrap::*;
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
     pub use trellis_bootstrap::{
         AbandonedRun, Address, Application, ArtifactFile, AttachError, AttachProvider,
-        ClusterRequest, Damage, Deployer, DiscoveredNode, Discovery, DiskChange, DynError,
-        ExitReport, FaultSupport, FileMode, FilePattern, ForeignListener, InitOutputs, InitRunner,
-        InitStage, Instance, Interference, LogAlarms, LogTail, MissingNode, NetworkControl,
-        NodeCommand, NodeControl, NodePlan, NodePort, NodeProfile, PeerPlan, Placement, PortAccess,
-        PortSpec, Probe, ProviderError, Provisioning, ReapError, ReapReport, Resource, RunLedger,
-        SelfDescription, SharedInventory, Shutdown, StopReport, StopSignal, Transport,
+        ClusterHooks, ClusterLayout, ClusterRequest, Damage, Deployer, DiscoveredNode, Discovery,
+        DiskChange, DynError, ExitReport, FailedCheck, FaultSupport, FileMode, FilePattern,
+        ForeignListener, InitOutputs, InitRunner, InitStage, Instance, Interference, LogAlarms,
+        LogTail, Loss, MissingNode, NetworkControl, NodeAction, NodeCommand, NodeControl,
+        NodeOperations, NodePlan, NodePort, NodeProfile, PeerPlan, Placement, PortAccess, PortSpec,
+        Probe, ProviderError, Provisioning, ReapError, ReapReport, Resource, RunLedger,
+        SelfDescription, SharedInventory, Shutdown, StopReport, StopSignal, Supervisor, Transport,
         delegate_application,
     };
-
-    // The same module as at the root, so that globs of both do not conflict.
-    #[doc(hidden)]
-    pub use super::domain;
 }
 
 /// Sources of blocks, and the observer that follows them.
 pub mod chain {
-    #[doc(hidden)]
-    pub use trellis_chain::*;
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
     pub use trellis_chain::{
-        Block, BlockId, BlockRef, ChainEvent, ChainIdentity, ChainObserver, ChainObserverConfig,
-        ChainSource, ChainView, Entry, Graph, Head, IdError, Inclusion, Mode, NodeView, Output,
-        OutputId, Owner, Peers, SourceError, SourceErrorKind, StartAt, Submitted, Transaction,
-        TxId, Wallet, WalletUnknown,
+        Block, BlockId, BlockPosition, BlockRef, ChainEvent, ChainIdentity, ChainObserver,
+        ChainObserverConfig, ChainSource, ChainView, Entry, Freshness, Graph, Head, IdError,
+        Inclusion, LedgerConfig, Mode, NodeView, Output, OutputId, Owner, Peers, SourceError,
+        SourceErrorKind, StartAt, Submitted, Transaction, TxId, Wallet, WalletUnknown,
     };
+
+    /// Bitcoin Core, Knots and Litecoin Core as sources of blocks.
+    pub mod bitcoin {
+        pub use trellis_chain::bitcoin::{
+            BitcoinRpc, BitcoinSource, FINALITY_DEPTH, RawTransaction,
+        };
+
+        /// Error codes of the JSON-RPC.
+        pub mod code {
+            pub use trellis_chain::bitcoin::code::WARMING_UP;
+        }
+    }
+
+    /// How a source reaches its node.
+    pub mod http {
+        pub use trellis_chain::http::{HttpAuth, HttpConfig, HttpConfigError};
+    }
+
+    /// The comparison of nodes with public peers.
+    pub mod sync {
+        pub use trellis_chain::sync::SyncCheck;
+    }
 }
 
 /// Nodes, their addresses and their owners, as plain values.
 pub mod domain {
-    #[doc(hidden)]
-    pub use trellis_domain::*;
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
     pub use trellis_domain::{
-        AppName, Capability, CapabilitySet, Credential, Endpoint, EndpointError, EndpointName,
-        Evidence, ExternalNode, HostPort, KindName, ManagedNode, NameError, NetworkIdentity,
-        NoEndpoint, NoEvidence, NodeHandle, NodeInventory, NodeName, NodeSighting, NodeState,
-        Operation, Origin, OwnedNode, Ownership, PeerId, Permit, RunId, Secret, UnknownNode,
-        VerdictKind,
+        AppName, AttachSpec, Capability, CapabilitySet, Credential, Endpoint, EndpointError,
+        EndpointName, Evidence, ExternalNode, HostPort, KindName, ManagedNode, NameError,
+        NetworkIdentity, NoEndpoint, NoEvidence, NodeFacts, NodeHandle, NodeIdentity,
+        NodeInventory, NodeName, NodeSighting, NodeState, Operation, Origin, OwnedNode, Ownership,
+        PeerId, Permit, RunId, Secret, UnknownNode, VerdictKind,
     };
 }
 
 /// The HTTP client for requests to nodes.
 pub mod http {
     pub use node_http::client;
-    #[doc(hidden)]
-    pub use node_http::*;
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
 }
 
 /// The port of the steps about leaders and keys.
 pub mod kv {
-    #[doc(hidden)]
-    pub use trellis_scenario::kv::*;
     pub use trellis_scenario::kv::{
         Anomaly, Isolation, KvError, KvFeature, KvSession, ListAction, MemberChange, MemberView,
         Offset, Read, ReplicaView, ReplicatedKv,
@@ -87,18 +84,14 @@ pub mod kv {
 
 /// Faults of the links between nodes.
 pub mod network {
-    #[doc(hidden)]
-    pub use trellis_network::*;
     pub use trellis_network::{
-        Counters, Impairment, InvalidFault, Loss, NetworkControl, NetworkError, NetworkFault,
-        NetworkState, Rate,
+        Counters, Impairment, InvalidFault, Loss, NamedPort, NetworkControl, NetworkError,
+        NetworkFault, NetworkState, Rate,
     };
 }
 
 /// Observers, which poll nodes in the background, and waits on what they see.
 pub mod observation {
-    #[doc(hidden)]
-    pub use trellis_observation::*;
     pub use trellis_observation::{
         Backlog, Cursor, DynError, ObservationConfig, ObservationHandle, ObservationRuntime,
         ObservationStatus, Observed, ObservedSource, Observer, PollFailure, SourcePoll,
@@ -108,19 +101,11 @@ pub mod observation {
 
 /// A running cluster, with its operations, background tasks and journal.
 pub mod runtime {
-    #[doc(hidden)]
-    pub use trellis_runtime::*;
     pub use trellis_runtime::{Cluster, Journal, OperationError, SharedInventory, Tasks};
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
 }
 
 /// Scenarios in Rust: a topology, workloads and expectations.
 pub mod scenario {
-    #[doc(hidden)]
-    pub use trellis_scenario::*;
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
     pub use trellis_scenario::{
         AllSubmitted, Always, CallFault, Clients, CommandFile, ConsistentLogs, Context,
         Convergence, DamagedFiles, DeclaredFault, DeployScenario, DiskFailure, Expectation,
@@ -128,22 +113,16 @@ pub mod scenario {
         Inscriptions, InvalidScenario, Isolated, Kills, Latency, Linearizable, Liveness, Load,
         Loss, Monitoring, Needs, NetworkFault, NetworkFaults, NoFailedRequest, NodeClient,
         NodeClients, NodeValues, NothingDoubled, NothingLost, Observations, Pauses, Plan,
-        PowerLoss, RandomFaults, Rate, Reads, Report, Requests, Restarts, Runner, Scenario,
+        PowerLoss, Query, RandomFaults, Rate, Reads, Report, Requests, Restarts, Runner, Scenario,
         ScenarioApp, ScenarioBuilder, ScenarioFailed, Shape, Shows, StepError, StepResult,
         Topology, Transfers, Workload, Writes,
     };
 
-    // The same module as at the root, so that globs of both do not conflict.
-    #[doc(hidden)]
-    pub use super::kv;
-
     /// The port of the steps about chains and wallets.
     pub mod chain {
-        #[doc(hidden)]
-        pub use trellis_scenario::chain::*;
         pub use trellis_scenario::chain::{
             AccountRef, BuiltTransaction, ChainApp, ChainDeployment, ChainFeature, ChainOptions,
-            ChainSession, ChainWallets, Defect, Faucet, FeeByInputs, FeeSponsor, NamedWallet,
+            ChainSession, ChainWallets, Defect, Faucet, FeeByInputs, FeeSponsor, NamedWallet, Pace,
             Payload, Reservation, WalletResource, WalletView, Witnesses,
         };
     }
@@ -151,28 +130,39 @@ pub mod scenario {
 
 /// The settings of a run.
 pub mod settings {
-    #[doc(hidden)]
-    pub use trellis_settings::*;
     pub use trellis_settings::{ColorChoice, RunSettings, TomlError};
 }
 
 /// The World, the parameters of steps, and the harness.
 pub mod steps {
-    #[doc(hidden)]
-    pub use trellis_steps::*;
     pub use trellis_steps::{
         Count, Effect, Ending, Evidence, Extension, Harness, Needs, NodeRef, Passed, Port, Program,
         Recorded, StepArguments, StepError, StepResult, Subject, SuiteApp, TrellisWorld, Verdict,
         Within, effects, expands, rows_of,
     };
-
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
 }
 
 /// The applications that ship with Trellis.
 pub mod systems {
-    #[doc(hidden)]
-    pub use trellis_systems::*;
-    pub use trellis_systems::{applications, bitcoin, devchain, logos, openraft, serve_as_node};
+    pub use trellis_systems::{Starter, applications, serve_as_node};
+
+    /// Bitcoin Core, Knots and Litecoin Core.
+    pub mod bitcoin {
+        pub use trellis_systems::bitcoin::{BitcoinApp, BitcoinError, BitcoinPort, USER};
+    }
+
+    /// The small blockchain that is built into Trellis.
+    pub mod devchain {
+        pub use trellis_systems::devchain::application;
+    }
+
+    /// The Logos blockchain.
+    pub mod logos {
+        pub use trellis_systems::logos::{LogosApp, LogosError, LogosPort, rehearsal};
+    }
+
+    /// The key-value store on Raft that is built into Trellis.
+    pub mod openraft {
+        pub use trellis_systems::openraft::OpenRaftPort;
+    }
 }

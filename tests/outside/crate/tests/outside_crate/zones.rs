@@ -81,18 +81,3 @@ fn a_wait_for_a_balance_does_not_give_up_while_a_background_task_may_pay() {
         Then wallet "ALICE" has 2980 or less LGO in 60 seconds"#;
     assert_feature(&format!("{ONE_ZONE}{steps}\n"), 0, &["1 passed"]);
 }
-
-#[test]
-fn the_steps_import_only_the_supported_api() {
-    let supported = include_str!("../../../../../src/trellis/api.txt");
-    let (_, imports) = include_str!("../../src/zones.rs")
-        .split_once("use trellis::")
-        .unwrap();
-    let (imports, rest) = imports.split_once(';').unwrap();
-    let names = imports.split(|it: char| !it.is_alphanumeric() && it != '_');
-    // `Step` belongs to `gherkin`, which is supported as a whole.
-    for name in names.filter(|it| !["", "Step"].contains(it)) {
-        assert!(supported.contains(&format!("::{name}\n")), "{name}");
-    }
-    assert!(!rest.contains("trellis::"));
-}
