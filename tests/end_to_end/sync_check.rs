@@ -443,3 +443,25 @@ async fn the_help_lists_the_exit_codes() {
         assert!(help.contains(part), "{part:?} is not in {help}");
     }
 }
+
+#[tokio::test]
+async fn bitcoin_nodes_are_recognized_unless_the_wire_is_named() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let starting = r#"{"result":null,"error":{"code":-28,"message":"Loading block index"}}"#;
+    let router = axum::Router::new().fallback(axum::routing::post(move || async move { starting }));
+    let server = tokio::spawn(async { axum::serve(listener, router).await });
+    let public = [format!("{url}/peer")];
+    let local = [url];
+
+    let found = check(&local, &public, &["--within=2s", "--json"]).await.out;
+    assert!(found.contains("Loading block index"), "{found}");
+
+    let as_logos = ["--within=2s", "--json", "--wire=logos"];
+    let named = check(&local, &public, &as_logos).await.out;
+    assert!(
+        named.contains("verdict") && !named.contains("Loading"),
+        "{named}"
+    );
+    server.abort();
+}

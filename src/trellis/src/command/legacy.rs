@@ -10,9 +10,7 @@ mod run;
 mod status;
 mod tables;
 mod views;
-mod wire;
 
 pub(super) use history::{HistoryOptions, history};
 pub(super) use run::{RunOptions, run};
 pub(super) use status::complete_status;
-pub(super) use wire::speaks_bitcoin;

@@ -4,6 +4,7 @@ mod interface;
 mod nodes;
 mod progress;
 mod report;
+mod wire;
 
 use std::{num::NonZeroU64, time::Duration};
 

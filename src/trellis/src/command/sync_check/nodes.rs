@@ -21,8 +21,8 @@ use trellis_settings::{process_variable, resolve_cell};
 use super::super::{
     StateArguments, Trellis, block_on,
     exit::{FAILED, Failure},
-    legacy,
 };
+use super::wire::speaks_bitcoin;
 
 /// Sources of the local nodes, and of the public peers.
 type Sources = (Vec<Arc<dyn ChainSource>>, Vec<Arc<dyn ChainSource>>);
@@ -90,7 +90,7 @@ impl NodeArguments {
             nodes(Wire::Logos)?,
             nodes(Wire::Bitcoin).unwrap_or_default(),
         );
-        let is_bitcoin = block_on(legacy::speaks_bitcoin(as_logos, as_bitcoin))?;
+        let is_bitcoin = block_on(speaks_bitcoin(as_logos, as_bitcoin))?;
         Ok(if is_bitcoin {
             Wire::Bitcoin
         } else {

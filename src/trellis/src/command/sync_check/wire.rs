@@ -1,4 +1,4 @@
-//! `trellis sync-check` of 9009a13 recognized Bitcoin nodes without `--wire`.
+//! Recognizes Bitcoin nodes, so that they need no `--wire`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ const PROBE_WITHIN: Duration = Duration::from_secs(2);
 type Sources = Vec<Arc<dyn ChainSource>>;
 
 /// Whether the first node that responds refuses the Logos interface and answers JSON-RPC. Both lists have the same nodes.
-pub(crate) async fn speaks_bitcoin(as_logos: Sources, as_bitcoin: Sources) -> bool {
+pub(super) async fn speaks_bitcoin(as_logos: Sources, as_bitcoin: Sources) -> bool {
     // All are asked at once, so that one that hangs does not use up the time of the others.
     let mut probes: FuturesOrdered<_> = as_logos
         .iter()
