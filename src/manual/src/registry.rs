@@ -122,11 +122,25 @@ fn remove_if_run_folder(entry: &fs::DirEntry) -> io::Result<()> {
     if is_run_name(&entry.file_name())
         && entry.file_type()?.is_dir()
         && version::check_folder(&entry.path()).is_ok()
-        && !legacy::is_cluster_folder(&entry.path())?
+        && !is_cluster_folder(&entry.path())?
     {
         fs::remove_dir_all(entry.path())?;
     }
     Ok(())
+}
+
+/// Whether `folder` has the layout of 0.0.1, which is named after its cluster and may contain node data.
+///
+/// Such a folder has the lock of a supervisor, the logs of a failed start, or a run with its nodes.
+/// The name of the folder does not decide this, because a cluster can be called `up-demo-1-2`.
+fn is_cluster_folder(folder: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(folder)? {
+        let name = entry?.file_name();
+        if name == "lock" || name == "kept" || is_run_name(&name) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 #[cfg(test)]

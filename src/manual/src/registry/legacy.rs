@@ -1,10 +1,10 @@
 //! Recognizes the cluster folders of 9009a13, which are named after the cluster and may contain node data.
 
-use std::{fs, io, path::Path};
+use std::path::Path;
 
 use trellis_domain::{ClusterName, RunId};
 
-use super::{is_run_name, run_folder};
+use super::run_folder;
 use crate::ClientError;
 
 /// Refuses a running cluster whose supervisor speaks the protocol of 9009a13.
@@ -24,17 +24,4 @@ pub(crate) fn check_supervisor(
         "{name} was started by an earlier release, whose supervisor this program cannot reach; end it with Ctrl-C in its terminal, or with `trellis down` of that release"
     );
     Err(ClientError::Refused { reason })
-}
-
-/// Whether `folder` has the lock of a supervisor, the logs of a failed start, or a run with its nodes.
-///
-/// The name of the folder does not decide this, because a cluster can be called `up-demo-1-2`.
-pub(super) fn is_cluster_folder(folder: &Path) -> io::Result<bool> {
-    for entry in fs::read_dir(folder)? {
-        let name = entry?.file_name();
-        if name == "lock" || name == "kept" || is_run_name(&name) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
