@@ -16,10 +16,7 @@ use trellis_domain::{ClusterName, NodeName};
 use crate::{
     Action, ActionReport, ClientError, ClusterPart, ClusterStatus, KnownClusters, NetworkAction,
     Released, known_clusters,
-    registry::{
-        RUN_LINK, check_cluster_version, check_ledgers, check_supervisor, control_socket,
-        run_folder,
-    },
+    registry::{RUN_LINK, check_cluster_version, check_ledgers, control_socket, run_folder},
 };
 
 /// A cluster that is up.
@@ -64,7 +61,6 @@ impl ClusterClient {
             return Err(ClientError::Ambiguous { up: names() });
         }
         check_cluster_version(state, run)?;
-        check_supervisor(state, name, run)?;
         let socket =
             control_socket(&run_folder(state, run)).map_err(|error| ClientError::Unreachable {
                 name: name.clone(),
@@ -100,7 +96,7 @@ impl ClusterClient {
         self.send(self.http.get("http://supervisor/status")).await
     }
 
-    /// Its members, and then each dependency. Empty while it starts or ends, and for a supervisor of an earlier release.
+    /// Its members, and then each dependency. Empty while it starts or ends.
     ///
     /// # Errors
     /// A supervisor that does not answer.

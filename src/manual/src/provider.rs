@@ -149,20 +149,14 @@ impl AttachProvider for UpClusters {
         let needed =
             needed.filter(|node| node.is_running && !layout.nodes.contains_key(&node.name));
         layout.dependencies = needed.map(|node| node.name.clone()).collect();
-        Ok(Some(match client.get("lease").await {
-            Ok(has_network) => {
-                let lender = UpLender {
-                    state: self.state.clone(),
-                    name: client.name().clone(),
-                    client: self.client.clone(),
-                    has_network,
-                };
-                with_lender(layout, Arc::new(lender))
-            }
-            // That of an earlier release has no such route.
-            Err(ClientError::Refused { .. }) => layout,
-            Err(error) => return Err(inaccessible(cluster, error)),
-        }))
+        let has_network = client.get("lease").await;
+        let lender = UpLender {
+            state: self.state.clone(),
+            name: client.name().clone(),
+            client: self.client.clone(),
+            has_network: has_network.map_err(|error| inaccessible(cluster, error))?,
+        };
+        Ok(Some(with_lender(layout, Arc::new(lender))))
     }
 
     async fn probe(&self, cluster: &str, node: &NodeName) -> Result<Probe, DynError> {

@@ -2,7 +2,6 @@
 //!
 //! The run of a cluster is called `up-<cluster>-<milliseconds>-<pid>`. Its folder `<state>/clusters/<run>` has the control socket, the logs and the files of the nodes.
 
-mod legacy;
 mod version;
 
 use std::{
@@ -19,7 +18,6 @@ use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs, newer_runs};
 use trellis_domain::{ClusterName, NameError, RunId};
 use trellis_os::SocketPath;
 
-pub(crate) use legacy::check_supervisor;
 pub use version::check_cluster_version;
 pub(crate) use version::check_ledgers;
 

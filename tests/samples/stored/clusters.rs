@@ -39,7 +39,6 @@ fn up_keeps_the_node_data_of_a_running_cluster() {
             "up-to-no-good/notes",
         ],
     );
-    trellis.fails(&["down"], 1, &["demo was started by an earlier release"]);
 }
 
 #[test]
