@@ -1,11 +1,6 @@
 //! The client of a supervisor in another process.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-    process,
-    sync::Arc,
-};
+use std::{path::Path, process, sync::Arc};
 
 use node_http::HttpError;
 use reqwest::{RequestBuilder, Response};
@@ -16,7 +11,7 @@ use trellis_domain::{ClusterName, NodeName};
 use crate::{
     Action, ActionReport, ClientError, ClusterPart, ClusterStatus, KnownClusters, NetworkAction,
     Released, known_clusters,
-    registry::{RUN_LINK, check_cluster_version, check_ledgers, control_socket, run_folder},
+    registry::{check_cluster_version, check_ledgers, control_socket, run_folder},
 };
 
 /// A cluster that is up.
@@ -24,7 +19,6 @@ use crate::{
 pub struct ClusterClient {
     name: ClusterName,
     http: reqwest::Client,
-    run_link: PathBuf,
     /// Keeps the path of `http` valid.
     _socket: Arc<trellis_os::SocketPath>,
 }
@@ -70,7 +64,6 @@ impl ClusterClient {
         Ok(Self {
             name: name.clone(),
             http: node_http::unix_client(socket.as_ref(), &client),
-            run_link: run_folder(state, run).join(RUN_LINK),
             _socket: Arc::new(socket),
         })
     }
@@ -78,14 +71,6 @@ impl ClusterClient {
     /// Its name.
     pub fn name(&self) -> &ClusterName {
         &self.name
-    }
-
-    /// The run folder with its events.
-    ///
-    /// # Errors
-    /// A supervisor of an earlier release, or a folder that was removed.
-    pub fn run_folder(&self) -> io::Result<PathBuf> {
-        self.run_link.canonicalize()
     }
 
     /// Its state.

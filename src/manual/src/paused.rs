@@ -1,6 +1,6 @@
 //! Serves the cluster of a paused scenario to the commands of `trellis up`. The scenario remains its owner.
 
-use std::{fs, os::unix::fs::symlink, path::Path, sync::Arc, time::Instant};
+use std::{fs, path::Path, sync::Arc, time::Instant};
 
 use futures::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
@@ -11,7 +11,7 @@ use trellis_runtime::{Cluster, Run};
 
 use crate::{
     Phase, known_clusters,
-    registry::{RUN_LINK, new_run, run_folder},
+    registry::{new_run, run_folder},
     server::Supervisor,
     supervisor::{DRAIN_WITHIN, released, serve},
 };
@@ -46,8 +46,6 @@ pub fn share(
     let stop_serving = CancellationToken::new();
     let serving =
         serve(&folder, &supervisor, stop_serving.clone()).inspect_err(|_| drop(ledger.close()))?;
-    // Without the link, only `ClusterClient::run_folder` fails.
-    let _ = symlink(run.folder().path(), folder.join(RUN_LINK));
     let released = released(cluster);
     let withdraw = async move {
         // If these fail, `trellis clean` removes the files.

@@ -21,9 +21,6 @@ use trellis_os::SocketPath;
 pub use version::check_cluster_version;
 pub(crate) use version::check_ledgers;
 
-/// The link from the folder of a cluster to the run folder with its events.
-pub(crate) const RUN_LINK: &str = "run";
-
 /// The clusters of a state folder.
 #[derive(Debug, Default)]
 pub struct KnownClusters {

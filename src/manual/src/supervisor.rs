@@ -2,7 +2,6 @@
 
 use std::{
     fs, io,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -25,7 +24,7 @@ use trellis_runtime::{
 
 use crate::{
     Phase, Released, UpError, events, known_clusters,
-    registry::{RUN_LINK, control_socket, create_run_folder, new_run, run_folder},
+    registry::{control_socket, create_run_folder, new_run, run_folder},
     remove_leftovers,
     server::{Supervisor, router},
 };
@@ -106,8 +105,6 @@ pub async fn up_with(request: UpRequest, options: UpOptions) -> Result<Option<Re
     });
     let stop_serving = CancellationToken::new();
     let serving = serve(&folder, &supervisor, stop_serving.clone()).map_err(unusable)?;
-    // Without the link, only `ClusterClient::run_folder` fails.
-    let _ = symlink(run.folder().path(), folder.join(RUN_LINK));
     let outcome = supervise(&request, options, &folder, &run, &supervisor).await;
     let released = Released {
         left: left_behind(run.ledger()),

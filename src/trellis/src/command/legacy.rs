@@ -2,15 +2,12 @@
 
 mod filter;
 mod fold;
-mod follow;
 mod history;
 mod mdbx;
 mod record;
-mod run;
 mod status;
 mod tables;
 mod views;
 
 pub(super) use history::{HistoryOptions, history};
-pub(super) use run::{RunOptions, run};
 pub(super) use status::complete_status;

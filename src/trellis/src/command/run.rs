@@ -20,7 +20,6 @@ use super::{
     StateArguments, Trellis, block_on,
     console::{Console, print_json, print_result},
     exit::{FAILED, Failure, INTERRUPTED},
-    legacy,
     signals::cancel_on_signal,
 };
 
@@ -33,17 +32,16 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// Scenario file
-    #[arg(required = true)]
-    pub(super) file: Option<PathBuf>,
+    file: PathBuf,
     /// Backend for the nodes, such as docker [default: as in trellis.toml, else local]
     #[arg(long, value_name = "BACKEND")]
-    pub(super) on: Option<String>,
+    on: Option<String>,
     /// Number of nodes [default: as in the file]
     #[arg(long, value_name = "N")]
     nodes: Option<NonZeroUsize>,
     /// How long the workloads run, such as 90s [default: as in the file]
     #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
-    pub(super) run_for: Option<Duration>,
+    run_for: Option<Duration>,
     /// Seed of all random decisions; a failed run shows it [default: as in the file, else random]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
@@ -53,15 +51,6 @@ pub(crate) struct Arguments {
     /// Shows the evidence of each expectation that passed
     #[arg(short, long)]
     verbose: bool,
-    #[command(flatten)]
-    pub(super) legacy: legacy::RunOptions,
-}
-
-impl Arguments {
-    /// Whether it has an option that only applies to a scenario file.
-    pub(super) fn is_for_scenarios(&self) -> bool {
-        self.nodes.is_some() || self.seed.is_some() || self.json || self.verbose
-    }
 }
 
 pub(crate) fn run(
@@ -69,16 +58,13 @@ pub(crate) fn run(
     state: &StateArguments,
     arguments: &Arguments,
 ) -> Result<(), Failure> {
-    let Some(file) = legacy::run(trellis, state, arguments)? else {
-        return Ok(());
-    };
     let settings = state.settings()?;
     if settings.publishes() && !cfg!(feature = "publish") {
         return Err(Failure::usage(
             "this program cannot publish events; build it with the cargo feature `publish`",
         ));
     }
-    let mut file = ScenarioFile::load(file)?;
+    let mut file = ScenarioFile::load(&arguments.file)?;
     file.nodes = arguments.nodes.map_or(file.nodes, NonZeroUsize::get);
     file.run_for = arguments.run_for.unwrap_or(file.run_for);
     file.seed = arguments.seed.or(file.seed);

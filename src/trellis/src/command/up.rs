@@ -34,25 +34,25 @@ const NODES: usize = 3;
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// File that describes the cluster, or an application by its file or name, such as apps/etcd.toml or devchain
-    pub(super) spec: PathBuf,
+    spec: PathBuf,
     /// Backend for the nodes, such as docker [default: as in the file or in trellis.toml, else local]
     #[arg(long, value_name = "BACKEND")]
-    pub(super) on: Option<String>,
+    on: Option<String>,
     /// Number of nodes, with an application [default: 3]
     #[arg(long, value_name = "N")]
-    pub(super) nodes: Option<NonZeroUsize>,
+    nodes: Option<NonZeroUsize>,
     /// Kinds of the nodes, such as "2 data and 3 sentinel"
     #[arg(long, value_name = "KINDS", conflicts_with = "nodes")]
-    pub(super) kinds: Option<KindCounts>,
+    kinds: Option<KindCounts>,
     /// Name of the cluster [default: the one in the file, else the name of the file]
     #[arg(long, value_name = "NAME")]
-    pub(super) name: Option<ClusterName>,
+    name: Option<ClusterName>,
     /// Starts the nodes so that `trellis network` can disturb their links
     #[arg(long)]
-    pub(super) network_faults: bool,
+    network_faults: bool,
     /// Prints only errors
     #[arg(short, long)]
-    pub(super) quiet: bool,
+    quiet: bool,
 }
 
 pub(crate) fn run(
@@ -60,24 +60,6 @@ pub(crate) fn run(
     state: &StateArguments,
     arguments: &Arguments,
 ) -> Result<(), Failure> {
-    block_on(prepare(trellis, state, arguments, false)?.keep())?
-}
-
-/// A checked call. Nothing is started yet.
-pub(super) struct Prepared {
-    pub(super) app: ScenarioApp,
-    pub(super) request: UpRequest,
-    pub(super) options: UpOptions,
-    pub(super) console: Arc<Console>,
-}
-
-/// Checks a call. With `observes_borrowed`, leaders and chains are recorded also if the cluster has borrowed nodes.
-pub(super) fn prepare(
-    trellis: &Trellis,
-    state: &StateArguments,
-    arguments: &Arguments,
-    observes_borrowed: bool,
-) -> Result<Prepared, Failure> {
     let settings = state.settings()?;
     let (spec, app) = load(trellis, &settings, arguments)?;
     let spec = arguments
@@ -96,14 +78,8 @@ pub(super) fn prepare(
     let console = Arc::new(Console::new(arguments.quiet));
     let chain = chain::options(&app, &spec, &scenario, &*console)?;
     let peers = chain.initial_peers.clone();
-    let (application, mut options) = deploy(
-        app.clone(),
-        &scenario,
-        chain,
-        settings.clone(),
-        observes_borrowed,
-    )
-    .map_err(|error| Failure::usage(error.to_string()))?;
+    let (application, mut options) = deploy(app.clone(), &scenario, chain, settings.clone())
+        .map_err(|error| Failure::usage(error.to_string()))?;
     options.kinds = kinds;
     options.faults.network = arguments.network_faults;
     options
@@ -130,25 +106,22 @@ pub(super) fn prepare(
         progress: Arc::clone(&console) as _,
         end: CancellationToken::new(),
     };
-    Ok(Prepared {
-        app,
-        request,
-        options,
-        console,
-    })
+    block_on(keep(request, options, console))?
 }
 
-impl Prepared {
-    /// Starts the cluster and keeps it until its end is requested.
-    pub(super) async fn keep(self) -> Result<(), Failure> {
-        let (name, console) = (self.request.name.clone(), self.console);
-        cancel_on_signal(self.request.end.clone(), Arc::clone(&console))?;
-        let Some(released) = up_with(self.request, self.options).await? else {
-            let text = format!("{name} was ended before it was ready");
-            return Err(Failure::new(INTERRUPTED, text));
-        };
-        report(&name, released, |text| console.note(text))
-    }
+/// Starts the cluster and keeps it until its end is requested.
+async fn keep(
+    request: UpRequest,
+    options: UpOptions,
+    console: Arc<Console>,
+) -> Result<(), Failure> {
+    let name = request.name.clone();
+    cancel_on_signal(request.end.clone(), Arc::clone(&console))?;
+    let Some(released) = up_with(request, options).await? else {
+        let text = format!("{name} was ended before it was ready");
+        return Err(Failure::new(INTERRUPTED, text));
+    };
+    report(&name, released, |text| console.note(text))
 }
 
 /// The cluster and the application that the command line names.
@@ -192,7 +165,6 @@ fn deploy(
     spec: &ScenarioSpec,
     chain: ChainOptions,
     settings: RunSettings,
-    observes_borrowed: bool,
 ) -> StepResult<(Arc<dyn Application>, UpOptions)> {
     let deployment = app
         .chain
@@ -203,8 +175,7 @@ fn deploy(
         .as_ref()
         .map_or_else(|| Arc::clone(app.application()), |it| it.application());
     // Borrowed nodes are spared: observers poll several times a second, possibly for days.
-    let observes =
-        observes_borrowed || (!chain.nodes.is_empty() && spec.sources.external().is_empty());
+    let observes = !chain.nodes.is_empty() && spec.sources.external().is_empty();
     let mut options = UpOptions::default();
     // The current folder need not be writable.
     options.out = settings
