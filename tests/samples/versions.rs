@@ -123,6 +123,16 @@ fn later_cluster_folders_are_kept() {
     assert_eq!(contents(&trellis.state()), before);
 }
 
+#[test]
+fn a_later_record_is_not_read() {
+    let trellis = TrellisCommand::new(TRELLIS);
+    trellis.write("later/record.json", "{\"version\":2}");
+    trellis.fails(&["history", "later"], 1, &[REFUSED]);
+    let run = sample("stored/event-log/1/0.0.2/scenario");
+    copy(&run, &trellis.path("later/latest"));
+    trellis.fails(&["history", "later"], 1, &[REFUSED]);
+}
+
 /// A start prunes run folders and removes the leftovers of clusters.
 fn up_and_down(trellis: &TrellisCommand) {
     let up = trellis.up(&["openraft-kv", "--nodes", "1", "--name", "new"]);

@@ -1,16 +1,20 @@
 //! `trellis history`: leaders, node uptime, chains and reorgs of a run.
 
+mod mdbx;
+mod record;
+mod views;
+
 use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
 use trellis_report::{History, write_page};
 
+use self::record::Record;
 use super::{
     OUT, StateArguments,
     console::{print_json, print_result},
     exit::{Failure, NOT_FOUND},
-    legacy,
 };
 
 /// Shows the history of a run.
@@ -20,18 +24,16 @@ use super::{
 pub(crate) struct Arguments {
     /// Run folder, or its name in the default folder [default: latest]
     #[arg(value_name = "RUN")]
-    pub(super) run: Option<PathBuf>,
+    run: Option<PathBuf>,
     /// Only scenarios with this in their file, line or name.
     #[arg(short, long, value_name = "TEXT")]
-    pub(super) scenario: Option<String>,
+    scenario: Option<String>,
     /// Writes JSON; times are in microseconds since the run began.
     #[arg(long, conflicts_with = "html")]
-    pub(super) json: bool,
+    json: bool,
     /// Writes the report `run.html` in the run folder. Complete runs already have this page.
     #[arg(long, conflicts_with = "scenario")]
-    pub(super) html: bool,
-    #[command(flatten)]
-    pub(super) legacy: legacy::HistoryOptions,
+    html: bool,
 }
 
 pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), Failure> {
@@ -42,8 +44,16 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
         let out = state.settings()?.out;
         out.unwrap_or_else(|| OUT.into()).join(run)
     };
-    let Some(folder) = legacy::history(state, arguments, folder)? else {
-        return Ok(());
+    let folder = match Record::open(&folder)? {
+        None => folder,
+        Some(Record::Run(run)) => run,
+        Some(Record::Views(_)) if arguments.html || arguments.scenario.is_some() => {
+            return Err(Failure::usage(format!(
+                "the record in {} has no events for --html and --scenario; leave the option out",
+                folder.display()
+            )));
+        }
+        Some(Record::Views(whole)) => return print_json(&whole),
     };
     if !folder.is_dir() {
         return Err(Failure::new(

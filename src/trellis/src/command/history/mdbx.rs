@@ -1,4 +1,4 @@
-//! Reads the tables of an MDBX file, as 9009a13 wrote them on a little-endian machine.
+//! Reads the tables of an MDBX file, as Trellis 0.0.1 wrote them into a record on a little-endian machine.
 //!
 //! `signet-libmdbx` does not serve here: it writes a lock file into the record, and it would add a C library to every installation.
 //! The format cannot change, because no release writes records any more.
@@ -122,7 +122,7 @@ impl Snapshot {
     /// `length` bytes from the beginning of a page.
     fn pages(&self, first: u64, length: u64) -> io::Result<Vec<u8>> {
         let page = self.read(first * self.page_size, length)?;
-        // A running writer reuses pages, and marks them with a later transaction.
+        // A writer reuses pages, and marks them with a later transaction.
         if number(&page, 16, 4)? != first || number(&page, 0, 8)? > self.transaction {
             return Err(damaged("a page was overwritten"));
         }
