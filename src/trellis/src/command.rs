@@ -13,7 +13,6 @@ mod history;
 mod init;
 #[cfg(feature = "kubernetes")]
 mod inside;
-mod legacy;
 mod network;
 mod node;
 mod run;

@@ -1,6 +1,6 @@
 //! `trellis status` and `trellis down`: clusters that are up, and those whose supervisor was killed.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ pub(crate) fn status(state: &StateArguments, arguments: &StatusArguments) -> Res
         clusters.push((name, status));
     }
     if arguments.json {
-        let clusters: Vec<Value> = clusters.iter().map(|it| as_json(&state, it)).collect();
+        let clusters: Vec<Value> = clusters.iter().map(as_json).collect();
         print_json(&json!(clusters))
     } else if clusters.is_empty() {
         print_result("no cluster is up; start one with `trellis up SPEC`")
@@ -87,7 +87,7 @@ fn node_json(node: &NodeStatus, parts: &[ClusterPart]) -> Value {
     value
 }
 
-fn as_json(state: &Path, (name, status): &StatusEntry) -> Value {
+fn as_json((name, status): &StatusEntry) -> Value {
     match status {
         Ok((status, parts)) => {
             let mut value = json!(status);
@@ -102,7 +102,6 @@ fn as_json(state: &Path, (name, status): &StatusEntry) -> Value {
             value["dependencies"] = dependencies(parts)
                 .map(|node| node_json(node, parts))
                 .collect();
-            super::legacy::complete_status(state, status, &mut value);
             value
         }
         Err(error) => json!({"name": name, "phase": "unknown", "why": error.to_string()}),
