@@ -10,7 +10,6 @@ use trellis_static::StaticProvider;
 use trellis_steps::Harness;
 
 pub(crate) type MakeDeployer = fn(&RunSettings) -> Arc<dyn Deployer>;
-pub(crate) type DynMake = dyn Fn(&RunSettings) -> Arc<dyn Deployer>;
 
 /// The deployers by name. The first is the default.
 pub(crate) const DEPLOYERS: &[(&str, MakeDeployer)] = &[

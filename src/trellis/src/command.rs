@@ -39,7 +39,7 @@ use trellis_settings::{RunSettings, Settings, ignore_empty_variables};
 
 use exit::Failure;
 
-use crate::backends::{DEPLOYERS, DynMake, MakeDeployer};
+use crate::backends::{DEPLOYERS, MakeDeployer};
 
 /// The default folder for the folders of runs.
 const OUT: &str = "target/trellis";
@@ -151,7 +151,6 @@ pub struct Trellis {
     apps: Vec<ScenarioApp>,
     registry: AppRegistry,
     deployers: Vec<(&'static str, MakeDeployer)>,
-    pub(crate) legacy: crate::legacy::Registered,
 }
 
 impl Trellis {
@@ -227,12 +226,8 @@ impl Trellis {
         registry
     }
 
-    fn backends(&self) -> impl Iterator<Item = (&'static str, &DynMake)> {
-        let all = DEPLOYERS.iter().chain(&self.deployers);
-        let all = all.map(|(name, make)| (*name, make as &DynMake));
-        let is_replaced = |name| self.legacy.deployers().any(|(own, _)| own == name);
-        let all = all.filter(move |(name, _)| !is_replaced(*name));
-        self.legacy.deployers().chain(all)
+    fn backends(&self) -> impl Iterator<Item = (&'static str, MakeDeployer)> {
+        DEPLOYERS.iter().chain(&self.deployers).copied()
     }
 
     /// The backend called `name`, else that of the settings, else the first one.

@@ -36,7 +36,6 @@
 mod backends;
 pub mod builder;
 pub mod command;
-mod legacy;
 mod modules;
 
 pub use async_trait::async_trait;
@@ -46,8 +45,6 @@ pub use cucumber::{Parameter, gherkin, given, then, when};
 // The step attributes expand to these paths.
 #[doc(hidden)]
 pub use cucumber::{World, codegen, step};
-#[doc(hidden)]
-pub use legacy::record;
 pub use modules::{
     apps, bootstrap, chain, domain, http, kv, network, observation, runtime, scenario, settings,
     steps, systems,

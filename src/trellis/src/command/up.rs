@@ -93,8 +93,6 @@ pub(crate) fn run(
     attach.push(Arc::new(
         UpClusters::new(&folder).with_client(format!("cluster {name}")),
     ));
-    trellis.legacy.add_providers(&mut attach);
-    let options = trellis.legacy.recording(app.name(), options);
     let request = UpRequest {
         name,
         spec_file: spec.file.display().to_string(),
