@@ -23,7 +23,7 @@ pub use messages::{
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
-pub use supervisor::{UpOptions, UpRequest, up, up_with};
+pub use supervisor::{UpOptions, UpRequest, up};
 
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]

@@ -78,12 +78,7 @@ pub struct UpOptions {
 ///
 /// # Errors
 /// A cluster that did not start. Only its logs remain.
-pub async fn up(request: UpRequest) -> Result<Option<Released>, UpError> {
-    up_with(request, UpOptions::default()).await
-}
-
-/// Like [`up`], with `options`.
-pub async fn up_with(request: UpRequest, options: UpOptions) -> Result<Option<Released>, UpError> {
+pub async fn up(request: UpRequest, options: UpOptions) -> Result<Option<Released>, UpError> {
     let id = new_run(&request.name)?;
     let folder = run_folder(&request.state, &id);
     let unusable = |source| UpError::Folder {

@@ -9,9 +9,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
 use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
-use trellis_manual::{
-    __private::or_ready_within, UpClusters, UpOptions, UpRequest, UpSpec, up_with,
-};
+use trellis_manual::{__private::or_ready_within, UpClusters, UpOptions, UpRequest, UpSpec, up};
 use trellis_scenario::{__private::without_keys, Observable, Observations};
 use trellis_sessions::{__private::ready_within_of, ScenarioApp, StepResult, chain::ChainOptions};
 use trellis_settings::RunSettings;
@@ -115,7 +113,7 @@ async fn keep(
 ) -> Result<(), Failure> {
     let name = request.name.clone();
     cancel_on_signal(request.end.clone(), Arc::clone(&console))?;
-    let Some(released) = up_with(request, options).await? else {
+    let Some(released) = up(request, options).await? else {
         let text = format!("{name} was ended before it was ready");
         return Err(Failure::new(INTERRUPTED, text));
     };
