@@ -1,8 +1,8 @@
 //! Settings of runs, clusters and external nodes from the command line, the environment and `trellis.toml`.
 //!
-//! Other TOML files are read by [`read_toml`] too, so that all errors have the same format.
+//! Other TOML files are read by [`parse_toml`] too, so that all errors have the same format.
 //!
-//! Suggested order of reading: [`Settings`], [`RunSettings`], [`NodeSettings`] and [`ClusterSettings`], [`CredentialSource`], [`read_toml`].
+//! Suggested order of reading: [`Settings`], [`RunSettings`], [`NodeSettings`] and [`ClusterSettings`], [`CredentialSource`], [`parse_toml`].
 
 mod cell;
 mod credential;
@@ -22,7 +22,6 @@ pub use nodes::{ClusterSettings, NodeSettings, endpoints};
 pub use run::{ColorChoice, RunSettings, ignore_empty_variables};
 pub use settings::{Dialect, LookupError, Settings};
 pub use toml_file::{
-    Scalars, TomlError, deserialize_duration, explain, parse_toml, read_text, read_toml, render,
-    suggest,
+    Scalars, TomlError, deserialize_duration, explain, parse_toml, read_text, render, suggest,
 };
 pub use version::{FileVersion, NewerFile, parse_versioned_toml};

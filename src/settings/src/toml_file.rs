@@ -63,14 +63,6 @@ impl TomlError {
     }
 }
 
-/// Reads the TOML file `file`.
-///
-/// # Errors
-/// A file that cannot be read, or its first error.
-pub fn read_toml<T: DeserializeOwned>(file: &Path) -> Result<T, TomlError> {
-    parse_toml(file, &read_text(file)?)
-}
-
 /// Reads the content of `file`.
 ///
 /// # Errors
