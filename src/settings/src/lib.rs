@@ -6,7 +6,6 @@
 
 mod cell;
 mod credential;
-mod legacy;
 mod limits;
 mod nodes;
 mod run;

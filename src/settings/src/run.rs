@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use url::Url;
 
-use crate::{Variables, deserialize_duration, legacy, process_variable};
+use crate::{Variables, deserialize_duration, process_variable};
 
 /// How features are run. Each setting is an option of the command line and a key of `[run]`; some are variables, too.
 #[derive(Debug, Clone, Default, PartialEq, Args, Deserialize, JsonSchema)]
@@ -46,7 +46,7 @@ pub struct RunSettings {
     #[arg(long, value_name = "DIR")]
     pub apps: Option<PathBuf>,
     /// Backend that runs the nodes [default: the first that is registered]
-    #[arg(long, alias = "deployer", env = "TRELLIS_ON", value_name = "NAME")]
+    #[arg(long, env = "TRELLIS_ON", value_name = "NAME")]
     #[serde(alias = "deployer")]
     pub on: Option<String>,
     /// Ports for local nodes, such as 20000-20999 [default: any free port]
@@ -218,10 +218,9 @@ fn default_state_folder(variables: Variables) -> PathBuf {
     user.unwrap_or_else(env::temp_dir).join("trellis")
 }
 
-/// Makes an empty variable count as one that is not set. A variable that is not set falls back to its name in earlier releases.
+/// Makes an empty variable count as one that is not set.
 pub fn ignore_empty_variables(command: Command) -> Command {
     command.mut_args(|argument| {
-        let argument = legacy::with_earlier_variable(argument);
         let value = argument.get_env().and_then(env::var_os);
         if value.is_some_and(|value| value.is_empty()) {
             argument.env(None::<&str>)
