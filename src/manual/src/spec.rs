@@ -31,7 +31,6 @@ pub struct UpSpec {
     /// The application; the command has a default.
     pub app: Option<AppName>,
     /// The backend for the nodes to start; the command has a default.
-    #[serde(alias = "deployer")]
     pub on: Option<String>,
     name: Option<ClusterName>,
     nodes: Nodes,
@@ -381,8 +380,7 @@ mod tests {
             url = "http://10.0.0.1:80"
             credential = { bearer = { token_env = "CARGO_PKG_NAME" } }
         "#;
-        let earlier = load(&text.replace("on = ", "deployer = ")).unwrap();
-        assert_eq!(earlier.on.as_deref(), Some("local"));
+        assert_eq!(load(text).unwrap().on.as_deref(), Some("local"));
         assert_eq!(load(text).unwrap().name().unwrap().as_str(), "shop");
         let scenario = scenario(text).unwrap();
         let [a, b] = scenario.sources.managed() else {

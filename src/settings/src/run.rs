@@ -47,7 +47,6 @@ pub struct RunSettings {
     pub apps: Option<PathBuf>,
     /// Backend that runs the nodes [default: the first that is registered]
     #[arg(long, env = "TRELLIS_ON", value_name = "NAME")]
-    #[serde(alias = "deployer")]
     pub on: Option<String>,
     /// Ports for local nodes, such as 20000-20999 [default: any free port]
     #[arg(long, value_name = "FIRST-LAST", value_parser = port_range)]
