@@ -3,16 +3,13 @@
 use serde_json::json;
 use trellis_report::EventReader;
 
-use super::assert_contains;
+use super::{assert_contains, subfolders};
 use crate::{parse, read, sample, trellis_in};
-
-const RELEASES: [&str; 5] = ["0.0.2", "0.1.0", "0.1.1", "0.1.2", "0.1.3"];
-const RUNS: [&str; 2] = ["features", "scenario"];
 
 #[test]
 fn every_field_of_every_event_is_read() {
-    for (release, run) in runs() {
-        let folder = sample(&format!("stored/event-log/1/{release}/{run}"));
+    for run in runs() {
+        let folder = sample(&run);
         let mut reader = EventReader::open(&folder).unwrap();
         for line in read(&folder.join("events.ndjson")).lines() {
             let event = reader.next_event().unwrap().expect(line);
@@ -29,22 +26,21 @@ fn every_field_of_every_event_is_read() {
 
 #[test]
 fn history_shows_what_the_release_showed() {
-    for (release, run) in runs() {
-        let trellis = trellis_in(&format!("stored/event-log/1/{release}"));
-        let stored = parse(&read(&trellis.path(run).join("history.json")));
+    for run in runs() {
+        let trellis = trellis_in(&run);
+        let stored = parse(&read(&trellis.path("history.json")));
         assert_contains(
-            &parse(&trellis.ok(&["history", run, "--json"])),
+            &parse(&trellis.ok(&["history", ".", "--json"])),
             &stored,
-            &format!("{release}/{run}"),
+            &run,
         );
-        trellis.ok(&["history", run, "--html"]);
-        assert!(read(&trellis.path(run).join("run.html")).contains("NODE_1"));
+        trellis.ok(&["history", ".", "--html"]);
+        assert!(read(&trellis.path("run.html")).contains("NODE_1"));
     }
 }
 
-/// Each release with each of its run folders.
-fn runs() -> impl Iterator<Item = (&'static str, &'static str)> {
-    RELEASES
-        .into_iter()
-        .flat_map(|release| RUNS.map(|run| (release, run)))
+/// The run folders of all releases.
+fn runs() -> Vec<String> {
+    let releases = subfolders("stored/event-log/1");
+    releases.iter().flat_map(|it| subfolders(it)).collect()
 }

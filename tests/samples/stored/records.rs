@@ -34,6 +34,17 @@ fn history_shows_every_row_of_every_view_and_changes_nothing() {
 }
 
 #[test]
+fn history_shows_the_run_in_a_record_and_changes_nothing() {
+    let trellis = trellis_in("stored/run-record/1/0.1.4");
+    let before = contents(&trellis.state());
+    let folder = "state/records/demo-20270105-153127";
+    let shown = parse(&trellis.ok(&["history", folder, "--json"]));
+    let stored = parse(&read(&trellis.path("history.json")));
+    assert_contains(&shown, &stored, folder);
+    assert!(contents(&trellis.state()) == before);
+}
+
+#[test]
 fn a_damaged_record_is_an_error() {
     let trellis = trellis_in(WITH_VIEWS);
     let store = trellis.path(DEMO).join("views/mdbx.dat");

@@ -10,7 +10,13 @@ const SEARCHES: &str = "stored/trials/1/0.1.3";
 
 #[test]
 fn a_table_of_seeds_keeps_its_results() {
-    assert_kept("seeds", &[], 0, &["no failure in 6 runs with 6 faults"]);
+    assert_kept(
+        SEARCHES,
+        "seeds",
+        &[],
+        0,
+        &["no failure in 6 runs with 6 faults"],
+    );
 }
 
 #[test]
@@ -21,16 +27,33 @@ fn a_table_of_crash_points_keeps_its_finding_and_its_coverage() {
         "1 finding in 16 trials",
         "8 of 8 points",
     ];
-    assert_kept("points", &["--crash-points"], 1, &parts);
+    assert_kept(SEARCHES, "points", &["--crash-points"], 1, &parts);
 }
 
 #[test]
 fn a_table_of_disk_faults_in_a_cluster_keeps_its_results() {
     assert_kept(
+        SEARCHES,
         "cluster",
         &["--crash-points"],
         0,
         &["no failure in 24 trials"],
+    );
+}
+
+#[test]
+fn a_table_of_saved_states_keeps_its_finding_and_its_coverage() {
+    let parts = [
+        "with the seed 2689480347: a node logs an alarm",
+        "1 finding in 3 states",
+        "6 of 8 points",
+    ];
+    assert_kept(
+        "stored/trials/1/0.1.4",
+        "states",
+        &["--crash-points"],
+        1,
+        &parts,
     );
 }
 
@@ -56,8 +79,8 @@ fn a_resumed_search_tries_only_new_seeds() {
 
 /// Resumes the table in place, and then merges it into a new one, which rewrites each entry as it was read.
 #[track_caller]
-fn assert_kept(table: &str, options: &[&str], code: i32, parts: &[&str]) {
-    let trellis = trellis_in(SEARCHES);
+fn assert_kept(sample: &str, table: &str, options: &[&str], code: i32, parts: &[&str]) {
+    let trellis = trellis_in(sample);
     let stored = Value::from(entries(&trellis, table));
     let feature = format!("{table}.feature");
     for folders in [vec![table], vec!["merged", table]] {
