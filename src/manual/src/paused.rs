@@ -23,13 +23,13 @@ const NAME: &str = "failed";
 /// Returns its name, and a future that removes the entry. Await that after the release of the cluster.
 pub fn share(
     cluster: &Cluster,
-    run: &Run,
+    _run: &Run,
     state: &Path,
     scenario: String,
     end: CancellationToken,
 ) -> Result<(ClusterName, BoxFuture<'static, ()>), DynError> {
     let name = free_name(state)?;
-    // It only reserves the name. The nodes are in the ledger of `run`.
+    // It only reserves the name. The nodes are in the ledger of the scenario's run.
     let ledger = RunLedger::open(state, new_run(&name)?)?;
     let folder = run_folder(state, ledger.run());
     let supervisor = Arc::new(Supervisor {
