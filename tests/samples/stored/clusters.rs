@@ -3,17 +3,20 @@
 use test_support::trellis_command::TrellisCommand;
 use trellis_bootstrap::RunLedger;
 
+use super::subfolders;
 use crate::{TRELLIS, contents, read, trellis_in};
 
 /// No cleanup runs, because the test does not own what the ledger names.
 #[test]
 fn a_killed_cluster_is_listed_with_its_leftovers() {
-    let trellis = trellis_in("stored/cluster-registry/1/0.1.4");
-    let before = contents(&trellis.state());
-    assert_eq!(trellis.ok(&["status"]), read(&trellis.path("status.txt")));
-    let leftovers = trellis.ok(&["clean", "--dry-run"]);
-    assert_eq!(leftovers, read(&trellis.path("clean.txt")));
-    assert!(contents(&trellis.state()) == before);
+    for folder in subfolders("stored/cluster-registry/1") {
+        let trellis = trellis_in(&folder);
+        let before = contents(&trellis.state());
+        assert_eq!(trellis.ok(&["status"]), read(&trellis.path("status.txt")));
+        let leftovers = trellis.ok(&["clean", "--dry-run"]);
+        assert_eq!(leftovers, read(&trellis.path("clean.txt")));
+        assert!(contents(&trellis.state()) == before);
+    }
 }
 
 /// Starts and ends a cluster, which removes the leftovers in the state folder.
