@@ -1,0 +1,12 @@
+chain_id: up-up-failed-1-2-1799164454749-9433
+seed: devchain
+genesis_time_unix_ms: 1799164454748
+slot_duration_ms: 50
+block_time_ms: 500
+leaders: 1
+security_parameter: 10
+slots_per_epoch: 36000
+execution_gas_price: 1
+storage_gas_price: 5
+accounts: []
+sponsors: []

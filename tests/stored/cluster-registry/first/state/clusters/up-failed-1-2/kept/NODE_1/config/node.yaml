@@ -1,0 +1,14 @@
+data_dir: /dev/null/data
+genesis_file: genesis.yaml
+http_listen: 127.0.0.1:36343
+ibd_peers: []
+initial_peers: []
+key_index: 1
+leads: true
+log: info
+name: NODE_1
+p2p_advertise: /ip4/127.0.0.1/tcp/32775
+p2p_listen: 127.0.0.1:32775
+prolonged_bootstrap_period_ms: 0
+serve_after_ms: 0
+serve_blocks_max: 100
