@@ -14,6 +14,6 @@ mod kills;
 mod migration;
 mod peers;
 mod quarantine;
-mod released;
 mod store_errors;
+mod stored;
 mod stream;
