@@ -1,6 +1,6 @@
 //! The command: runs a node, or sends requests to a running node.
 
-pub(crate) mod client;
+mod client;
 mod run;
 
 use std::{
@@ -17,9 +17,8 @@ use tracing_subscriber::EnvFilter;
 
 use self::client::{Request, Target};
 use crate::{
-    legacy,
     manifest::ProjectionManifest,
-    settings::{LogFormat, Settings, SettingsError},
+    settings::{LogFormat, Settings},
 };
 
 /// Folds events of a JetStream stream into durable views.
@@ -43,28 +42,22 @@ enum Command {
 }
 
 #[derive(clap::Args)]
-pub(crate) struct SettingsArguments {
+struct SettingsArguments {
     /// The settings, as .yaml, .toml or .json. `PROJECTION_...` variables override them.
     #[arg(long, env = "PROJECTION_SETTINGS")]
-    pub(crate) settings: Option<PathBuf>,
+    settings: Option<PathBuf>,
 }
 
 /// The result of a command.
-pub(crate) type Outcome = Result<ExitCode, Box<dyn Error>>;
+type Outcome = Result<ExitCode, Box<dyn Error>>;
 
 /// Runs the command line of the process.
 pub async fn main() -> ExitCode {
-    let outcome = match Arguments::try_parse() {
-        Ok(Arguments { target, command }) => match command {
-            Command::Run(configured) => configured.run().await,
-            Command::Check(configured) => configured.check(),
-            Command::Request(request) => request.run(&target).await,
-        },
-        Err(refused) => {
-            legacy::command::Arguments::parse_or_exit(&refused)
-                .run()
-                .await
-        }
+    let Arguments { target, command } = Arguments::parse();
+    let outcome = match command {
+        Command::Run(configured) => configured.run().await,
+        Command::Check(configured) => configured.check(),
+        Command::Request(request) => request.run(&target).await,
     };
     outcome.unwrap_or_else(|error| {
         // The output may be closed.
@@ -78,31 +71,21 @@ pub async fn main() -> ExitCode {
 }
 
 impl SettingsArguments {
-    pub(crate) fn settings(&self) -> Result<Settings, SettingsError> {
-        let variables: BTreeMap<String, String> = env::vars().collect();
-        Settings::load(self.settings.as_deref(), &variables)
-    }
-
     fn load(&self) -> Result<(Settings, ProjectionManifest), Box<dyn Error>> {
-        let settings = self.settings()?;
-        let manifest = ProjectionManifest::for_settings(&settings)?;
+        let variables: BTreeMap<String, String> = env::vars().collect();
+        let settings = Settings::load(self.settings.as_deref(), &variables)?;
+        let manifest = ProjectionManifest::load(&settings.manifest)?;
         Ok((settings, manifest))
     }
 
-    pub(crate) async fn run(&self) -> Outcome {
+    async fn run(self) -> Outcome {
         let (settings, manifest) = self.load()?;
         log(settings.log_format);
-        if let Some(warning) = settings.earlier.warning(&manifest) {
-            tracing::warn!("{warning}");
-        }
         run::run(&settings, manifest).await
     }
 
-    pub(crate) fn check(&self) -> Outcome {
-        let (settings, manifest) = self.load()?;
-        if let Some(warning) = settings.earlier.warning(&manifest) {
-            writeln!(io::stderr(), "projection: {warning}")?;
-        }
+    fn check(self) -> Outcome {
+        let (_, manifest) = self.load()?;
         let projections = manifest.projections().iter();
         let names: Vec<_> = projections.map(|of| of.table.view_type.as_str()).collect();
         let names = names.join(", ");

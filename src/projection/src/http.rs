@@ -5,7 +5,7 @@
 
 mod access;
 mod error;
-pub(crate) mod operations;
+mod operations;
 mod peers;
 mod queries;
 mod status;
@@ -18,7 +18,6 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use self::access::Access;
-pub(crate) use self::queries::is_settled;
 pub use self::{error::ApiError, operations::Quarantined};
 use crate::{health::Health, node::Node};
 
@@ -42,7 +41,7 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<TcpListener, ListenErr
 /// The HTTP interface of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct Api {
-    pub(crate) node: Arc<Node>,
+    node: Arc<Node>,
     pub(crate) health: Arc<Health>,
     access: Arc<Access>,
     readers: Arc<Semaphore>,

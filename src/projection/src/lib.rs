@@ -5,7 +5,6 @@
 //! Suggested order of reading: [`types`], [`settings`], [`program`], [`manifest`], [`quarantine`], [`shards`], [`storage`], [`decisions`], [`stream`], `fold`, [`node`], [`query`], [`health`], `metrics`, [`http`], [`command`].
 
 mod fold;
-mod legacy;
 mod metrics;
 mod nats;
 

@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::{
     program::{CompileError, Program, read_module},
     quarantine::PoisonPolicy,
-    settings::{Settings, check_version, is_plain, read_document},
+    settings::{check_version, is_plain, read_document},
     types::ViewTable,
 };
 
@@ -34,8 +34,6 @@ pub struct ManifestError {
 #[derive(Clone)]
 pub struct ProjectionManifest {
     projections: Vec<Projection>,
-    /// Whether it declares indexes, which have no effect.
-    pub(crate) has_indexes: bool,
 }
 
 /// One projection.
@@ -93,8 +91,6 @@ struct Entry {
     #[serde(default)]
     poison: PoisonPolicy,
     gas_max: Option<u64>,
-    #[serde(default)]
-    indexes: Vec<String>,
 }
 
 impl ProjectionManifest {
@@ -103,21 +99,6 @@ impl ProjectionManifest {
     /// # Errors
     /// A file that cannot be read, or all problems of its projections.
     pub fn load(file: &Path) -> Result<Self, ManifestError> {
-        Self::read(file, GAS_MAX)
-    }
-
-    /// Reads the manifest that `settings` name, with their default for `gas_max` if they have one.
-    ///
-    /// # Errors
-    /// As [`ProjectionManifest::load`].
-    pub fn for_settings(settings: &Settings) -> Result<Self, ManifestError> {
-        Self::read(
-            &settings.manifest,
-            settings.earlier.gas_max.unwrap_or(GAS_MAX),
-        )
-    }
-
-    fn read(file: &Path, gas_max: u64) -> Result<Self, ManifestError> {
         let invalid = |problems| ManifestError {
             file: file.to_owned(),
             problems,
@@ -126,15 +107,14 @@ impl ProjectionManifest {
             .and_then(|Versioned { version }| check_version(version.as_ref()))
             .and_then(|()| read_document::<Document>(file));
         let document = document.map_err(|problem| invalid(vec![problem]))?;
-        let has_indexes = document.projections.iter().any(|it| !it.indexes.is_empty());
         let folder = file.parent().unwrap_or(Path::new(""));
         let (mut types, mut projections, mut problems) = (BTreeSet::new(), Vec::new(), Vec::new());
         for entry in document.projections {
             let name = entry.view_type.clone();
-            if !types.insert((name.clone(), entry.generation.unwrap_or(1))) {
+            if !types.insert(name.clone()) {
                 problems.push(format!("{name} is declared twice"));
             }
-            match projection(entry, folder, gas_max) {
+            match projection(entry, folder) {
                 Ok(projection) => projections.push(projection),
                 Err(reason) => problems.push(format!("{name}: {reason}")),
             }
@@ -145,16 +125,7 @@ impl ProjectionManifest {
         if !problems.is_empty() {
             return Err(invalid(problems));
         }
-        // Of several generations of a type the highest counts: the plan has the programs of the others.
-        projections.retain(|Projection { table, .. }| {
-            !types.iter().any(|(name, generation)| {
-                name == table.view_type.as_str() && *generation > table.generation
-            })
-        });
-        Ok(Self {
-            projections,
-            has_indexes,
-        })
+        Ok(Self { projections })
     }
 
     /// The projections.
@@ -169,7 +140,7 @@ impl ProjectionManifest {
     }
 }
 
-fn projection(entry: Entry, folder: &Path, gas_max: u64) -> Result<Projection, String> {
+fn projection(entry: Entry, folder: &Path) -> Result<Projection, String> {
     let name = &entry.view_type;
     if name.is_empty() || name.len() > TYPE_BYTES_MAX || !name.chars().all(is_plain) {
         let reason = format!("view_type must be 1 to {TYPE_BYTES_MAX} letters, digits, _ and -");
@@ -192,7 +163,7 @@ fn projection(entry: Entry, folder: &Path, gas_max: u64) -> Result<Projection, S
     };
     let text = ProgramText {
         source,
-        gas_max: entry.gas_max.unwrap_or(gas_max),
+        gas_max: entry.gas_max.unwrap_or(GAS_MAX),
     };
     Ok(Projection {
         table: ViewTable::new(&entry.view_type.into(), entry.generation.unwrap_or(1)),
@@ -232,7 +203,7 @@ mod tests {
     #[test]
     fn all_problems_are_named_at_once() {
         let error = load(
-            "projections:\n- {view_type: a, program: missing.yaml}\n- {view_type: b, program: {language: dag/v1, key: k, view: {fly: 1}}}\n- {view_type: 'c:d', program: last.yaml}\n- {view_type: e, program: {language: other, key: k, view: 1}}\n- {view_type: f, program: last.yaml}\n- {view_type: f, program: last.yaml}\n",
+            "projections:\n- {view_type: a, program: missing.yaml}\n- {view_type: b, program: {language: dag/v1, key: k, view: {fly: 1}}}\n- {view_type: 'c:d', program: last.yaml}\n- {view_type: e, program: {language: other, key: k, view: 1}}\n- {view_type: f, program: last.yaml}\n- {view_type: f, generation: 2, program: last.yaml}\n",
         )
         .err()
         .unwrap()

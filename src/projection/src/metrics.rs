@@ -2,8 +2,7 @@
 
 use std::{
     fmt::{Display, Write},
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use prometheus_client::{
@@ -29,9 +28,9 @@ type Labels = Vec<(&'static str, String)>;
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
 /// The metrics that are read from a report, in the text format.
-pub(crate) struct ReportWriter<'r> {
-    pub(crate) text: String,
-    pub(crate) report: &'r Report,
+struct ReportWriter<'r> {
+    text: String,
+    report: &'r Report,
 }
 
 impl ReportWriter<'_> {
@@ -65,7 +64,7 @@ impl ReportWriter<'_> {
         self.gauge("store_limit_bytes", "Store limit", report.store_limit_bytes);
     }
 
-    pub(crate) fn gauge(&mut self, name: &str, help: &str, value: u64) {
+    fn gauge(&mut self, name: &str, help: &str, value: u64) {
         self.family(name, "gauge", help, [(String::new(), value)]);
     }
 
@@ -77,7 +76,7 @@ impl ReportWriter<'_> {
     }
 
     /// Each sample has the suffix of its name, with labels, and a value.
-    pub(crate) fn family(
+    fn family(
         &mut self,
         name: &str,
         kind: &str,
@@ -119,8 +118,6 @@ pub(crate) struct Metrics {
     duplicates: Family<Labels, Counter>,
     fold_seconds: Histograms,
     batch_events: Histogram,
-    /// When the batch that is being written was closed.
-    commit_began: Mutex<Option<Instant>>,
 }
 
 impl Default for Metrics {
@@ -164,7 +161,6 @@ impl Default for Metrics {
                 Histograms::new_with_constructor(seconds),
             ),
             batch_events: add(r, "batch_events", "Events in a batch", amounts()),
-            commit_began: Mutex::default(),
             registry,
         }
     }
@@ -198,20 +194,6 @@ impl Metrics {
     /// Records a batch that is handed to the committer.
     pub(crate) fn closed(&self, events: usize) {
         self.batch_events.observe(number(events as u64));
-        *self.commit_began() = Some(Instant::now());
-    }
-
-    /// How long the current commit has taken so far; zero if there is none.
-    pub(crate) fn commit_age(&self) -> Duration {
-        self.commit_began()
-            .map(|at| at.elapsed())
-            .unwrap_or_default()
-    }
-
-    fn commit_began(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.commit_began
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The metrics that the fold thread updates for a generation.
@@ -226,7 +208,6 @@ impl Metrics {
 
     /// Records a commit.
     pub(crate) fn committed(&self, views: usize, bytes: usize, took: Duration) {
-        *self.commit_began() = None;
         self.commit_seconds.observe(took.as_secs_f64());
         self.commit_views.observe(number(views as u64));
         self.commit_bytes.observe(number(bytes as u64));

@@ -13,10 +13,5 @@ mod request;
 
 pub use error::QueryError;
 pub use page::{Answer, Row};
-pub(crate) use read::Budget;
 pub use read::{QueryLimits, read};
 pub use request::Query;
-
-#[doc(hidden)]
-#[expect(deprecated, reason = "the names of an earlier release")]
-pub use crate::legacy::engine::{Consistency, CursorKey, Got, QueryEngine};

@@ -16,10 +16,7 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use thiserror::Error;
 
-use crate::{
-    legacy::settings::{Earlier, rename},
-    types::TenantId,
-};
+use crate::types::TenantId;
 
 pub use secret::{Secret, Tokens};
 pub(crate) use version::check_version;
@@ -102,8 +99,6 @@ pub struct Settings {
     pub shutdown_timeout: Duration,
     /// The format of the log.
     pub log_format: LogFormat,
-    #[serde(skip)]
-    pub(crate) earlier: Earlier,
 }
 
 /// The trigger for serving a new generation of views.
@@ -156,7 +151,6 @@ impl Default for Settings {
             ready_lag_max: None,
             shutdown_timeout: Duration::from_secs(8),
             log_format: LogFormat::Text,
-            earlier: Earlier::default(),
         }
     }
 }
@@ -205,23 +199,17 @@ impl Settings {
                 reason,
             })?,
         };
-        let mut overrides = Map::new();
         for (name, text) in variables {
             let is_other = OTHER_VARIABLES.iter().any(|other| name.starts_with(other));
             if let Some(key) = name.strip_prefix(PREFIX).filter(|_| !is_other) {
-                overrides.insert(key.to_lowercase(), text.as_str().into());
+                values.insert(key.to_lowercase(), text.as_str().into());
             }
         }
-        rename(&mut values)?;
-        rename(&mut overrides)?;
-        values.extend(overrides);
-        let earlier = Earlier::take(&mut values)?;
         let read: Result<Self, _> = serde_path_to_error::deserialize(Value::Object(values));
         let mut settings = read.map_err(|error| SettingsError::Value {
             key: error.path().to_string(),
             reason: error.inner().to_string(),
         })?;
-        earlier.apply(&mut settings)?;
         if settings.node.is_empty() {
             let host = variables.get("HOSTNAME").map(String::as_str);
             let plain = |sign: char| if is_plain(sign) { sign } else { '-' };
@@ -250,6 +238,15 @@ impl Settings {
                     reason: "expected letters, digits, - and _".to_owned(),
                 });
             }
+        }
+        // NATS would take a placeholder for a literal token, and the node would silently read no event.
+        if let Some(subject) = self.subjects.iter().find(|it| it.contains(['{', '}'])) {
+            return Err(SettingsError::Value {
+                key: "subjects".to_owned(),
+                reason: format!(
+                    "{subject} has braces, but a subject is not a template; write * to match any token"
+                ),
+            });
         }
         Ok(())
     }

@@ -2,9 +2,8 @@
 
 use std::{error::Error, io::Write, process::ExitCode};
 
-use bytes::Bytes;
 use clap::{Args, Subcommand};
-use reqwest::{Method, StatusCode};
+use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -20,7 +19,7 @@ use crate::{
 
 /// The node that receives the request.
 #[derive(Args)]
-pub(crate) struct Target {
+pub(super) struct Target {
     /// The address of any node of the cluster.
     #[arg(
         long,
@@ -28,7 +27,7 @@ pub(crate) struct Target {
         env = "PROJECTION_NODE_ADDRESS",
         default_value = "http://127.0.0.1:8090"
     )]
-    pub(crate) url: String,
+    url: String,
     /// The token of the operator, or for queries that of a tenant.
     #[arg(
         long,
@@ -36,11 +35,11 @@ pub(crate) struct Target {
         env = "PROJECTION_OPERATOR_TOKEN",
         hide_env_values = true
     )]
-    pub(crate) token: Option<String>,
+    token: Option<String>,
 }
 
 #[derive(Subcommand)]
-pub(crate) enum Request {
+pub(super) enum Request {
     /// Show the state of a node.
     Status {
         /// As JSON.
@@ -73,7 +72,7 @@ pub(crate) enum Request {
 }
 
 #[derive(Args)]
-pub(crate) struct QueryArguments {
+pub(super) struct QueryArguments {
     /// The type of the views, such as account, or a generation, such as account@2.
     view: String,
     /// A condition, such as '{"balance": {"gte": 10}}'.
@@ -90,7 +89,7 @@ pub(crate) struct QueryArguments {
     limit: usize,
     /// Print all pages.
     #[arg(long)]
-    pub(crate) all: bool,
+    all: bool,
     /// Wait until this event is in the views.
     #[arg(long, default_value_t = 0)]
     min_seq: u64,
@@ -101,7 +100,7 @@ fn json_value(text: &str) -> Result<Value, serde_json::Error> {
 }
 
 impl Request {
-    pub(crate) async fn run(self, target: &Target) -> Outcome {
+    pub(super) async fn run(self, target: &Target) -> Outcome {
         match self {
             Self::Status { json } => status(target, json).await,
             Self::Healthcheck { ready } => healthcheck(target, ready).await,
@@ -120,27 +119,8 @@ impl Target {
         path: &str,
         body: Option<&Value>,
     ) -> Result<T, Box<dyn Error>> {
-        let (status, body) = self.exchange(method, path, body).await?;
-        serde_json::from_slice(&body).map_err(|_| self.refusal(path, status, &body))
-    }
-
-    fn url_of(&self, path: &str) -> String {
-        let scheme = if self.url.contains("://") {
-            ""
-        } else {
-            "http://"
-        };
-        format!("{scheme}{}{path}", self.url.trim_end_matches('/'))
-    }
-
-    /// The status and body of the response.
-    pub(crate) async fn exchange(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<&Value>,
-    ) -> Result<(StatusCode, Bytes), Box<dyn Error>> {
-        let mut request = node_http::client().request(method, self.url_of(path));
+        let url = format!("{}{path}", self.url.trim_end_matches('/'));
+        let mut request = node_http::client().request(method, &url);
         if let Some(token) = &self.token {
             request = request.bearer_auth(token);
         }
@@ -154,19 +134,16 @@ impl Target {
                 self.url
             )
         })?;
-        Ok((response.status(), response.bytes().await?))
+        let (status, body) = (response.status(), response.bytes().await?);
+        serde_json::from_slice(&body).map_err(|_| {
+            let refusal: Value = serde_json::from_slice(&body).unwrap_or_default();
+            let message = refusal["message"].as_str();
+            let unknown = || format!("{url} answers {status}; is it a projection node?");
+            message.map_or_else(unknown, str::to_owned).into()
+        })
     }
 
-    /// The error for an unexpected response.
-    pub(crate) fn refusal(&self, path: &str, status: StatusCode, body: &[u8]) -> Box<dyn Error> {
-        let url = self.url_of(path);
-        let refusal: Value = serde_json::from_slice(body).unwrap_or_default();
-        let message = refusal["message"].as_str();
-        let unknown = || format!("{url} answers {status}; is it a projection node?");
-        message.map_or_else(unknown, str::to_owned).into()
-    }
-
-    pub(crate) async fn decide(&self, decision: Decision) -> Outcome {
+    async fn decide(&self, decision: Decision) -> Outcome {
         let body = serde_json::to_value(&decision)?;
         let plan: ViewPlan = self
             .send(Method::POST, "/v1/decisions", Some(&body))
@@ -190,7 +167,7 @@ impl Target {
 }
 
 /// Prints a line. A reader such as `head` may have read enough.
-pub(crate) fn print(line: &str) -> std::io::Result<()> {
+fn print(line: &str) -> std::io::Result<()> {
     match writeln!(std::io::stdout(), "{line}") {
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         printed => printed,
@@ -239,24 +216,19 @@ async fn healthcheck(target: &Target, ready: bool) -> Outcome {
 }
 
 impl QueryArguments {
-    /// The query for the first page.
-    pub(crate) fn body(&self) -> Value {
+    async fn run(self, target: &Target) -> Outcome {
         let sort = self.sort.iter().map(|key| match key.rsplit_once(':') {
             Some((field, dir)) => json!({"field": field, "dir": dir}),
             None => json!({ "field": key }),
         });
-        json!({
+        let mut query = json!({
             "view": self.view,
-            "filter": self.filter.clone().unwrap_or_else(|| json!({})),
+            "filter": self.filter.unwrap_or_else(|| json!({})),
             "sort": sort.collect::<Vec<_>>(),
             "fields": self.fields,
             "limit": self.limit,
             "min_seq": self.min_seq,
-        })
-    }
-
-    async fn run(self, target: &Target) -> Outcome {
-        let mut query = self.body();
+        });
         loop {
             let answer: Answer = target.send(Method::POST, "/v1/query", Some(&query)).await?;
             for row in &answer.rows {

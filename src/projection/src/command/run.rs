@@ -7,7 +7,6 @@ use std::{
 };
 
 use tokio::{
-    net::TcpListener,
     signal::unix::{SignalKind, signal},
     time::timeout,
 };
@@ -21,8 +20,6 @@ use crate::{
     settings::Settings,
 };
 
-/// The exit code of a node without HTTP whose projections have all stopped: it has no other way to report that.
-const BLOCKED: u8 = 3;
 /// The exit code of a node that did not stop within its `shutdown_timeout`.
 const LATE: i32 = 4;
 /// The exit code after a second signal.
@@ -34,30 +31,17 @@ const AFTER_FAILURE: &str = "restart the node to continue at its checkpoint; if 
 pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Outcome {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let listener = if settings.earlier.without_http {
-        None
-    } else {
-        Some(listen(settings.http_listen).await?)
-    };
-    let address = listener.as_ref().map(TcpListener::local_addr).transpose()?;
+    let listener = listen(settings.http_listen).await?;
+    let address = listener.local_addr()?;
     let node = Node::start(settings, manifest).await?;
     let api = Api::new(Arc::clone(&node));
-    tracing::info!(
-        address = address.map(tracing::field::display),
-        node = settings.node,
-        "started"
-    );
+    tracing::info!(%address, node = settings.node, "started");
     let stop = CancellationToken::new();
-    let serving = listener.map(|listener| tokio::spawn(api.clone().serve(listener, stop.clone())));
+    let serving = tokio::spawn(api.clone().serve(listener, stop.clone()));
     let code = tokio::select! {
         _ = terminate.recv() => ExitCode::SUCCESS,
         _ = interrupt.recv() => ExitCode::SUCCESS,
         () = node.failed() => ExitCode::FAILURE,
-        () = all_blocked(&node), if serving.is_none() => {
-            let problems = api.health.report().problems().join("; ");
-            tracing::error!(problems, "all projections have stopped");
-            ExitCode::from(BLOCKED)
-        }
     };
     // First not ready, so that no new requests come.
     api.health.stop();
@@ -76,9 +60,7 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
         _ = interrupt.recv() => process::exit(INTERRUPTED),
     }
     stop.cancel();
-    if let Some(serving) = serving {
-        let _ = timeout(REQUESTS_END_WITHIN, serving).await;
-    }
+    let _ = timeout(REQUESTS_END_WITHIN, serving).await;
     // Also after a signal, because the last commit may have failed.
     if let Some(reason) = node.failure() {
         let folder = settings.storage_path.display();
@@ -87,14 +69,4 @@ pub(super) async fn run(settings: &Settings, manifest: ProjectionManifest) -> Ou
     }
     tracing::info!("stopped");
     Ok(code)
-}
-
-async fn all_blocked(node: &Node) {
-    let mut status = node.status();
-    let blocked = status.wait_for(|status| {
-        let generations = &status.generations;
-        !generations.is_empty() && generations.iter().all(|it| it.blocked.is_some())
-    });
-    // The node owns the sender.
-    let _ = blocked.await;
 }

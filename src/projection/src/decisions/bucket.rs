@@ -21,7 +21,7 @@ use tokio::{sync::watch, time::sleep};
 use crate::stream::StreamError;
 
 const FORMAT_KEY: &str = "format";
-/// The version of the entries. Nodes that do not know the key ignore it.
+/// The version of the entries.
 const FORMAT: &[u8] = b"1";
 
 /// The entries of the bucket by their keys.

@@ -20,7 +20,6 @@ use super::{
 };
 use crate::{
     decisions::{Decision, ViewPlan},
-    legacy,
     node::{Member, Verified},
     quarantine::Record,
     shards::ShardSet,
@@ -43,7 +42,6 @@ pub(super) fn routes(api: &Api) -> Router<Api> {
         .route("/v1/decisions", post(decide))
         .route("/v1/quarantine/{view_type}", get(quarantine))
         .route("/v1/verify/{view_type}", post(verify))
-        .merge(legacy::http::routes())
         .route_layer(middleware::from_fn_with_state(api.clone(), guard))
 }
 
@@ -68,7 +66,7 @@ async fn decide(
     Ok(Json(api.node.decide(decision).await?))
 }
 
-pub(crate) async fn quarantine(
+async fn quarantine(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(view_type): Path<ViewType>,
@@ -98,7 +96,7 @@ pub(crate) async fn quarantine(
     Ok(Json(all.into_values().collect()))
 }
 
-pub(crate) async fn verify(
+async fn verify(
     State(api): State<Api>,
     headers: HeaderMap,
     Path(view_type): Path<ViewType>,

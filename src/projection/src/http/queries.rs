@@ -7,7 +7,6 @@ use axum::{
     body::Bytes,
     extract::{Path, Query as Parameters, State},
     http::{HeaderMap, Method},
-    response::{IntoResponse, Response},
     routing::{get, post},
 };
 use futures::future::{OptionFuture, join_all};
@@ -20,9 +19,8 @@ use super::{
     peers::{Forwarded, forwarded_shards},
 };
 use crate::{
-    legacy,
     node::{NodeStatus, Role},
-    query::{Answer, Query, QueryError, QueryLimits, read},
+    query::{Answer, Query, QueryError, QueryLimits, Row, read},
     shards::ShardSet,
     types::TenantId,
 };
@@ -39,19 +37,12 @@ async fn query(
     State(api): State<Api>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Response, ApiError> {
+) -> Result<Json<Answer>, ApiError> {
     // Authenticate first, so that errors reveal nothing.
     let tenant = api.access.tenant(&headers)?;
     let body =
         serde_json::from_slice(&body).map_err(|error| QueryError::Malformed(error.to_string()))?;
-    // Other nodes expect the current form.
-    let is_earlier = legacy::query::is_earlier(&body) && forwarded_shards(&headers).is_none();
-    let earlier = is_earlier.then(|| body.clone());
-    let answer = api.answer(&headers, tenant, body).await?;
-    Ok(match earlier {
-        Some(body) => Json(legacy::query::answer(&body, &answer)?).into_response(),
-        None => Json(answer).into_response(),
-    })
+    api.answer(&headers, tenant, body).await.map(Json)
 }
 
 #[derive(Deserialize)]
@@ -61,7 +52,6 @@ struct ViewParameters {
     fields: String,
     #[serde(default)]
     min_seq: u64,
-    within_ms: Option<u64>,
 }
 
 async fn view(
@@ -69,34 +59,24 @@ async fn view(
     headers: HeaderMap,
     Path((view, id)): Path<(String, String)>,
     Parameters(parameters): Parameters<ViewParameters>,
-) -> Result<Response, ApiError> {
+) -> Result<Json<Row>, ApiError> {
     let tenant = api.access.tenant(&headers)?;
     let fields = parameters.fields.split(',');
     let fields: Vec<_> = fields.filter(|field| !field.is_empty()).collect();
-    let mut query = json!({
+    let query = json!({
         "view": view,
         "filter": {"$id": id},
         "fields": fields,
         "min_seq": parameters.min_seq,
     });
-    if let Some(within_ms) = parameters.within_ms {
-        query["consistency"] = json!({"within_ms": within_ms});
-    }
     let answer = api.answer(&headers, tenant, query).await?;
     let checkpoint = answer.checkpoint;
     let row = answer.rows.into_iter().next();
-    let row = row.ok_or_else(|| {
+    row.map(Json).ok_or_else(|| {
         ApiError::not_found(format!(
             "no view {id:?} of type {view} at event {checkpoint}"
         ))
-    })?;
-    if parameters.within_ms.is_none() {
-        return Ok(Json(row).into_response());
-    }
-    // Only clients of release 9009a13 send it, and they expect the checkpoint.
-    let mut row = json!(row);
-    row["checkpoint"] = checkpoint.into();
-    Ok(Json(row).into_response())
+    })
 }
 
 impl Api {
@@ -183,7 +163,7 @@ impl Api {
             let mut status = self.node.status();
             let settled = status.wait_for(|status| is_settled(status, shards, query));
             // After a timeout, the read reports the checkpoint.
-            let _ = timeout(query.budget.wait(limits), settled).await;
+            let _ = timeout(limits.timeout, settled).await;
         }
         let reader = Arc::clone(&self.readers).acquire_owned();
         let reader = timeout(limits.timeout, reader).await;
@@ -208,7 +188,7 @@ impl Api {
 }
 
 /// Whether the views have the event that the query needs, or will not get it.
-pub(crate) fn is_settled(status: &NodeStatus, shards: ShardSet, query: &Query) -> bool {
+fn is_settled(status: &NodeStatus, shards: ShardSet, query: &Query) -> bool {
     let view_type = query.view_type();
     let mut generations = status.generations.iter().filter(|of| {
         let is_queried = match query.generation() {

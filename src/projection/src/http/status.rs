@@ -11,7 +11,7 @@ use axum::{
 use super::Api;
 use crate::{
     health::{COMMIT, Info, Report},
-    legacy, metrics,
+    metrics,
 };
 
 /// The page reads `/status` and `/info`.
@@ -61,7 +61,6 @@ async fn status(State(api): State<Api>) -> Json<Report> {
 }
 
 async fn metrics(State(api): State<Api>) -> impl IntoResponse {
-    let report = api.health.report();
-    let text = legacy::metrics::add(&api.node.metrics.text(&report), &api.node, &report);
+    let text = api.node.metrics.text(&api.health.report());
     ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text)
 }

@@ -123,12 +123,9 @@ impl Node {
                     let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(queue_bytes);
                     let room = Arc::clone(&room).acquire_many_owned(bytes).await;
                     let room = room.expect("the queue is never closed");
-                    let mut events = received.events;
+                    let events = received.events;
                     if let Some(last) = events.last() {
                         let (end, pending) = ((last.sequence, last.published), last.pending);
-                        if let Some(token) = self.settings.earlier.shard_token {
-                            events.retain(|event| token.matches(&event.subject));
-                        }
                         self.fold.send(Input::Chunk(Chunk {
                             feed: feed.id,
                             events,

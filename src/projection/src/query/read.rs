@@ -12,7 +12,6 @@ use super::{
     page::{Page, Position},
 };
 use crate::{
-    settings::Settings,
     shards::ShardSet,
     storage::{Snapshot, StorageError, ViewStore},
     types::{StoredView, TenantId, TenantScope, ViewId, ViewTable, escape},
@@ -28,40 +27,6 @@ pub struct QueryLimits {
     pub rows_max: u64,
     /// How long it reads. The store keeps old pages for that long.
     pub timeout: Duration,
-}
-
-/// The limits of a node with default settings.
-impl Default for QueryLimits {
-    fn default() -> Self {
-        let settings = Settings::default();
-        Self {
-            rows_max: settings.query_rows_max,
-            timeout: settings.query_timeout,
-        }
-    }
-}
-
-/// The limits that a query asks for. They only lower those of the node.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Budget {
-    pub(crate) rows: Option<u64>,
-    pub(crate) bytes: Option<u64>,
-    pub(crate) read: Option<Duration>,
-    pub(crate) wait: Option<Duration>,
-}
-
-impl Budget {
-    /// How long to wait for `min_seq`.
-    pub(crate) fn wait(self, limits: QueryLimits) -> Duration {
-        self.wait.unwrap_or(Duration::MAX).min(limits.timeout)
-    }
-
-    fn lower(self, limits: QueryLimits) -> QueryLimits {
-        QueryLimits {
-            rows_max: self.rows.unwrap_or(u64::MAX).min(limits.rows_max),
-            timeout: self.read.unwrap_or(Duration::MAX).min(limits.timeout),
-        }
-    }
 }
 
 /// Answers `query` from the views of `tenant` in `shards`, as they are stored now. Blocks.
@@ -134,8 +99,6 @@ fn fill_page<'q, 's>(
     after: Option<&Position>,
     limits: QueryLimits,
 ) -> Result<(Page<'q>, u64), QueryError> {
-    let limits = query.budget.lower(limits);
-    let mut bytes_left = query.budget.bytes.unwrap_or(u64::MAX);
     let deadline = Instant::now() + limits.timeout;
     let ids = query.filter.ids();
     let mut page = Page::new(query);
@@ -152,7 +115,7 @@ fn fill_page<'q, 's>(
         let is_late = scanned.is_multiple_of(VIEWS_PER_CHECK) && Instant::now() >= deadline;
         // Every page reads at least one view, so that paging ends.
         if let Some(last) = last.replace(id.clone())
-            && (scanned >= limits.rows_max || bytes_left == 0 || is_late)
+            && (scanned >= limits.rows_max || is_late)
         {
             if !query.is_by_id() {
                 return Err(QueryError::TooManyViews { scanned });
@@ -164,7 +127,6 @@ fn fill_page<'q, 's>(
         let stored = stored.map_err(|source| StorageError::Undecodable("view", source))?;
         let row = Row::of(id, stored);
         scanned += 1;
-        bytes_left = bytes_left.saturating_sub(bytes.len() as u64);
         if query.filter.admits(&row) {
             let position = query.position(&row);
             let is_new = after.is_none_or(|after| position > *after);

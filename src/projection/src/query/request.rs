@@ -5,13 +5,12 @@ use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
 use super::{
-    Budget, QueryError, Row,
+    QueryError, Row,
     field::Field,
     filter::{Filter, Ids},
     order,
 };
 use crate::{
-    legacy,
     manifest::ProjectionManifest,
     shards::{ShardId, ShardSet},
     types::{TenantId, ViewKey, ViewType},
@@ -44,8 +43,6 @@ pub struct Query {
     /// Of filter and sort, which a cursor depends on.
     #[serde(skip)]
     pub(super) digest: [u8; 8],
-    #[serde(skip)]
-    pub(crate) budget: Budget,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -74,10 +71,7 @@ impl Query {
         if !value.is_object() {
             return Err(malformed("expected an object".to_owned()));
         }
-        let (current, budget) = legacy::query::translate(value)?;
-        let mut query =
-            Self::deserialize(&*current).map_err(|error| malformed(error.to_string()))?;
-        query.budget = budget;
+        let mut query = Self::deserialize(value).map_err(|error| malformed(error.to_string()))?;
         if query.view.is_empty() || (query.view.contains('@') && query.generation().is_none()) {
             let reason = "view must be a type such as account, or a generation such as account@2";
             return Err(malformed(reason.to_owned()));
@@ -133,12 +127,12 @@ impl Query {
         ShardSet::from_iter([shard])
     }
 
-    pub(crate) fn limit(&self) -> usize {
+    pub(super) fn limit(&self) -> usize {
         self.limit.unwrap_or(LIMIT)
     }
 
     /// Whether views are answered in the order of their ids.
-    pub(crate) fn is_by_id(&self) -> bool {
+    pub(super) fn is_by_id(&self) -> bool {
         self.sort.is_empty()
     }
 

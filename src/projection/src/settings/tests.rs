@@ -79,6 +79,14 @@ fn an_invalid_setting_is_reported_with_the_expected_form() {
 }
 
 #[test]
+fn a_subject_with_a_placeholder_is_refused() {
+    for subject in ["events.{region}.>", "events.${TENANT}"] {
+        let text = format!("subjects: ['audit.*', '{subject}']\n");
+        check_error(&text, &REQUIRED, &format!("subjects: {subject} has braces"));
+    }
+}
+
+#[test]
 fn secrets_are_not_shown() {
     let settings = Settings {
         query_tokens: Tokens([("s3cret".to_owned(), "north".into())].into()),

@@ -128,14 +128,6 @@ impl Snapshot {
         Ok(records)
     }
 
-    /// The oldest quarantined event of a generation.
-    pub(crate) fn first_record(&self, table: &ViewTable) -> Result<Option<Record>, StorageError> {
-        let first = self
-            .range(self.tables.records, of_table(table, &[]), &[])?
-            .next();
-        first.map(|entry| decode("record", &entry?.1)).transpose()
-    }
-
     /// The views of a tenant that have events in quarantine.
     pub(crate) fn stale(
         &self,

@@ -1,6 +1,6 @@
 //! A node on a real server, operated through the command line: queried, corrected, rebuilt, compared and stopped.
 
-use std::path::Path;
+use std::{fs, path::Path, process::Command};
 
 use async_nats::jetstream::stream::RetentionPolicy;
 use serde_json::json;
@@ -42,7 +42,7 @@ async fn an_operator_needs_nothing_but_the_commands() {
     }
     let folder = tempfile::tempdir().unwrap();
     let manifest = folder.path().join("manifest.yaml");
-    std::fs::write(&manifest, MANIFEST).unwrap();
+    fs::write(&manifest, MANIFEST).unwrap();
     let settings = json!({
         "nats_url": nats.url(), "stream": &*STREAM, "group": &*STREAM,
         "storage_path": folder.path().join("views"), "manifest": manifest, "keep_old": "1h",
@@ -97,4 +97,32 @@ async fn an_operator_needs_nothing_but_the_commands() {
             .success()
     );
     assert_eq!(node.stop().code(), Some(0));
+}
+
+#[test]
+fn a_newer_version_is_refused_before_its_unknown_keys() {
+    const SETTINGS: &str = "stream: EVENTS\nstorage_path: views\nmanifest: manifest.yaml";
+    let folder = tempfile::tempdir().unwrap();
+    let check = |settings: &str, manifest: &str| {
+        let write = |name, text| fs::write(folder.path().join(name), text).unwrap();
+        write("node.yaml", format!("{settings}\n{SETTINGS}"));
+        write("manifest.yaml", format!("{manifest}\n{MANIFEST}"));
+        let mut command = Command::new(PROGRAM);
+        command.env_clear().current_dir(folder.path());
+        command.args(["check", "--settings", "node.yaml"]);
+        command.output().unwrap()
+    };
+    assert!(check("version: 1", "version: 1").status.success());
+    let newer = "future: 1\nversion: 2";
+    for (settings, manifest, wanted) in [
+        (newer, "", "node.yaml: the file has version 2, and this"),
+        ("", newer, "manifest.yaml: the file has version 2, and this"),
+        ("version: 0", "", "invalid version 0"),
+        ("", "version: one", "invalid version \"one\""),
+    ] {
+        let output = check(settings, manifest);
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success(), "{output:?}");
+        assert!(message.contains(wanted), "no {wanted:?} in {message}");
+    }
 }

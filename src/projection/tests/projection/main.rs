@@ -3,13 +3,14 @@
 mod group;
 mod nats;
 mod node;
+mod running;
 
 mod command;
 mod credentials;
 mod deploy;
 mod disk;
-mod earlier_node;
 mod generations;
+mod http;
 mod kills;
 mod migration;
 mod peers;
@@ -17,3 +18,5 @@ mod quarantine;
 mod store_errors;
 mod stored;
 mod stream;
+#[cfg(feature = "wasm")]
+mod wasm;

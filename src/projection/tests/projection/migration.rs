@@ -1,4 +1,4 @@
-//! Stores that 9009a13 and b301508 wrote are migrated whole, and folding continues as it did in those releases.
+//! Stores of formats 1 and 2 are migrated whole, and folding continues as it did in the nodes that wrote them.
 
 mod decisions;
 mod failures;
@@ -139,7 +139,7 @@ async fn the_quarantine_is_kept_with_todays_keys() {
     }
 }
 
-/// From c7f5f79 on, format 2 had the keys of format 3, so the store of e283cb3 with the marker 2 stands for it.
+/// The last stores of format 2 had the keys of format 3, so the sample of format 3 with the marker 2 stands for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn format_2_with_todays_keys_is_copied_unchanged() {
     let sample = Sample::new(FORMAT_2, None);
@@ -159,7 +159,7 @@ async fn format_2_with_todays_keys_is_copied_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_that_e283cb3_took_for_empty_is_migrated() {
+async fn format_1_beside_an_empty_store_is_migrated() {
     let sample = Sample::new("mdbx-shards-50", None);
     let empty = sample.folder.path().join("empty");
     drop(ViewStore::open(&empty, 64 << 20).unwrap());

@@ -1,7 +1,6 @@
-//! Today's node accepts the settings, flags and store of e283cb3, and opening a store of format 1 without a node leaves it intact; see `tests/released/README.md`.
+//! A store of format 3 opens whole, and opening a store of format 1 without a node leaves it intact; see `tests/stored/README.md`.
 
-#[path = "../../../../tests/released/command_lines.rs"]
-mod command_lines;
+mod bucket;
 
 use std::{
     collections::BTreeMap,
@@ -28,14 +27,6 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_projection");
 const BYTES_MAX: usize = 64 << 20;
 
 #[test]
-fn flags_and_variables_are_accepted() {
-    command_lines::check(
-        PROGRAM,
-        &sample("../../../released/e283cb3/commands/projection.txt"),
-    );
-}
-
-#[test]
 fn every_setting_is_read_from_a_file_and_from_variables() {
     let file = sample("settings.yaml");
     let settings = Settings::load(Some(&file), &BTreeMap::new()).unwrap();
@@ -52,12 +43,12 @@ fn every_setting_is_read_from_a_file_and_from_variables() {
 
 #[test]
 fn the_store_has_its_views_checkpoints_and_quarantine() {
-    assert_released_content(released_store().path());
+    assert_content_of_format_3(store_of_format_3().path());
 }
 
 #[test]
 fn a_node_serves_the_stored_views_without_the_stream() {
-    let (folder, store) = (tempdir().unwrap(), released_store());
+    let (folder, store) = (tempdir().unwrap(), store_of_format_3());
     let text = fs::read_to_string(sample("settings.yaml")).unwrap();
     let mut settings: Value = serde_saphyr::from_str(&text).unwrap();
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -108,9 +99,9 @@ fn a_store_of_format_1_that_was_only_stamped_3_is_refused() {
 fn views_that_were_stored_beside_format_1_still_open() {
     for add in [add_mdbx_of_format_1, add_redb_of_format_1] {
         for shard in ["", "shard-3"] {
-            let folder = released_store();
+            let folder = store_of_format_3();
             add(&folder.path().join(shard));
-            assert_released_content(folder.path());
+            assert_content_of_format_3(folder.path());
         }
     }
 }
@@ -148,15 +139,15 @@ fn sample(path: &str) -> PathBuf {
     root.join("tests/stored/projection-store/3").join(path)
 }
 
-/// A writable copy of the store that e283cb3 made of `events.txt`.
-fn released_store() -> TempDir {
+/// A writable copy of the store that a node made of `events.txt`.
+fn store_of_format_3() -> TempDir {
     let folder = tempdir().unwrap();
     let bytes = fs::read(sample("views/mdbx.dat")).unwrap();
     fs::write(folder.path().join("mdbx.dat"), bytes).unwrap();
     folder
 }
 
-fn assert_released_content(folder: &Path) {
+fn assert_content_of_format_3(folder: &Path) {
     let manifest = ProjectionManifest::load(&sample("manifest.yaml")).unwrap();
     let store = ViewStore::open(folder, BYTES_MAX).unwrap();
     let snapshot = store.snapshot().unwrap();
@@ -197,7 +188,7 @@ fn assert_released_content(folder: &Path) {
     }
 }
 
-/// Creates the tables of 9009a13, with placeholder content.
+/// Creates the tables of format 1, with placeholder content.
 fn add_mdbx_of_format_1(folder: &Path) {
     add_owner_lock(folder);
     let environment = Environment::builder().set_max_dbs(16).open(folder).unwrap();

@@ -374,21 +374,3 @@ async fn views_that_passed_over_a_gap_replace_the_served_ones_only_by_command() 
     .await;
     stop(node).await;
 }
-
-#[tokio::test]
-async fn the_token_shard_stands_only_for_the_numbers_of_the_shards() {
-    let Some(group) = Group::new().await else {
-        return;
-    };
-    for token in ["0", "audit", "2", "1", "01", "+1"] {
-        let event = event("a-1", "1").into();
-        let sent = group.context.publish(subject(format!("{token}.x")), event);
-        sent.await.unwrap().await.unwrap();
-    }
-    let more = format!("shards: 2\nsubjects: ['{}']", subject("{shard}.>"));
-    let node = group.start("a", &more).await;
-    until(&node, |status| status.has_reached(6)).await;
-    let kinds = dump(&node.store()).remove("kind :Deposited").unwrap();
-    assert!(kinds.contains(r#""count":2}"#), "{kinds}");
-    stop(node).await;
-}

@@ -35,9 +35,6 @@ use crate::{
     types::{ViewTable, ViewType},
 };
 
-/// The token of a subject that stood for the number of a shard.
-const SHARD_TOKEN: &str = "{shard}";
-
 /// One store of format 1.
 pub(super) struct Shard<'r> {
     pub(super) reader: &'r Reader,
@@ -198,8 +195,7 @@ impl OldCheckpoint {
     /// Finds the settings that give the hash of the filter. A `*` in the subjects may have been the number of the shard.
     fn division(&self, target: &Target) -> Option<Division> {
         let settings = &target.settings;
-        let has_placeholder = settings.subjects.iter().any(|it| it.contains(SHARD_TOKEN));
-        if self.stream != settings.stream || has_placeholder {
+        if self.stream != settings.stream {
             return None;
         }
         let number = self.mark().0.to_string();

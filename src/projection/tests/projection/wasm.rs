@@ -1,6 +1,6 @@
 //! Programs in `wasm/v1`.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use projection::{
     manifest::ProjectionManifest,
@@ -9,7 +9,7 @@ use projection::{
 };
 use serde_json::{Value, json};
 
-use super::{Running, sample};
+use crate::running::{OPERATOR, Running, TENANT};
 
 /// SHA-256 of `wasm/v1`, `wasmtime 48`, the gas limit 2000 in eight bytes, and `account.wasm`.
 const HASH: &str = "bb55edb236731d7d";
@@ -35,18 +35,17 @@ async fn a_module_folds_events_within_its_limits() {
         ("b", "Deposited"),
         ("b", "Closed"),
     ];
-    let events = events
-        .map(|(id, kind)| event(id, kind).to_string())
-        .join("\n");
-    let changes = json!({"manifest": sample("wasm.yaml")});
-    let Some(running) = Running::start("node.yaml", changes, &events, "binary").await else {
+    let events = events.map(|(id, kind)| event(id, kind));
+    let manifest =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/projection/wasm/manifest.yaml");
+    let Some(running) = Running::start(&manifest, &events).await else {
         return;
     };
     assert_eq!(running.get("/info").await["projections"]["binary"], HASH);
     for view_type in ["binary", "text"] {
-        let line = format!("query {view_type} --url $URL --token north-token --min-seq 10");
-        let rows = running.run(&line);
-        let row: Value = serde_json::from_slice(&rows.stdout).expect("one view");
+        let query = ["query", view_type, "--token", TENANT, "--min-seq", "10"];
+        let rows = running.until(&query, "balance");
+        let row: Value = serde_json::from_str(&rows).expect("one view");
         // `calls` counts in a global and in the memory: both are fresh for each event.
         assert_eq!(row["view"], json!({"balance": 10, "calls": 2}));
         assert_eq!((&row["last_seq"], &row["applied"]), (&json!(8), &json!(2)));
@@ -59,8 +58,7 @@ async fn a_module_folds_events_within_its_limits() {
         let wanted = ["gas", "contract", "contract", "contract", "size"];
         assert_eq!(faults.collect::<Vec<_>>(), wanted);
     }
-    let verified = running.run("--settings node.yaml verify binary");
-    assert!(verified.status.success(), "{verified:?}");
+    running.until(&["verify", "binary", "--token", OPERATOR], " 0 differ");
 }
 
 /// Loads a module with `items`, and with `key` as the body of that function.
