@@ -48,7 +48,7 @@ dist:
     .ci/dist
 
 # Builds the command of the last release, or of an earlier one, once, and prints its path.
-previous RELEASE="4bf8129d":
+previous RELEASE="":
     @.ci/previous {{RELEASE}}
 
 # The book; needs `cargo install mdbook`.

@@ -39,6 +39,7 @@ fn a_script_runs_the_tests_of_each_owner() {
 fn a_change_selects_its_parts_and_an_unknown_path_selects_all() {
     let changed = "docs/src/SUMMARY.md src/providers/kubernetes/src/lib.rs";
     assert_eq!(parts_for(changed), ["kubernetes", "manual"]);
+    assert_eq!(parts_for(".ci/exceptions"), ["compatibility"]);
     assert_eq!(parts_for("CHANGELOG.md"), [""; 0]);
     let all = parts_for("CHANGELOG.md src/unknown/lib.rs");
     for part in rows(".ci/changes").iter().flat_map(|row| &row[1..]) {
