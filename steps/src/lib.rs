@@ -21,7 +21,10 @@ mod world;
 
 pub use harness::{Harness, RemoteRun, editor::editor_glue};
 #[doc(hidden)]
-pub use harness::{editor::editor_glue_with, phrases::topics};
+pub use harness::{
+    editor::editor_glue_with,
+    phrases::{assertions, topics},
+};
 pub use phrase::{
     Count, Effect, ExternalRow, NodeRef, ParameterType, Reads, Recorded, StepArguments,
     StepEffects, Subject, Within, foreign_names, rows_of,

@@ -23,16 +23,16 @@ mod topic;
 mod value_parameters;
 
 pub(crate) use amount::Amount;
-pub(crate) use arguments::{Matched, arguments, as_expression, groups};
+pub(crate) use arguments::{arguments, as_expression, groups};
 pub(crate) use catalogue::PhraseDoc;
 pub use composite::Composite;
 pub(crate) use convert::{converted, parsed_steps};
-pub(crate) use declaration::{Companion, Declaration, Declared, Position, Reach};
+pub(crate) use declaration::{Companion, Declaration, Position, Reach};
 pub(crate) use effect::{
     Absence, ChainEffect, ChainOption, EffectClaim, EffectsFn, KindEffect, Rise, SnapshotEffect,
 };
 pub use effect::{Effect, Recorded, StepArguments, StepEffects, foreign_names};
-pub(crate) use expressions::{Decompiler, compile, pattern_of, regex_of, required_words};
+pub(crate) use expressions::{Decompiler, Patterns, compile, pattern_of, regex_of, required_words};
 pub use external::ExternalRow;
 pub(crate) use external::{external_nodes, external_rows};
 pub(crate) use index::Index;

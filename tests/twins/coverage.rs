@@ -1,11 +1,6 @@
 //! Checks that each asserting phrase of the catalogue has a twin of either kind.
 
-use std::fs;
-
-use cucumber::codegen::{StepConstructor as _, WorldInventory, inventory};
-use trellis::TrellisWorld;
-
-use crate::{root, twin::Twin};
+use crate::twin::Twin;
 
 /// The folders of the catalogue. Other steps test Trellis itself.
 const CATALOGUE: [&str; 2] = ["steps/src", "fixtures/projection-cluster/src"];
@@ -70,13 +65,11 @@ pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
     let exceptions = SILENCE_CANNOT_MATTER.iter();
     let mut exceptions: Vec<&str> = exceptions.flat_map(|(_, it)| *it).copied().collect();
     let (mut problems, mut phrases) = (Vec::new(), 0);
-    for step in inventory::iter::<<TrellisWorld as WorldInventory>::Then> {
-        let (location, regex, _) = step.inner();
-        if !CATALOGUE.iter().any(|it| location.path.starts_with(it)) {
+    for (file, expression, regex) in trellis_steps::assertions() {
+        if !CATALOGUE.iter().any(|it| file.starts_with(it)) {
             continue;
         }
         phrases += 1;
-        let (expression, regex) = (expression_at(location.path, location.line), regex());
         if expression == REPEATS_A_VERDICT {
             continue;
         }
@@ -100,13 +93,4 @@ pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
     let unused = exceptions.iter();
     problems.extend(unused.map(|it| format!("`{it}` needs no exception; remove it")));
     problems
-}
-
-/// The expression of the step attribute that begins at `line`. The compiled step has only its regex.
-fn expression_at(file: &str, line: u32) -> String {
-    let source = fs::read_to_string(root().join(file)).expect("a source file can be read");
-    let mut lines = source.lines().skip(line as usize - 1);
-    let expression = lines.find_map(|line| line.split_once("expr = \"")?.1.rsplit_once('"'));
-    let (expression, _) = expression.expect("a step has a literal expression");
-    expression.replace("\\\"", "\"")
 }

@@ -2,7 +2,7 @@
 //!
 //! A step attribute hides its expression in a function that compiles it once.
 //! While [`step_pattern`] calls that function, the compiler hands the expression over and returns a regular expression that matches nothing.
-//! The function keeps returning that one, so a World must build its collection with [`step_regex`].
+//! The function keeps returning that one, so `World::collection` cannot find such a step afterwards.
 
 use std::{
     cell::RefCell,
@@ -47,7 +47,6 @@ impl Deferred {
 
 /// The pattern of a step.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct StepPattern {
     /// Its expression, unless it has a text or a regular expression, or uses the original crate.
     pub deferred: Option<Deferred>,
@@ -67,13 +66,6 @@ pub fn step_pattern(regex: LazyRegex) -> StepPattern {
         compiled: deferred.is_none().then_some(compiled),
         deferred,
     }
-}
-
-/// The regular expression of a step, whether or not [`step_pattern`] was called for it.
-pub fn step_regex(regex: LazyRegex) -> Regex {
-    let StepPattern { deferred, compiled } = step_pattern(regex);
-    let compiled = compiled.or_else(|| deferred?.compile());
-    compiled.expect("the step attribute has checked the expression")
 }
 
 /// Hands `expression` to [`step_pattern`], if that is the caller.

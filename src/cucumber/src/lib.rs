@@ -11,8 +11,7 @@ mod deferred;
 pub mod codegen {
     pub use cucumber::codegen::*;
 
-    #[doc(hidden)]
-    pub use crate::deferred::{Deferred, StepPattern, step_pattern, step_regex};
+    pub use crate::deferred::{Deferred, StepPattern, step_pattern};
 
     /// Takes the place of the expression compiler.
     #[derive(Debug)]

@@ -5,7 +5,7 @@
 
 use proc_macro::TokenStream;
 use proc_macro2::TokenStream as Tokens;
-use quote::{ToTokens as _, format_ident, quote, quote_spanned};
+use quote::{ToTokens as _, quote, quote_spanned};
 use syn::{
     Attribute, Error, Expr, FnArg, Ident, LitStr, MetaNameValue, PatType, ReturnType, Signature,
     Token, Type, Visibility,
@@ -14,25 +14,24 @@ use syn::{
     punctuated::Punctuated,
 };
 
-/// The step attributes, each with its associated type in cucumber's `WorldInventory`.
-const KEYWORDS: [(&str, &str); 3] = [("given", "Given"), ("when", "When"), ("then", "Then")];
+/// The step attributes.
+const KEYWORDS: [&str; 3] = ["given", "when", "then"];
 
 /// The parameter types that cucumber knows itself.
 const BUILT_IN: [&str; 5] = ["int", "float", "word", "string", ""];
 
-/// Registers the step definition below it, and its declaration.
+/// Registers the function below it, with its expression and its declaration.
 #[proc_macro_attribute]
 pub fn phrase(entries: TokenStream, item: TokenStream) -> TokenStream {
     let entries = parse_macro_input!(entries with Punctuated::<Expr, Token![,]>::parse_terminated);
     let function = parse_macro_input!(item as StepFunction);
-    let definition = definition(&function).unwrap_or_else(Error::into_compile_error);
-    let declaration = declaration(&function, entries).unwrap_or_else(Error::into_compile_error);
+    let registration = registration(&function, entries).unwrap_or_else(Error::into_compile_error);
     let item = function.item;
-    quote!(#item #definition #declaration).into()
+    quote!(#item #registration).into()
 }
 
 struct StepFunction {
-    /// The associated type for its keyword, at the place of its step attribute.
+    /// The name of its step attribute.
     keyword: Ident,
     expression: LitStr,
     signature: Signature,
@@ -48,8 +47,10 @@ impl Parse for StepFunction {
             .enumerate()
             .find_map(|(index, attribute)| {
                 let name = attribute.path().get_ident()?;
-                let (_, keyword) = KEYWORDS.iter().find(|(keyword, _)| name == keyword)?;
-                Some((index, format_ident!("{keyword}", span = name.span())))
+                KEYWORDS
+                    .iter()
+                    .any(|it| name == it)
+                    .then(|| (index, name.clone()))
             });
         let (index, keyword) =
             step.ok_or_else(|| input.error("write `given`, `when` or `then` below `phrase`"))?;
@@ -88,13 +89,40 @@ fn is_parameter(input: &PatType) -> bool {
     !matches!(*input.ty, Type::Reference(_))
 }
 
-fn definition(function: &StepFunction) -> syn::Result<Tokens> {
+fn registration(
+    function: &StepFunction,
+    entries: Punctuated<Expr, Token![,]>,
+) -> syn::Result<Tokens> {
     let StepFunction {
         keyword,
         expression,
-        signature,
         ..
     } = function;
+    let patterns = patterns(function)?;
+    let location = quote_spanned! {keyword.span()=>
+        ::cucumber::step::Location { path: file!(), line: line!(), column: column!() }
+    };
+    let is_assertion = keyword == "then";
+    let (declaration, meaning) = declaration(function, entries)?;
+    let call = call(function);
+    Ok(quote! {
+        ::cucumber::codegen::submit! {
+            crate::world::Shipped {
+                expression: #expression,
+                patterns: #patterns,
+                location: #location,
+                is_assertion: #is_assertion,
+                declaration: #declaration,
+                meaning: #meaning,
+                function: #call,
+            }
+        }
+    })
+}
+
+/// The regular expressions of the parameter types that cucumber does not know.
+fn patterns(function: &StepFunction) -> syn::Result<Tokens> {
+    let expression = &function.expression;
     let text = expression.value();
     let names = text.split('{').skip(1);
     let names: Vec<_> = names
@@ -107,40 +135,36 @@ fn definition(function: &StepFunction) -> syn::Result<Tokens> {
     let parameters = names.into_iter().zip(function.parameters());
     let own = parameters.filter(|(name, _)| !BUILT_IN.contains(name));
     let own = own.map(|(name, PatType { ty, .. })| quote!(crate::phrase::pattern_of::<#ty>(#name)));
-    let arguments = function.inputs().skip(1).map(|input| {
-        if is_parameter(input) {
-            quote!(arguments.take())
-        } else {
-            quote!(&context.step)
-        }
-    });
-    let name = &signature.ident;
-    let wait = signature.asyncness.map(|_| quote!(.await));
-    // Cucumber knows a failure only as a panic.
-    let fail = matches!(signature.output, ReturnType::Type(..))
-        .then(|| quote!(.unwrap_or_else(|error| panic!("{error}"))));
-    let location = quote_spanned! {keyword.span()=>
-        ::cucumber::step::Location { path: file!(), line: line!(), column: column!() }
-    };
-    Ok(quote! {
-        ::cucumber::codegen::submit!({
-            type Definition = <TrellisWorld as ::cucumber::codegen::WorldInventory>::#keyword;
-            Definition {
-                loc: #location,
-                regex: || crate::phrase::regex_of(#expression, const { &[#(#own),*] }),
-                func: |world, context| Box::pin(async move {
-                    let mut arguments = crate::phrase::Matched::of(&context.matches);
-                    let _ = #name(world, #(#arguments),*) #wait #fail;
-                }),
-            }
-        });
-    })
+    Ok(quote!(const { &[#(#own),*] }))
 }
 
+/// A closure that calls the function with the arguments of a step.
+fn call(function: &StepFunction) -> Tokens {
+    let mut positions = 0_usize..;
+    let arguments = function.inputs().skip(1).map(|input| {
+        if is_parameter(input) {
+            let position = positions.next();
+            quote!(step.argument(#position)?)
+        } else {
+            quote!(step.step)
+        }
+    });
+    let signature = &function.signature;
+    let name = &signature.ident;
+    let wait = signature.asyncness.map(|_| quote!(.await));
+    let called = quote!(#name(world, #(#arguments),*) #wait);
+    let result = match signature.output {
+        ReturnType::Default => quote!(#called; Ok(())),
+        ReturnType::Type(..) => quote!(#called.map(drop)),
+    };
+    quote!(|world, step| Box::pin(async move { #result }))
+}
+
+/// The `Declaration`, and a closure that adds the effects of a step to its meaning.
 fn declaration(
     function: &StepFunction,
     entries: Punctuated<Expr, Token![,]>,
-) -> syn::Result<Tokens> {
+) -> syn::Result<(Tokens, Tokens)> {
     let mut statements = Vec::new();
     for (position, parameter) in function.parameters().enumerate() {
         let name = &parameter.pat;
@@ -176,17 +200,11 @@ fn declaration(
             }
         }
     }
-    let expression = &function.expression;
-    Ok(quote! {
-        ::cucumber::codegen::submit! {
-            crate::phrase::Declared {
-                expression: #expression,
-                declaration: PHRASE #(.#properties)*,
-                meaning: |step, meaning| {
-                    #(#statements)*
-                    Ok(())
-                },
-            }
+    let meaning = quote! {
+        |step, meaning| {
+            #(#statements)*
+            Ok(())
         }
-    })
+    };
+    Ok((quote!(PHRASE #(.#properties)*), meaning))
 }

@@ -82,9 +82,8 @@ impl StepError {
 
     /// This error with `context` in front.
     #[must_use]
-    pub fn within(mut self, context: impl fmt::Display) -> Self {
-        self.text = format!("{context}: {}", self.text);
-        self
+    pub fn within(self, context: impl fmt::Display) -> Self {
+        self.with_text(format!("{context}: {}", self.text))
     }
 }
 
@@ -137,7 +136,7 @@ thread_local! {
     static UNWOUND: Cell<Option<(String, VerdictKind)>> = const { Cell::new(None) };
 }
 
-// Cucumber's step attributes turn an error into a panic with its text alone. The kind gets past them here.
+// Cucumber's attributes turn the error of a user's step into a panic with its text alone. The kind gets past them here.
 impl Drop for StepError {
     fn drop(&mut self) {
         if let Some(kind) = self.kind.filter(|_| thread::panicking()) {
@@ -210,5 +209,7 @@ mod tests {
     fn control_characters_from_nodes_are_escaped() {
         let error = StepError::new("the node says \u{1b}[2Jhello");
         assert_eq!(error.to_string(), "the node says \\u{1b}[2Jhello");
+        let error = StepError::new("no block").within("it answered \u{1b}");
+        assert_eq!(error.to_string(), "it answered \\u{1b}: no block");
     }
 }

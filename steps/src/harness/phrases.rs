@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use readable::__private::counted;
+use regex::Regex;
 
 use super::{HarnessError, screen::Screen};
 use crate::{
@@ -172,11 +173,16 @@ fn topic(phrase: &Definition) -> (usize, &'static str) {
 }
 
 /// Each shipped phrase with the heading of its topic, in the order of `trellis steps`.
-#[doc(hidden)]
 pub fn topics() -> Vec<(&'static str, &'static str)> {
     let shipped = Definitions::get().all().filter(|it| it.is_shipped());
     let mut shipped: Vec<_> = shipped.collect();
     shipped.sort_by_key(|it| topic(it).0);
     let shipped = shipped.into_iter();
     shipped.map(|it| (&*it.expression, topic(it).1)).collect()
+}
+
+/// The assertions of this program: the source file, the expression and the regular expression of each.
+pub fn assertions() -> impl Iterator<Item = (&'static str, &'static str, &'static Regex)> {
+    let assertions = Definitions::get().all().filter(|it| it.is_assertion);
+    assertions.map(|it| (it.location.path, &*it.expression, it.regex()))
 }

@@ -1,6 +1,6 @@
 //! The arguments in the text of a step.
 
-use std::{fmt::Display, iter, str::FromStr, sync::LazyLock, vec};
+use std::{iter, sync::LazyLock};
 
 use regex::Regex;
 
@@ -30,10 +30,7 @@ pub(crate) fn groups(regex: &Regex, text: &str) -> Vec<(Option<String>, String)>
 
 /// The texts of the parameters of `text`, which must match.
 pub(crate) fn arguments(regex: &Regex, text: &str) -> Vec<String> {
-    arguments_in(&groups(regex, text))
-}
-
-fn arguments_in(groups: &[(Option<String>, String)]) -> Vec<String> {
+    let groups = groups(regex, text);
     let mut arguments: Vec<String> = Vec::new();
     let mut parameter = None;
     for (name, value) in groups.iter().skip(1) {
@@ -53,25 +50,6 @@ fn arguments_in(groups: &[(Option<String>, String)]) -> Vec<String> {
         parameter = of;
     }
     arguments
-}
-
-/// The arguments of a running step, from which `#[phrase]` takes those of its function.
-pub(crate) struct Matched(vec::IntoIter<String>);
-
-impl Matched {
-    pub(crate) fn of(groups: &[(Option<String>, String)]) -> Self {
-        Self(arguments_in(groups).into_iter())
-    }
-
-    /// The next argument. Like any failure of a step, a malformed one is a panic.
-    #[track_caller]
-    pub(crate) fn take<T: FromStr<Err: Display>>(&mut self) -> T {
-        let text = self.0.next().expect("each parameter has a group");
-        match text.parse() {
-            Ok(argument) => argument,
-            Err(error) => panic!("cannot read {text:?}: {error}"),
-        }
-    }
 }
 
 /// The text as an expression: steps that differ only in their parameters have the same.

@@ -20,17 +20,7 @@
 
 use trellis_sessions::{chain::ChainFeature, kv::KvFeature};
 
-use super::{Meaning, StepRole, effect::StepArguments, topic::Topic};
-
-/// What `#[phrase]` registers.
-pub(crate) struct Declared {
-    pub(crate) expression: &'static str,
-    pub(crate) declaration: Declaration,
-    /// Adds the effects of a step, or returns the message for a malformed argument.
-    pub(crate) meaning: fn(&StepArguments, &mut Meaning) -> Result<(), String>,
-}
-
-cucumber::codegen::collect!(Declared);
+use super::{StepRole, topic::Topic};
 
 /// The properties of a shipped phrase.
 pub(crate) struct Declaration {

@@ -8,7 +8,7 @@ use std::{fmt, ops::Deref};
 
 use cucumber::gherkin::Step;
 use trellis_domain::{AppName, Capability, EndpointName, ManagedNode, NodeName, Operation};
-use trellis_sessions::Program;
+use trellis_sessions::{Program, StepError, StepResult};
 
 use super::{ExternalRow, NodeRef, RandomFaults, Reads, ValueText};
 
@@ -219,6 +219,16 @@ impl StepArguments<'_> {
             .get(position)
             .ok_or("the step lacks a parameter")?;
         value.parse().map_err(|error| format!("{error}"))
+    }
+
+    /// The same for the function of a step. The check has refused a malformed argument, unless `world.run` passes it.
+    pub(crate) fn argument<T: std::str::FromStr<Err: fmt::Display>>(
+        &self,
+        position: usize,
+    ) -> StepResult<T> {
+        let text = &self.values[position];
+        text.parse()
+            .map_err(|error| StepError::new(format!("cannot read {text:?}: {error}")))
     }
 
     /// The parameter at `position` as a percentage from 1 to 100.

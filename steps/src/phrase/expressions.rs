@@ -52,12 +52,12 @@ pub(crate) const fn pattern_of<T: Parameter>(name: &'static str) -> (&'static st
 }
 
 /// The regular expression of a shipped phrase, whose own parameter types have these `patterns`.
-pub(crate) fn regex_of(expression: &'static str, patterns: Patterns) -> Regex {
-    let regex = Expression::regex_with_parameters(expression, ByName(patterns));
-    regex.unwrap_or_else(|| panic!("invalid expression {expression:?}"))
+pub(crate) fn regex_of(expression: &'static str, patterns: Patterns) -> Option<Regex> {
+    Expression::regex_with_parameters(expression, ByName(patterns))
 }
 
-type Patterns = &'static [(&'static str, &'static str)];
+/// The names and the regular expressions of parameter types.
+pub(crate) type Patterns = &'static [(&'static str, &'static str)];
 
 #[derive(Clone, Copy)]
 struct ByName(Patterns);

@@ -3,6 +3,7 @@
 use std::{
     cell::LazyCell,
     collections::HashMap,
+    panic::AssertUnwindSafe,
     sync::{Arc, LazyLock, OnceLock},
 };
 
@@ -10,15 +11,16 @@ use cucumber::{
     codegen::{
         Deferred, LazyRegex, StepConstructor, StepPattern, WorldInventory, inventory, step_pattern,
     },
-    gherkin::Step,
     step::{Context, Location},
 };
+use futures::FutureExt as _;
 use regex::Regex;
+use trellis_sessions::{__private::error_of_panic, StepResult};
 
-use super::TrellisWorld;
+use super::{Shipped, TrellisWorld};
 use crate::phrase::{
-    Composite, Declaration, Declared, Decompiler, Effect, EffectsFn, Meaning, StepArguments,
-    StepEffects, Subject, arguments, as_expression, compile, groups, required_words,
+    Composite, Declaration, Decompiler, Effect, EffectsFn, Meaning, StepArguments, StepEffects,
+    Subject, arguments, as_expression, compile, groups, regex_of, required_words,
 };
 
 /// One step function.
@@ -27,20 +29,29 @@ pub(crate) struct Definition {
     pub(crate) location: Location,
     /// Its expression, reconstructed from its regular expression if that is all there is.
     pub(crate) expression: String,
-    pub(crate) function: StepFunction,
+    source: Source,
     /// Whether its attribute is `then`.
     pub(crate) is_assertion: bool,
     /// A text without these words cannot match, so most expressions are never compiled.
     words: Vec<Vec<String>>,
-    deferred: Option<Deferred>,
     regex: OnceLock<Regex>,
-    /// What `effects!` declares for it.
-    effects: Option<EffectsFn>,
-    declared: Option<&'static Declared>,
     /// Its properties, if it is shipped.
     pub(crate) declaration: Option<&'static Declaration>,
     /// The steps that run before its function.
     pub(crate) composite: Option<&'static Composite>,
+}
+
+/// How a step function is registered.
+enum Source {
+    /// By `#[phrase]`.
+    Shipped(&'static Shipped),
+    /// By a step attribute of cucumber.
+    User {
+        function: StepFunction,
+        deferred: Option<Deferred>,
+        /// What `effects!` declares for it.
+        effects: Option<EffectsFn>,
+    },
 }
 
 impl std::fmt::Debug for Definition {
@@ -69,19 +80,43 @@ pub(crate) struct Definitions {
     wordless: Vec<usize>,
 }
 
-pub(crate) type StepFunction = cucumber::Step<TrellisWorld>;
+type StepFunction = cucumber::Step<TrellisWorld>;
 
-/// Every phrase once, whichever of `given`, `when` and `then` its function has as its attribute, and whether that is `then`.
-fn phrases() -> Vec<((Location, LazyRegex, StepFunction), bool)> {
+/// The definitions that the step attributes of cucumber have registered.
+fn user_definitions() -> Vec<Definition> {
     fn of<T: inventory::Collect + StepConstructor<TrellisWorld>>()
     -> impl Iterator<Item = (Location, LazyRegex, StepFunction)> {
         inventory::iter::<T>.into_iter().map(StepConstructor::inner)
     }
     type World = TrellisWorld;
+    let decompiler = LazyCell::new(Decompiler::new);
+    let definition = |((location, regex, function), is_assertion)| {
+        let StepPattern { deferred, compiled } = step_pattern(regex);
+        let written = deferred.as_ref().map(Deferred::expression);
+        let decompiled = || Some(decompiler.expression(compiled.as_ref()?.as_str()));
+        Definition {
+            location,
+            expression: written
+                .map(str::to_owned)
+                .or_else(decompiled)
+                .unwrap_or_default(),
+            is_assertion,
+            words: written.map(required_words).unwrap_or_default(),
+            regex: compiled.map(OnceLock::from).unwrap_or_default(),
+            source: Source::User {
+                function,
+                deferred,
+                effects: None,
+            },
+            declaration: None,
+            composite: None,
+        }
+    };
     of::<<World as WorldInventory>::Given>()
         .chain(of::<<World as WorldInventory>::When>())
         .map(|it| (it, false))
         .chain(of::<<World as WorldInventory>::Then>().map(|it| (it, true)))
+        .map(definition)
         .collect()
 }
 
@@ -93,47 +128,16 @@ impl Definitions {
     }
 
     fn collect() -> Self {
-        let decompiler = LazyCell::new(Decompiler::new);
-        let definition = |((location, regex, function), is_assertion)| {
-            let StepPattern {
-                deferred, compiled, ..
-            } = step_pattern(regex);
-            let written = deferred.as_ref().map(Deferred::expression);
-            let decompiled = || Some(decompiler.expression(compiled.as_ref()?.as_str()));
-            Definition {
-                location,
-                expression: written
-                    .map(str::to_owned)
-                    .or_else(decompiled)
-                    .unwrap_or_default(),
-                function,
-                is_assertion,
-                words: written.map(required_words).unwrap_or_default(),
-                deferred,
-                regex: compiled.map(OnceLock::from).unwrap_or_default(),
-                effects: None,
-                declared: None,
-                declaration: None,
-                composite: None,
-            }
-        };
-        let mut all: Vec<Definition> = phrases().into_iter().map(definition).collect();
-        // A step of the user may have the very expression of a shipped one, and must not get its declaration.
-        let own_folder = file!().replace("world/definitions.rs", "phrases/");
-        all.sort_by_key(|it| !it.location.path.starts_with(&own_folder));
-        for it in inventory::iter::<Declared>() {
-            let definition = declared(it.expression, &mut all);
-            definition.declared = Some(it);
-            definition.declaration = Some(&it.declaration);
-        }
-        // From here on, the step of the user must be found first.
-        all.sort_by_key(Definition::is_shipped);
+        let mut all = user_definitions();
         for composite in inventory::iter::<Composite>() {
             declared(&composite.plain_expression(), &mut all).composite = Some(composite);
         }
-        for (expression, effects) in inventory::iter::<StepEffects>().flat_map(|it| it.0) {
-            declared(expression, &mut all).effects = Some(*effects);
+        for (expression, of_step) in inventory::iter::<StepEffects>().flat_map(|it| it.0) {
+            if let Source::User { effects, .. } = &mut declared(expression, &mut all).source {
+                *effects = Some(*of_step);
+            }
         }
+        all.extend(inventory::iter::<Shipped>().map(Definition::shipped));
         Self::indexed(all)
     }
 
@@ -225,31 +229,70 @@ fn declared<'a>(expression: &str, all: &'a mut [Definition]) -> &'a mut Definiti
 
 /// The index of the definition of `expression`.
 fn position_of(expression: &str, all: &[Definition]) -> Option<usize> {
-    let written = |it: &Definition| it.deferred.is_some() && it.expression == expression;
+    let written = |it: &Definition| it.deferred().is_some() && it.expression == expression;
     all.iter().position(written).or_else(|| {
         let regex = compile(expression);
         let regex = regex.unwrap_or_else(|| panic!("invalid expression {expression:?}"));
         // Those that need no compilation first.
         let (compiled, deferred): (Vec<usize>, Vec<usize>) =
-            (0..all.len()).partition(|index| all[*index].deferred.is_none());
+            (0..all.len()).partition(|index| all[*index].deferred().is_none());
         let mut indexes = compiled.into_iter().chain(deferred);
         indexes.find(|index| all[*index].regex().as_str() == regex.as_str())
     })
 }
 
 impl Definition {
+    fn shipped(shipped: &'static Shipped) -> Self {
+        Self {
+            location: shipped.location,
+            expression: shipped.expression.to_owned(),
+            source: Source::Shipped(shipped),
+            is_assertion: shipped.is_assertion,
+            words: required_words(shipped.expression),
+            regex: OnceLock::new(),
+            declaration: Some(&shipped.declaration),
+            composite: None,
+        }
+    }
+
+    fn deferred(&self) -> Option<&Deferred> {
+        match &self.source {
+            Source::Shipped(_) => None,
+            Source::User { deferred, .. } => deferred.as_ref(),
+        }
+    }
+
     /// The pattern of its text.
     pub(crate) fn regex(&self) -> &Regex {
         self.regex.get_or_init(|| {
-            let regex = self.deferred.as_ref().and_then(Deferred::compile);
+            let regex = match self.source {
+                Source::Shipped(it) => regex_of(it.expression, it.patterns),
+                Source::User { .. } => self.deferred().and_then(Deferred::compile),
+            };
             regex.unwrap_or_else(|| panic!("invalid expression {:?}", self.expression))
         })
     }
 
-    /// The input of its function for `step`, which must match.
-    pub(crate) fn context(&self, step: Step) -> Context {
-        let matches = groups(self.regex(), &step.value);
-        Context { step, matches }
+    /// Calls its function for `step`, which must match.
+    pub(super) async fn call(
+        &self,
+        world: &mut TrellisWorld,
+        step: &StepArguments<'_>,
+    ) -> StepResult {
+        let called = async {
+            match self.source {
+                Source::Shipped(it) => (it.function)(world, step).await,
+                Source::User { function, .. } => {
+                    let matches = groups(self.regex(), &step.value);
+                    let step = step.step.clone();
+                    function(world, Context { step, matches }).await;
+                    Ok(())
+                }
+            }
+        };
+        // Cucumber's attributes turn the error of a step into a panic. In a shipped step, a panic is a bug.
+        let ended = AssertUnwindSafe(called).catch_unwind().await;
+        ended.unwrap_or_else(|panic| Err(error_of_panic(&*panic)))
     }
 
     /// Whether lists and suggestions have it: it is no variant of another phrase.
@@ -264,7 +307,7 @@ impl Definition {
 
     /// Whether it is a user's step that has not declared what it does.
     pub(crate) fn has_unknown_effects(&self) -> bool {
-        !self.is_shipped() && self.effects.is_none()
+        matches!(self.source, Source::User { effects: None, .. })
     }
 
     /// The subjects that an application must support for it.
@@ -294,17 +337,22 @@ impl Definition {
         if step.table.is_some() && step.docstring.is_some() && self.is_shipped() {
             return Err("the step takes a table or a doc string, not both".to_owned());
         }
-        if let Some(effects) = self.effects {
-            return effects(step).map(Meaning::of);
+        match self.source {
+            Source::Shipped(it) => {
+                let mut meaning = Meaning::default();
+                (it.meaning)(step, &mut meaning)?;
+                meaning.finish()
+            }
+            Source::User {
+                effects: Some(effects),
+                ..
+            } => effects(step).map(Meaning::of),
+            Source::User { effects: None, .. } => {
+                let nodes = self.parameters().enumerate();
+                let nodes = nodes.filter(|(_, parameter)| *parameter == "node");
+                let mentions = nodes.map(|(position, _)| step.get(position).map(Effect::Mentions));
+                mentions.collect::<Result<_, _>>().map(Meaning::of)
+            }
         }
-        if let Some(declared) = self.declared {
-            let mut meaning = Meaning::default();
-            (declared.meaning)(step, &mut meaning)?;
-            return meaning.finish();
-        }
-        let nodes = self.parameters().enumerate();
-        let nodes = nodes.filter(|(_, parameter)| *parameter == "node");
-        let mentions = nodes.map(|(position, _)| step.get(position).map(Effect::Mentions));
-        mentions.collect::<Result<_, _>>().map(Meaning::of)
     }
 }

@@ -1,9 +1,8 @@
 //! Runs step functions, for the runner and for composite steps.
 
-use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use futures::FutureExt;
 use trellis_apps::__private::Awaited;
 use trellis_clock::Instant;
 use trellis_domain::{Operation, VerdictKind};
@@ -14,7 +13,7 @@ use trellis_scenario::{
     Upcoming,
 };
 use trellis_sessions::{
-    __private::{background_failure, error_of_panic, spread_probe},
+    __private::{background_failure, spread_probe},
     StepError, StepResult,
 };
 
@@ -153,7 +152,8 @@ impl TrellisWorld {
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
         let (definition, arguments) = definition_of(step)?;
         let values = &arguments;
-        let index = Box::pin(self.prepare(definition, &StepArguments { step, values })).await?;
+        let step = &StepArguments { step, values };
+        let index = Box::pin(self.prepare(definition, step)).await?;
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // The plan has the checkpoints of all other steps.
@@ -168,12 +168,9 @@ impl TrellisWorld {
         self.attempt.has_other_senders |= !definition.is_shipped();
         let fault_changes = (!definition.is_shipped()).then(|| self.fault_changes());
         let focus = self.focus_on(definition.focus(values));
-        let run = (definition.function)(self, definition.context(step.clone()));
-        let run = UndeclaredFaults::of_step(is_declared, run);
-        // Cucumber turns the error of a step into a panic.
-        let ran = AssertUnwindSafe(run).catch_unwind().await;
+        let ran = UndeclaredFaults::of_step(is_declared, definition.call(self, step)).await;
         drop(focus);
-        let ran = ran.map_err(|panic| match error_of_panic(&*panic) {
+        let ran = ran.map_err(|error| match error {
             // An error of the operating system or of another library, or a bug of Trellis.
             error if error.kind().is_none() && definition.is_shipped() => {
                 error.with_kind(VerdictKind::Environment)
