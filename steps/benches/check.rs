@@ -44,6 +44,9 @@ fn main() {
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 12,
         missing_is_error: true,
+        snapshots: None,
+        confined_by: None,
+        against: None,
     };
     let mut times: Vec<Duration> = (0..ROUNDS)
         .map(|_| measure(folder.path(), &facts))

@@ -36,7 +36,7 @@ use crate::world::{ScenarioKey, ScenarioPlan, ScenarioRef, SuiteApp, retain_scen
 
 pub use load::selection::{Selection, SelectionError, TagFilter};
 pub(crate) use own_phrases::OwnPhrases;
-pub(crate) use plan::{against::Against, snapshots::SnapshotStore};
+pub use plan::against::Against;
 pub use problem::Problem;
 
 /// The properties of the suite that the check needs.
@@ -56,6 +56,12 @@ pub struct SuiteFacts {
     pub budget: usize,
     /// Whether a scenario that needs a missing program is an error instead of being skipped.
     pub missing_is_error: bool,
+    /// The folder of `--snapshots`.
+    pub snapshots: Option<PathBuf>,
+    /// The name of the backend, if it keeps snapshots only inside their cluster.
+    pub confined_by: Option<&'static str>,
+    /// The cluster of `--against`.
+    pub against: Option<Against>,
 }
 
 /// The properties of an application that the check needs.
@@ -120,20 +126,8 @@ pub fn check(
     selection: &Selection,
     facts: &SuiteFacts,
 ) -> Result<SuiteCheck, SelectionError> {
-    check_with(root, selection, facts, SnapshotStore::default(), None)
-}
-
-/// Like [`check`], for a run that keeps its snapshots in `snapshots`, and may run `against` a cluster that is up.
-pub(crate) fn check_with(
-    root: &Path,
-    selection: &Selection,
-    facts: &SuiteFacts,
-    snapshots: SnapshotStore,
-    against: Option<Against>,
-) -> Result<SuiteCheck, SelectionError> {
     let mut problems = Problems::default();
-    let mut lookup = Lookup::new(snapshots);
-    lookup.against = against;
+    let mut lookup = Lookup::new(facts);
     for app in &facts.apps {
         let file = app
             .registered

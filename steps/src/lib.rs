@@ -19,31 +19,22 @@ mod phrase;
 mod phrases;
 mod world;
 
-pub use harness::{Harness, RemoteRun, editor::editor_glue};
-#[doc(hidden)]
 pub use harness::{
-    editor::editor_glue_with,
+    Harness, RemoteRun,
+    editor::{EDITOR_FILE, editor_glue},
     phrases::{assertions, topics},
+    states::protocol::{Answer, FORGOTTEN_FAILURE, Offer, Order, Script, keeps_trials},
+    transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
 };
 pub use phrase::{
-    Count, Effect, ExternalRow, NodeRef, ParameterType, Reads, Recorded, StepArguments,
-    StepEffects, Subject, Within, foreign_names, rows_of,
+    Composite, Count, Effect, ExternalRow, NodeRef, ParameterType, PlannedScenario, PlannedStep,
+    RandomFaults, Reads, Recorded, StepArguments, StepEffects, StepRole, Subject, Within,
+    foreign_names, rows_of,
 };
-pub use phrases::lifecycle::start_nodes;
+pub use phrases::{
+    faults::victims::{HELPED_BY_PEERS, VICTIMS},
+    lifecycle::start_nodes,
+};
 pub use trellis_domain::Evidence;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict};
-
-/// For the command and the tests of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::harness::pause::share_paused_with;
-    pub use crate::harness::{
-        editor::{EDITOR_FILE, editor_file},
-        play::play,
-        states::protocol::{Answer, FORGOTTEN_FAILURE, Offer, Order, Script, keeps_trials},
-        transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
-    };
-    pub use crate::phrase::{Composite, PlannedScenario, PlannedStep, RandomFaults, StepRole};
-    pub use crate::phrases::faults::victims::{HELPED_BY_PEERS, VICTIMS};
-}

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, path::Path};
 
 use trellis_sessions::__private::Trial;
-use trellis_steps::__private::{PlannedScenario, PlannedStep};
+use trellis_steps::{PlannedScenario, PlannedStep};
 
 use crate::{
     Arguments, SearchError, Surroundings,

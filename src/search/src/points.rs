@@ -20,7 +20,7 @@ use std::{
 
 use readable::__private::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_steps::__private::keeps_trials;
+use trellis_steps::keeps_trials;
 
 pub(crate) use self::{
     calls::{calls_of, offered_calls},

@@ -11,7 +11,7 @@ use std::{
 use readable::__private::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
 use trellis_scenario::FaultKind;
-use trellis_steps::__private::{PlannedStep, RandomFaults, StepRole};
+use trellis_steps::{PlannedStep, RandomFaults, StepRole};
 
 use crate::{Arguments, SearchError, Surroundings, plan::Plans};
 
@@ -403,7 +403,7 @@ impl Step {
 #[cfg(test)]
 mod tests {
     use trellis_scenario::Schedule;
-    use trellis_steps::__private::PlannedScenario;
+    use trellis_steps::PlannedScenario;
 
     use super::*;
 

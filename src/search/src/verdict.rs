@@ -12,7 +12,7 @@ use trellis_runtime::{
 };
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS, Reach};
-use trellis_steps::__private::{
+use trellis_steps::{
     FAILED_INNER_STEP, FAILED_START, FORGOTTEN_FAILURE, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };
 

@@ -40,8 +40,8 @@ pub fn harness(features: impl Into<PathBuf>) -> Harness {
     trellis_systems::serve_as_node();
     let mut harness = Harness::new(features)
         .applications(crate::applications())
-        .attach_providers(attach_providers);
-    trellis_steps::__private::share_paused_with(&mut harness, trellis_manual::__private::share);
+        .attach_providers(attach_providers)
+        .share_paused(trellis_manual::__private::share);
     for (name, make) in DEPLOYERS {
         harness = harness.deployer(name, make);
     }

@@ -14,7 +14,7 @@ mod names;
 mod nodes;
 mod overrides;
 mod ports;
-pub(super) mod snapshots;
+mod snapshots;
 mod sources;
 mod subjects;
 
@@ -186,7 +186,7 @@ impl Planner<'_> {
             self.plan_role(definition, meaning, step);
             self.follow_faults(&meaning.effects, step);
             self.plan_marks(definition, meaning, &arguments);
-            if let Some(against) = &lookup.against
+            if let Some(against) = &self.facts.against
                 && self.plan_against(against, &meaning.effects, step)
             {
                 self.focus = dependencies::Focus::default();

@@ -76,6 +76,9 @@ pub(super) fn facts() -> SuiteFacts {
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 5,
         missing_is_error: true,
+        snapshots: None,
+        confined_by: None,
+        against: None,
     }
 }
 

@@ -27,7 +27,7 @@ impl Definition {
         let declaration = self.declaration?;
         app.lacking_kv_for(declaration).or_else(|| {
             let (chain, name) = (app.chain()?, app.name());
-            // A binding of an earlier release may refuse every feature that it does not know.
+            // Wallets need transactions, even if the binding refuses every feature that it does not list.
             let is_implied = |it| {
                 it == ChainFeature::Transactions && chain.lacks(ChainFeature::Wallets).is_none()
             };

@@ -23,30 +23,25 @@ const FIRST_LINE: &str =
 
 /// A Rust file with all parameter types and phrases of this program, in the form that Cucumber's language service reads.
 pub fn editor_glue() -> String {
-    editor_glue_with(&[])
-}
-
-/// The same with the phrases of these application files.
-#[doc(hidden)]
-pub fn editor_glue_with(files: &[AppFile]) -> String {
-    file_text(Definitions::get().all(), files)
-}
-
-/// The text of the file for the project of `harness`. It has all phrases if the project cannot be read; a run says why.
-pub fn editor_file(mut harness: Harness) -> String {
-    let of_project = |mut options: HarnessOptions| {
-        options.complete(&harness.features).ok()?;
-        harness.load_apps(&options).ok()?;
-        harness.editor_text()
-    };
-    let options = HarnessOptions::parse_as("trellis", ["trellis".into()]);
-    options
-        .ok()
-        .and_then(of_project)
-        .unwrap_or_else(editor_glue)
+    file_text(Definitions::get().all(), [])
 }
 
 impl Harness {
+    /// The text of the file for editors in its project. It has all phrases if the project cannot be read; a run says why.
+    #[doc(hidden)]
+    pub fn editor_file(mut self) -> String {
+        let of_project = |mut options: HarnessOptions| {
+            options.complete(&self.features).ok()?;
+            self.load_apps(&options).ok()?;
+            self.editor_text()
+        };
+        let options = HarnessOptions::parse_as("trellis", ["trellis".into()]);
+        options
+            .ok()
+            .and_then(of_project)
+            .unwrap_or_else(editor_glue)
+    }
+
     /// Updates the file, if `trellis init` has written one.
     pub(super) fn renew_editor_file(&self, options: &HarnessOptions, screen: &Screen) {
         // A test program has other steps than the command, and `--apps` names the files of another project.

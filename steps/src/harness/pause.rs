@@ -32,9 +32,13 @@ pub(super) type Share = fn(
     CancellationToken,
 ) -> Result<(ClusterName, Withdrawal), DynError>;
 
-/// Sets the function that lets commands such as `trellis logs` reach a paused cluster.
-pub fn share_paused_with(harness: &mut Harness, share: Share) {
-    harness.share_paused = Some(share);
+impl Harness {
+    /// Sets the function that lets commands such as `trellis logs` reach a paused cluster.
+    #[doc(hidden)]
+    pub fn share_paused(mut self, share: Share) -> Self {
+        self.share_paused = Some(share);
+        self
+    }
 }
 
 /// The pauses of a run.

@@ -31,37 +31,40 @@ use crate::{
 /// The kind and the message of a failed scenario.
 type Failure = (Option<VerdictKind>, String);
 
-/// Checks and runs the only scenario of `harness`, and returns its events and its failure.
-///
-/// `on_step` gets the number of each step that begins, from 1, and `None` when the steps are over.
-///
-/// # Errors
-/// Invalid `arguments`, or the problems that the check has found.
-pub async fn play(
-    mut harness: Harness,
-    arguments: Vec<OsString>,
-    on_step: &dyn Fn(Option<usize>),
-) -> StepResult<(Journal, Option<Failure>)> {
-    let options = HarnessOptions::parse_as(harness.command, arguments)?;
-    let settings = Arc::new(Settings::empty(|_| None));
-    harness.load_apps(&options)?;
-    let backend = harness.choose_backend(&options)?;
-    let checked = harness.check(&options, &Selection::default(), &settings, &backend)?;
-    if !checked.problems.is_empty() {
-        let problems: Vec<_> = checked.problems.iter().map(|it| it.render(false)).collect();
-        return Err(StepError::mistake(problems.join("\n")));
+impl Harness {
+    /// Checks and runs its only scenario, and returns its events and its failure.
+    ///
+    /// `on_step` gets the number of each step that begins, from 1, and `None` when the steps are over.
+    ///
+    /// # Errors
+    /// Invalid `arguments`, or the problems that the check has found.
+    #[doc(hidden)]
+    pub async fn play(
+        mut self,
+        arguments: Vec<OsString>,
+        on_step: &dyn Fn(Option<usize>),
+    ) -> StepResult<(Journal, Option<Failure>)> {
+        let options = HarnessOptions::parse_as(self.command, arguments)?;
+        let settings = Arc::new(Settings::empty(|_| None));
+        self.load_apps(&options)?;
+        let backend = self.choose_backend(&options)?;
+        let checked = self.check(&options, &Selection::default(), &settings, &backend)?;
+        if !checked.problems.is_empty() {
+            let problems: Vec<_> = checked.problems.iter().map(|it| it.render(false)).collect();
+            return Err(StepError::mistake(problems.join("\n")));
+        }
+        let scenarios: Vec<_> = checked.features.iter().flat_map(ScenarioRef::all).collect();
+        let [scenario] = scenarios[..] else {
+            return Err(StepError::mistake("there must be exactly one scenario"));
+        };
+        let suite = self.open_suite(&options, settings, backend, checked.plans);
+        let suite = Arc::new(suite.await?);
+        let mut world = TrellisWorld::of(Arc::clone(&suite));
+        // The folder of a passed scenario is kept too, so that the caller can judge its history.
+        let context = Context::new(suite, true, String::new(), Board::new(Screen::silent()));
+        let failure = run(Arc::new(context), scenario, &mut world, on_step).await;
+        Ok((world.journal().clone(), failure))
     }
-    let scenarios: Vec<_> = checked.features.iter().flat_map(ScenarioRef::all).collect();
-    let [scenario] = scenarios[..] else {
-        return Err(StepError::mistake("there must be exactly one scenario"));
-    };
-    let suite = harness.open_suite(&options, settings, backend, checked.plans);
-    let suite = Arc::new(suite.await?);
-    let mut world = TrellisWorld::of(Arc::clone(&suite));
-    // The folder of a passed scenario is kept too, so that the caller can judge its history.
-    let context = Context::new(suite, true, String::new(), Board::new(Screen::silent()));
-    let failure = run(Arc::new(context), scenario, &mut world, on_step).await;
-    Ok((world.journal().clone(), failure))
 }
 
 /// Calls the hooks and the steps as cucumber does. Each of them fails by a panic.

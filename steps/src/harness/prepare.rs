@@ -28,7 +28,7 @@ use super::{
     transcript::Look,
 };
 use crate::{
-    check::{AppFacts, Selection, SnapshotStore, SuiteCheck, SuiteFacts, check_with},
+    check::{AppFacts, Selection, SuiteCheck, SuiteFacts, check},
     world::{ScenarioKey, ScenarioPlan, SerialLock, Suite, SuiteApp, SuiteApps},
 };
 
@@ -179,16 +179,11 @@ impl Harness {
             settings: Arc::clone(settings),
             budget: backend.budget,
             missing_is_error: options.missing() == Missing::Fail,
+            snapshots: options.snapshots.clone(),
+            confined_by: (!backend.deployer.exports_data()).then_some(backend.name),
+            against: self.against.clone(),
         };
-        let confined_by = (!backend.deployer.exports_data()).then_some(backend.name);
-        let snapshots = SnapshotStore::new(options.snapshots.clone(), confined_by);
-        Ok(check_with(
-            &self.features,
-            selection,
-            &facts,
-            snapshots,
-            self.against.clone(),
-        )?)
+        Ok(check(&self.features, selection, &facts)?)
     }
 
     /// The parent of the run folders.

@@ -46,10 +46,10 @@ impl Composite {
 macro_rules! expands {
     ($($expression:literal => { $($key:ident: $list:expr),+ $(,)? }),+ $(,)?) => {
         $(::cucumber::codegen::submit! {
-            $crate::__private::Composite {
+            $crate::Composite {
                 expression: $expression,
                 $($key: &$list,)+
-                ..$crate::__private::Composite::EMPTY
+                ..$crate::Composite::EMPTY
             }
         })+
     };

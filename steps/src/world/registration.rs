@@ -13,7 +13,6 @@ use super::TrellisWorld;
 /// Declares the types that the step attributes fill in.
 macro_rules! step_types {
     ($($name:ident),*) => {$(
-        #[doc(hidden)]
         pub struct $name {
             pub loc: Location,
             pub regex: LazyRegex,

@@ -140,7 +140,7 @@ impl Scenario {
             for option in ["--out", "--state", "--apps"] {
                 arguments.extend([option.into(), folder.into()]);
             }
-            trellis_steps::__private::play(harness, arguments, &on_step).await
+            harness.play(arguments, &on_step).await
         };
         let (events, failure) = match played.await {
             Ok((journal, failure)) => (journal.entries(), failure),

@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 use trellis_bootstrap::{__private::Recording, CrashPoint, FileCall};
 use trellis_scenario::FaultKind;
-use trellis_steps::__private::Script;
+use trellis_steps::Script;
 
 use super::names::{Name, Names};
 use crate::{

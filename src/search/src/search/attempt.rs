@@ -3,7 +3,7 @@
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_sessions::__private::Trial as Phase;
-use trellis_steps::__private::keeps_trials;
+use trellis_steps::keeps_trials;
 
 use super::Planned;
 use crate::{

@@ -12,7 +12,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 use trellis_sessions::__private::Trial;
-use trellis_steps::__private::{Answer, Offer, Order, Script};
+use trellis_steps::{Answer, Offer, Order, Script};
 
 use super::{Ended, Running, Temporary, Trials};
 use crate::{

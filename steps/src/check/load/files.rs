@@ -43,7 +43,7 @@ impl Found {
 
 impl Selection {
     /// Whether the argument `text` is a path or glob rather than a name filter.
-    pub fn is_input(text: &str, root: &Path) -> bool {
+    pub(crate) fn is_input(text: &str, root: &Path) -> bool {
         let (path, _) = split_lines(text);
         is_feature(path) || path.contains('*') || resolve(path, root).is_some()
     }

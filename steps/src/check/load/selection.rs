@@ -10,7 +10,6 @@ use trellis_gherkin::Pickle;
 
 /// Why features cannot be found.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum SelectionError {
     /// A path does not exist.
     #[error(

@@ -15,8 +15,8 @@ use crate::phrase::{Effect, KindEffect};
 type Nodes = BTreeMap<NodeName, Option<KindName>>;
 
 /// The cluster that all scenarios of a run borrow.
-#[derive(Clone)]
-pub(crate) struct Against {
+#[derive(Debug, Clone)]
+pub struct Against {
     /// As the user wrote it.
     pub(crate) name: String,
     pub(crate) layout: ClusterLayout,

@@ -5,9 +5,9 @@ use std::{collections::HashMap, sync::Arc};
 use cucumber::gherkin::Step;
 use trellis_domain::AppName;
 
-use super::{against::Against, chains::Refusals, overrides::Samples, snapshots::SnapshotStore};
+use super::{chains::Refusals, overrides::Samples, snapshots::SnapshotStore};
 use crate::{
-    check::OwnPhrases,
+    check::{OwnPhrases, SuiteFacts},
     world::{Definitions, Found},
 };
 
@@ -17,16 +17,15 @@ pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
     /// The phrases of the file of each application.
     pub(in crate::check) own: HashMap<AppName, Arc<OwnPhrases>>,
-    pub(in crate::check) against: Option<Against>,
     pub(super) samples: Samples,
     pub(super) refusals: Refusals,
     pub(super) snapshots: SnapshotStore,
 }
 
 impl Lookup {
-    pub(in crate::check) fn new(snapshots: SnapshotStore) -> Self {
+    pub(in crate::check) fn new(facts: &SuiteFacts) -> Self {
         Self {
-            snapshots,
+            snapshots: SnapshotStore::new(facts.snapshots.clone(), facts.confined_by),
             ..Self::default()
         }
     }

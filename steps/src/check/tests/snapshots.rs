@@ -4,15 +4,12 @@ use super::*;
 
 fn confined(folder: Option<&str>, steps: &str) -> String {
     let features = Features::new(&[("a.feature", &format!("Feature: F\nScenario: S\n{steps}"))]);
-    let store = SnapshotStore::new(folder.map(PathBuf::from), Some("pods"));
-    let checked = check_with(
-        &features.root(),
-        &Selection::default(),
-        &facts(),
-        store,
-        None,
-    )
-    .unwrap();
+    let facts = SuiteFacts {
+        snapshots: folder.map(PathBuf::from),
+        confined_by: Some("pods"),
+        ..facts()
+    };
+    let checked = check(&features.root(), &Selection::default(), &facts).unwrap();
     checked.problems.iter().map(|it| it.render(false)).collect()
 }
 

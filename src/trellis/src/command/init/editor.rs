@@ -7,7 +7,7 @@ use jsonc_parser::{
     ParseOptions,
     cst::{CstInputValue, CstNode, CstRootNode},
 };
-use trellis_steps::__private::{EDITOR_FILE, editor_file};
+use trellis_steps::EDITOR_FILE;
 
 use crate::command::{
     Trellis,
@@ -28,7 +28,7 @@ const ENTRIES: [(&str, &str); 2] = [
 pub(super) fn write_files(trellis: Trellis) -> Result<(), Failure> {
     let schemas = FileKind::value_variants().iter();
     let schemas = schemas.map(|kind| (kind.path(), kind.schema()));
-    let phrases = editor_file(test::harness(trellis));
+    let phrases = test::harness(trellis).editor_file();
     for (path, text) in schemas.chain([(EDITOR_FILE, phrases)]) {
         write(path, &text)
             .map_err(|error| Failure::new(FAILED, format!("cannot write {path}: {error}")))?;
