@@ -35,11 +35,6 @@ impl CachedSnapshotMaterializer {
         }
     }
 
-    /// How often the materializer was called.
-    pub fn materializations(&self) -> u64 {
-        self.flight.runs()
-    }
-
     pub(crate) fn expected(&self) -> Expected {
         self.materializer.expected()
     }

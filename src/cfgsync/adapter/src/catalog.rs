@@ -17,12 +17,11 @@ pub struct NodeArtifacts {
 
 /// The files of all nodes.
 ///
-/// The constructors accept conflicts. [`NodeArtifactsCatalog::check`] finds them, and a source serves no catalog that has one.
+/// The constructors accept conflicts, but a source serves no catalog that has one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeArtifactsCatalog {
     nodes: Vec<NodeArtifacts>,
     shared: Vec<ArtifactFile>,
-    version: u64,
 }
 
 /// A conflict in a catalog.
@@ -98,33 +97,6 @@ impl NodeArtifactsCatalog {
     /// Whether there is no node.
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty()
-    }
-
-    /// The number of replacements.
-    pub fn version(&self) -> u64 {
-        self.version
-    }
-
-    /// Replaces the node's own files, or adds the node. Returns its earlier entry.
-    pub fn replace(&mut self, artifacts: NodeArtifacts) -> Option<NodeArtifacts> {
-        self.version += 1;
-        let nodes = &mut self.nodes;
-        let known = nodes
-            .iter_mut()
-            .find(|node| node.identifier == artifacts.identifier);
-        if let Some(node) = known {
-            return Some(std::mem::replace(node, artifacts));
-        }
-        nodes.push(artifacts);
-        None
-    }
-
-    /// Whether the catalog can be served.
-    ///
-    /// # Errors
-    /// The first conflict.
-    pub fn check(&self) -> Result<(), CatalogError> {
-        ServableCatalog::new(self.clone()).map(drop)
     }
 }
 
@@ -214,7 +186,7 @@ mod tests {
     }
 
     fn refusal(catalog: NodeArtifactsCatalog) -> String {
-        catalog.check().unwrap_err().to_string()
+        ServableCatalog::new(catalog).unwrap_err().to_string()
     }
 
     #[test]
@@ -244,17 +216,5 @@ mod tests {
         let shared = NodeArtifactsCatalog::new(vec![node("a", &[("x", "1")])])
             .with_shared_files([ArtifactFile::new("x", "2")]);
         assert!(refusal(shared).contains("\"x\" of \"a\" differs"));
-    }
-
-    #[test]
-    fn a_replacement_returns_the_earlier_entry() {
-        let mut catalog = NodeArtifactsCatalog::new(vec![node("a", &[("x", "1")])]);
-        assert_eq!(
-            catalog.replace(node("a", &[("x", "2")])),
-            Some(node("a", &[("x", "1")]))
-        );
-        assert_eq!(catalog.replace(node("b", &[])), None);
-        assert_eq!(catalog.get("a"), Some(&node("a", &[("x", "2")])));
-        assert_eq!((catalog.len(), catalog.version()), (2, 2));
     }
 }

@@ -71,7 +71,7 @@ impl<M: DeserializeOwned> TryFrom<&NodeRegistration> for TypedRegistration<M> {
         Ok(Self {
             identifier: registration.identifier.clone(),
             ip: registration.ip,
-            metadata: registration.metadata()?,
+            metadata: registration.parse_metadata()?,
         })
     }
 }

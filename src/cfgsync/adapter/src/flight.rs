@@ -2,10 +2,7 @@
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use tokio::{sync::watch, task};
@@ -23,7 +20,6 @@ pub(crate) struct SingleFlight<T>(Arc<Shared<T>>);
 struct Shared<T> {
     demand: Mutex<Demand>,
     finished: watch::Sender<Option<Finished<T>>>,
-    runs: AtomicU64,
 }
 
 #[derive(Default)]
@@ -45,7 +41,6 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
         Self(Arc::new(Shared {
             demand: Mutex::default(),
             finished: watch::Sender::new(None),
-            runs: AtomicU64::new(0),
         }))
     }
 
@@ -91,11 +86,6 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
         finished.outcome.clone().ok()
     }
 
-    /// The number of runs, including failed ones.
-    pub(crate) fn runs(&self) -> u64 {
-        self.0.runs.load(Ordering::Relaxed)
-    }
-
     fn request<F>(&self, version: u64, make: F) -> Request<T>
     where
         F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static,
@@ -136,9 +126,9 @@ impl<T> Shared<T> {
     /// Runs `make` until no newer version is requested.
     fn run(&self, make: impl Fn() -> (u64, Result<T, MaterializeError>)) {
         loop {
-            let run = self.runs.fetch_add(1, Ordering::Relaxed) + 1;
             let (version, made) = make();
             let mut demand = self.demand();
+            let run = self.finished.borrow().as_ref().map_or(0, |last| last.run) + 1;
             self.finished.send_replace(Some(Finished {
                 version,
                 run,

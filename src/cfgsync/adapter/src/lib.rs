@@ -15,7 +15,6 @@ mod expected;
 mod flight;
 mod materializer;
 mod node_source;
-mod replacements;
 mod snapshot;
 mod snapshot_source;
 

@@ -5,7 +5,6 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use cfgsync_artifacts::{ArtifactConflict, ArtifactFile};
 use cfgsync_core::{
     ConfigResolution, NodeArtifactsPayload, NodeConfigSource, NodeRegistration, RegisterError,
     RegisterOutcome, RegistrationLimits, RegistrationOverview, RegistrationStore,
@@ -16,7 +15,6 @@ use tokio::sync::watch;
 use crate::{
     DynCfgsyncError, MaterializeError, NodeArtifactsMaterializer, RegistrationSnapshot,
     flight::{SingleFlight, guarded},
-    replacements::{Replacements, notify},
     snapshot_source::unregistered,
 };
 
@@ -29,7 +27,6 @@ pub struct MaterializingConfigSource {
     snapshot: Arc<Mutex<RegistrationSnapshot>>,
     materializer: Arc<dyn NodeArtifactsMaterializer>,
     flights: Mutex<HashMap<String, Arc<NodeFlight>>>,
-    replacements: Replacements,
     changes: watch::Sender<u64>,
 }
 
@@ -51,32 +48,8 @@ impl MaterializingConfigSource {
             snapshot: Arc::default(),
             materializer: Arc::new(materializer),
             flights: Mutex::default(),
-            replacements: Replacements::default(),
             changes: watch::Sender::new(0),
         }
-    }
-
-    /// As [`crate::SnapshotConfigSource::replace_artifacts`].
-    ///
-    /// # Errors
-    /// Two files have the same path.
-    pub fn replace_artifacts(
-        &self,
-        identifier: impl Into<String>,
-        files: impl IntoIterator<Item = ArtifactFile>,
-    ) -> Result<u64, ArtifactConflict> {
-        self.replacements.replace(identifier, files, &self.changes)
-    }
-
-    /// As [`crate::SnapshotConfigSource::withdraw_replacement`].
-    pub fn withdraw_replacement(&self, identifier: &str) -> bool {
-        self.replacements.withdraw(identifier, &self.changes)
-    }
-
-    /// How often the materializer was called, for all nodes together.
-    pub fn materializations(&self) -> u64 {
-        let flights = self.flights.lock().unwrap_or_else(PoisonError::into_inner);
-        flights.values().map(|flight| flight.runs()).sum()
     }
 
     /// Only registered nodes have one, so the store limits their number.
@@ -140,7 +113,7 @@ impl NodeConfigSource for MaterializingConfigSource {
     ) -> Result<RegisterOutcome, RegisterError> {
         let outcome = self.store.register(registration)?;
         if outcome != RegisterOutcome::Unchanged {
-            notify(&self.changes);
+            self.changes.send_modify(|version| *version += 1);
         }
         Ok(outcome)
     }
@@ -152,9 +125,6 @@ impl NodeConfigSource for MaterializingConfigSource {
         let identifier = &registration.identifier;
         if !self.store.contains(identifier) {
             return Ok(unregistered(identifier));
-        }
-        if let Some(payload) = self.replacements.get(identifier) {
-            return Ok(ConfigResolution::Ready(payload));
         }
         let flight = self.flight(identifier);
         let made = flight

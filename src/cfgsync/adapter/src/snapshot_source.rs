@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use cfgsync_artifacts::{ArtifactConflict, ArtifactFile};
 use cfgsync_core::{
     ConfigResolution, NodeConfigSource, NodeRegistration, RegisterError, RegisterOutcome,
     RegistrationLimits, RegistrationOverview, RegistrationStore,
@@ -10,9 +9,7 @@ use cfgsync_core::{
 use quick_async_trait::async_trait;
 use tokio::sync::watch;
 
-use crate::{
-    CachedSnapshotMaterializer, DynCfgsyncError, cached::Materialized, replacements::Replacements,
-};
+use crate::{CachedSnapshotMaterializer, DynCfgsyncError, cached::Materialized};
 
 /// Serves the catalog that a materializer makes from all registrations.
 ///
@@ -23,7 +20,6 @@ use crate::{
 pub struct SnapshotConfigSource {
     store: Arc<RegistrationStore>,
     materializer: CachedSnapshotMaterializer,
-    replacements: Replacements,
     changes: watch::Sender<u64>,
 }
 
@@ -41,33 +37,8 @@ impl SnapshotConfigSource {
         Self {
             store: Arc::new(RegistrationStore::new(limits)),
             materializer,
-            replacements: Replacements::default(),
             changes: watch::Sender::new(0),
         }
-    }
-
-    /// Gives a node these files instead of those of the materializer, and wakes waiting requests. Returns the new value of `changes`.
-    ///
-    /// The node must still register. A node that has fetched its files gets the new ones with its next request.
-    ///
-    /// # Errors
-    /// Two files have the same path.
-    pub fn replace_artifacts(
-        &self,
-        identifier: impl Into<String>,
-        files: impl IntoIterator<Item = ArtifactFile>,
-    ) -> Result<u64, ArtifactConflict> {
-        self.replacements.replace(identifier, files, &self.changes)
-    }
-
-    /// Removes the replacement of a node. Returns whether it had one.
-    pub fn withdraw_replacement(&self, identifier: &str) -> bool {
-        self.replacements.withdraw(identifier, &self.changes)
-    }
-
-    /// How often the materializer was called.
-    pub fn materializations(&self) -> u64 {
-        self.materializer.materializations()
     }
 }
 
@@ -94,9 +65,6 @@ impl NodeConfigSource for SnapshotConfigSource {
         let identifier = &registration.identifier;
         if !self.store.contains(identifier) {
             return Ok(unregistered(identifier));
-        }
-        if let Some(payload) = self.replacements.get(identifier) {
-            return Ok(ConfigResolution::Ready(payload));
         }
         let materialized = self
             .materializer

@@ -2,12 +2,10 @@
 //!
 //! `cfgsync-core` transports them, `cfgsync-adapter` assigns them to nodes, and `cfgsync-runtime` writes them.
 
-mod content;
 mod file;
 mod mode;
 mod set;
 
-pub use content::ArtifactContent;
 pub use file::ArtifactFile;
 pub use mode::{FileMode, FileModeError};
 pub use set::{ArtifactConflict, ArtifactSet};

@@ -38,10 +38,7 @@ pub use payload::{NodeArtifactsPayload, SCHEMA_VERSION};
 pub use registration::{MetadataError, NodeRegistration, RegistrationPayload};
 pub use registry::{Deployment, Nodes, Registry};
 #[cfg(feature = "server")]
-pub use server::{
-    CfgsyncServerState, ServerLimits, bind_loopback, build_cfgsync_router, decode_registration,
-    serve_cfgsync,
-};
+pub use server::{CfgsyncServerState, ServerLimits, build_cfgsync_router, listen, serve_cfgsync};
 pub use source::{
     ConfigResolution, DynCfgsyncError, NodeConfigSource, NotReady, RegisterError, RegisterOutcome,
     RegistrationOverview, RegistrationRecord, in_short,
@@ -57,5 +54,5 @@ pub mod internal {
     pub use crate::client::{failure::Failure, transport::Transport};
     pub use crate::format::{Version, from_yaml};
     #[cfg(feature = "server")]
-    pub use crate::server::{deployment::serve_deployment, listener::listen};
+    pub use crate::server::deployment::serve_deployment;
 }

@@ -60,12 +60,4 @@ impl NodeRegistration {
             source,
         })
     }
-
-    /// The same as [`parse_metadata`](Self::parse_metadata).
-    ///
-    /// # Errors
-    /// Metadata of another type.
-    pub fn metadata<T: DeserializeOwned>(&self) -> Result<T, MetadataError> {
-        self.parse_metadata()
-    }
 }

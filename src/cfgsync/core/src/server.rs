@@ -2,7 +2,7 @@
 
 pub(crate) mod deployment;
 mod limits;
-pub(crate) mod listener;
+mod listener;
 mod prefer;
 mod refusal;
 mod request;
@@ -11,6 +11,5 @@ mod source;
 mod state;
 
 pub use limits::ServerLimits;
-pub use listener::bind_loopback;
-pub use request::decode_registration;
+pub use listener::listen;
 pub use state::{CfgsyncServerState, build_cfgsync_router, serve_cfgsync};

@@ -23,21 +23,10 @@ pub struct StaticConfigSource {
 impl StaticConfigSource {
     /// A source of these payloads. A later payload replaces an earlier one with the same identifier.
     pub fn new(payloads: impl IntoIterator<Item = (String, NodeArtifactsPayload)>) -> Self {
-        let shared = |(identifier, payload)| (identifier, Arc::new(payload));
-        Self::of(payloads.into_iter().map(shared).collect())
-    }
-
-    /// A source of one payload for all `identifiers`.
-    pub fn uniform(
-        identifiers: impl IntoIterator<Item = impl Into<String>>,
-        payload: NodeArtifactsPayload,
-    ) -> Self {
-        let payload = Arc::new(payload);
-        let shared = |identifier: _| (Into::into(identifier), Arc::clone(&payload));
-        Self::of(identifiers.into_iter().map(shared).collect())
-    }
-
-    fn of(payloads: BTreeMap<String, Arc<NodeArtifactsPayload>>) -> Self {
+        let payloads: BTreeMap<_, _> = payloads
+            .into_iter()
+            .map(|(identifier, payload)| (identifier, Arc::new(payload)))
+            .collect();
         // Other nodes cannot register.
         let limits = RegistrationLimits {
             nodes_max: payloads.len(),

@@ -17,21 +17,6 @@ impl BearerToken {
         Self(token.into())
     }
 
-    /// A random token, for a server and its clients in one process.
-    ///
-    /// # Panics
-    /// The system has no source of random numbers.
-    #[cfg(feature = "server")]
-    pub fn random() -> Self {
-        let mut bytes = [0; 32];
-        getrandom::getrandom(&mut bytes).expect("the system has a source of random numbers");
-        let digit = |bits: u8| char::from_digit(bits.into(), 16).unwrap_or('0');
-        let digits = bytes
-            .iter()
-            .flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-        Self(digits.collect())
-    }
-
     /// The value of the `Authorization` header.
     #[cfg(any(feature = "client", feature = "server"))]
     pub(crate) fn header(&self) -> std::io::Result<HeaderValue> {

@@ -17,7 +17,8 @@ use std::{
 
 use cfgsync_core::{
     BearerToken, Bundle, CfgsyncServerState,
-    internal::{from_yaml, listen, serve_deployment},
+    internal::{from_yaml, serve_deployment},
+    listen,
 };
 use clap::Parser;
 use readable::in_one_line;
@@ -267,10 +268,11 @@ async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
         code = &mut signal => return Err(code.into()),
     };
     let files = files.map_err(|error| fail(EXIT_FAILED, in_one_line(&error)))?;
-    let written = settings
+    let mut written = settings
         .outputs
         .write(&files)
         .map_err(|error| fail(EXIT_NOT_WRITTEN, in_one_line(&error)))?;
+    written.sort_unstable();
     for target in written {
         print(format_args!("wrote {}", target.display()));
     }

@@ -7,7 +7,7 @@ use cfgsync_core::{CfgsyncClient, ClientError, NodeRegistration};
 use thiserror::Error;
 use tokio::task::spawn_blocking;
 
-use crate::{ArtifactOutputMap, WriteError, write_artifacts};
+use crate::{ArtifactOutputMap, WriteError};
 
 /// The default deadline for the files of a node.
 pub const FETCH_WITHIN: Duration = Duration::from_mins(5);
@@ -79,7 +79,7 @@ pub async fn fetch_and_write_with(
 ) -> Result<Vec<PathBuf>, FetchError> {
     let files = fetch_with(client, registration, within).await?;
     let outputs = outputs.clone();
-    let written = spawn_blocking(move || write_artifacts(&files, &outputs)).await;
+    let written = spawn_blocking(move || outputs.write(files.iter().as_slice())).await;
     let written = written.expect("writing does not panic, and is not aborted");
     written.map_err(|source| FetchError::Write {
         identifier: registration.identifier.clone(),

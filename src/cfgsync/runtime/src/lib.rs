@@ -50,7 +50,6 @@ mod config;
 mod environment;
 mod fetch;
 mod output;
-mod output_error;
 mod serve;
 mod server;
 
@@ -62,9 +61,8 @@ pub use fetch::{
     FETCH_WITHIN, FetchError, fetch_and_write_artifacts, fetch_and_write_with,
     register_and_fetch_artifacts,
 };
-pub use output::{ArtifactOutputMap, WriteError, write_artifacts};
-pub use output_error::{OutputError, PathProblem};
-pub use serve::{ListeningCfgsync, ServeError, serve_cfgsync_from_config, serve_snapshot_cfgsync};
+pub use output::{ArtifactOutputMap, WriteError};
+pub use serve::{ServeError, serve_cfgsync_from_config, serve_snapshot_cfgsync};
 pub use server::serve_cfgsync;
 
 /// Compiles and runs the code of the page in the book.

@@ -27,8 +27,6 @@ pub struct ServerLimits {
     pub connections_max: usize,
     /// How long a shutdown waits for running requests.
     pub drain_within: Duration,
-    /// Has no effect, because responses are not cached. Another value than the default logs a warning.
-    pub kept_bytes_max: usize,
 }
 
 impl Default for ServerLimits {
@@ -43,7 +41,6 @@ impl Default for ServerLimits {
             held_max: 16_384,
             connections_max: 32_768,
             drain_within: Duration::from_secs(5),
-            kept_bytes_max: 32 * 1024 * 1024,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     io::{self, IoSlice},
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -18,15 +18,7 @@ use tokio::{
 /// How many connections the kernel queues.
 const BACKLOG: u32 = 4096;
 
-/// A listener on 127.0.0.1; with port 0 the system chooses one.
-///
-/// # Errors
-/// The port is in use.
-pub async fn bind_loopback(port: u16) -> io::Result<TcpListener> {
-    listen((Ipv4Addr::LOCALHOST, port).into())
-}
-
-/// A listener on `address`.
+/// A listener on `address` with a long queue, for many nodes that start at once. With port 0 the system chooses one.
 ///
 /// # Errors
 /// The port is in use, or the address is not one of this machine.

@@ -61,17 +61,11 @@ impl From<JsonRejection> for Refusal {
     }
 }
 
-impl From<Refusal> for ErrorBody {
-    fn from(Refusal(_, code, message): Refusal) -> Self {
-        let code = code.to_owned();
-        Self { code, message }
-    }
-}
-
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        let status = self.0;
-        let mut response = (status, Json(ErrorBody::from(self))).into_response();
+        let Self(status, code, message) = self;
+        let code = code.to_owned();
+        let mut response = (status, Json(ErrorBody { code, message })).into_response();
         let (name, value) = match status {
             StatusCode::TOO_EARLY | StatusCode::TOO_MANY_REQUESTS => (header::RETRY_AFTER, "1"),
             StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),

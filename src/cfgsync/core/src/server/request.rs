@@ -8,19 +8,7 @@ use axum::{
 use tokio::time::timeout;
 
 use super::{limits::ServerLimits, refusal::Refusal, router::Settings};
-use crate::{ErrorBody, NodeRegistration};
-
-/// Reads the body of `POST /register` or `POST /node` as a server with these limits does.
-///
-/// # Errors
-/// The response of such a server.
-pub fn decode_registration(
-    body: &[u8],
-    limits: &ServerLimits,
-) -> Result<NodeRegistration, ErrorBody> {
-    let Json(node) = Json::from_bytes(body).map_err(Refusal::from)?;
-    Ok(check_identifier(node, limits)?)
-}
+use crate::NodeRegistration;
 
 /// The registration of an authorized request.
 pub(super) async fn receive(

@@ -35,9 +35,6 @@ impl CfgsyncServerState {
 
     /// The same source with other limits.
     pub fn with_limits(mut self, limits: ServerLimits) -> Self {
-        if limits.kept_bytes_max != ServerLimits::default().kept_bytes_max {
-            warn!("ServerLimits::kept_bytes_max has no effect, because responses are not cached");
-        }
         self.settings.limits = limits;
         self
     }
@@ -46,11 +43,6 @@ impl CfgsyncServerState {
     pub fn with_bearer_token(mut self, token: impl Into<BearerToken>) -> Self {
         self.settings.token = Some(token.into());
         self
-    }
-
-    /// The source.
-    pub fn source(&self) -> &Arc<dyn NodeConfigSource> {
-        &self.source
     }
 
     /// How many requests are waiting for files.

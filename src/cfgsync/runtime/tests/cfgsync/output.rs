@@ -63,11 +63,13 @@ fn refused_files_change_nothing() {
         (vec!["file", "dangling"], "through links"),
         (vec!["file", "dir"], "not a regular file"),
         (vec!["file", "x", "x/y"], "not a regular file"),
+        (vec!["file", "routed"], "not a regular file"),
+        (vec!["file", "file/x"], "File exists"),
         (vec!["file", "./file"], "same target"),
         (vec!["file", "x\0y"], "NUL byte"),
         (vec!["file", &"x".repeat(300)], "name too long"),
     ] {
-        let outputs = ArtifactOutputMap::default().under(&root);
+        let outputs = ArtifactOutputMap::new().under(&root).route("routed", "");
         let error = outputs.write(&files(&paths)).unwrap_err();
         let source = error.source().unwrap().to_string();
         assert!(source.contains(reason), "{paths:?}: {error}: {source}");

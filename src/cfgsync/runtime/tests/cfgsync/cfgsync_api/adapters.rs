@@ -16,7 +16,7 @@ use cfgsync_adapter::{
 };
 use cfgsync_artifacts::{ArtifactFile, ArtifactSet};
 use cfgsync_core::{
-    CfgsyncClient, CfgsyncServerState, ClientError, ConfigStatus, NodeRegistration, bind_loopback,
+    CfgsyncClient, CfgsyncServerState, ClientError, ConfigStatus, NodeRegistration,
 };
 use cfgsync_runtime::{
     ArtifactOutputMap, fetch_and_write_artifacts, register_and_fetch_artifacts,
@@ -25,7 +25,7 @@ use cfgsync_runtime::{
 use serde::{Deserialize, Serialize};
 use tokio::{task::JoinSet, time::timeout};
 
-use super::support::{SOON, client_of, node, serve, text, until_held};
+use super::support::{SOON, client_of, loopback, node, serve, text, until_held};
 
 /// Ready when a node named `seed` has registered. Each node but `omitted` gets the address of the seed.
 struct NeedsSeed;
@@ -63,7 +63,7 @@ fn cached(materializer: impl RegistrationSnapshotMaterializer) -> Arc<SnapshotCo
 
 #[tokio::test]
 async fn the_helpers_serve_fetch_and_write() {
-    let port = bind_loopback(0).await.unwrap().local_addr().unwrap().port();
+    let port = loopback().local_addr().unwrap().port();
     tokio::spawn(serve_snapshot_cfgsync(port, NeedsSeed));
     let url = format!("http://127.0.0.1:{port}");
     let folder = tempfile::tempdir().unwrap();
@@ -90,7 +90,7 @@ async fn the_helpers_serve_fetch_and_write() {
 
 #[tokio::test]
 async fn the_materializer_decides_between_not_ready_ready_and_missing() {
-    let client = client_of(cached(NeedsSeed)).await;
+    let client = client_of(cached(NeedsSeed));
     let status = async |name| client.fetch_node_config_status(&node(name)).await.unwrap();
     assert!(matches!(status("a").await, ConfigStatus::Missing { .. }));
     client.register_node(&node("a")).await.unwrap();
@@ -111,10 +111,33 @@ async fn the_materializer_decides_between_not_ready_ready_and_missing() {
     );
 }
 
+/// Counts the calls of a materializer.
+struct Counted<M>(M, AtomicUsize);
+
+impl<M> Counted<M> {
+    fn new(materializer: M) -> Arc<Self> {
+        Arc::new(Self(materializer, AtomicUsize::new(0)))
+    }
+
+    fn calls(&self) -> usize {
+        self.1.load(Ordering::Relaxed)
+    }
+}
+
+impl RegistrationSnapshotMaterializer for Counted<NeedsSeed> {
+    fn materialize_snapshot(
+        &self,
+        registrations: &RegistrationSnapshot,
+    ) -> Result<Option<NodeArtifactsCatalog>, DynCfgsyncError> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        self.0.materialize_snapshot(registrations)
+    }
+}
+
 #[tokio::test]
 async fn one_catalog_serves_all_requests_until_a_registration_changes() {
-    let source = cached(NeedsSeed);
-    let client = client_of(source.clone()).await;
+    let materializer = Counted::new(NeedsSeed);
+    let client = client_of(cached(Arc::clone(&materializer)));
     let nodes = ["seed", "a", "b", "c"].map(node);
     for node in &nodes {
         client.register_node(node).await.unwrap();
@@ -131,20 +154,20 @@ async fn one_catalog_serves_all_requests_until_a_registration_changes() {
             .iter()
             .all(|payload| text(payload, "size") == "4")
     );
-    assert_eq!(source.materializations(), 1);
+    assert_eq!(materializer.calls(), 1);
 
     let moved = NodeRegistration::new("seed", [10, 0, 0, 9].into());
     client.register_node(&moved).await.unwrap();
     let payload = client.fetch_node_config(&nodes[1]).await.unwrap();
     assert_eq!(text(&payload, "/config.yaml"), "seed: 10.0.0.9");
-    assert_eq!(source.materializations(), 2);
+    assert_eq!(materializer.calls(), 2);
 }
 
 /// `SOON` is shorter than the wait of a request, so only a wake-up passes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registration_wakes_all_waiting_nodes() {
     let state = CfgsyncServerState::new(cached(NeedsSeed));
-    let client = CfgsyncClient::new(serve(state.clone()).await);
+    let client = CfgsyncClient::new(serve(state.clone()));
     let mut waiting = JoinSet::new();
     for index in 0..120 {
         let (client, node) = (client.clone(), node(&format!("n{index}")));
@@ -160,26 +183,6 @@ async fn a_registration_wakes_all_waiting_nodes() {
             .all(|payload| text(payload, "size") == "121")
     );
     until_held(&state, 0).await;
-}
-
-#[tokio::test]
-async fn a_replacement_overrides_the_materializer_until_it_is_withdrawn() {
-    let source = cached(NeedsSeed);
-    let client = client_of(source.clone()).await;
-    client.register_node(&node("a")).await.unwrap();
-    source
-        .replace_artifacts("a", [ArtifactFile::new("x", "1")])
-        .unwrap();
-    assert_eq!(
-        text(&client.fetch_node_config(&node("a")).await.unwrap(), "x"),
-        "1"
-    );
-    assert!(source.withdraw_replacement("a"));
-    let error = client.fetch_node_config(&node("a")).await;
-    assert!(
-        matches!(error, Err(ClientError::NotReady { .. })),
-        "{error:?}"
-    );
 }
 
 /// Fails, then panics, then returns a conflict, then succeeds.
@@ -202,7 +205,7 @@ impl RegistrationSnapshotMaterializer for Unreliable {
 
 #[tokio::test]
 async fn failures_of_the_application_are_reported_and_not_cached() {
-    let client = client_of(cached(Unreliable(AtomicUsize::new(0)))).await;
+    let client = client_of(cached(Unreliable(AtomicUsize::new(0))));
     client.register_node(&node("seed")).await.unwrap();
     for reason in [
         "no entropy",
@@ -246,7 +249,7 @@ impl DeploymentAdapter for Pair {
 
 #[tokio::test]
 async fn a_deployment_adapter_gets_typed_metadata() {
-    let client = client_of(cached(DeploymentMaterializer::new(Pair))).await;
+    let client = client_of(cached(DeploymentMaterializer::new(Pair)));
     let with_port = |name, port| node(name).with_metadata(&Port { port }).unwrap();
     let a = with_port("a", 1);
     client.register_node(&a).await.unwrap();
@@ -275,11 +278,23 @@ impl NodeArtifactsMaterializer for SeedFirst {
     }
 }
 
+impl NodeArtifactsMaterializer for Counted<SeedFirst> {
+    fn materialize(
+        &self,
+        node: &NodeRegistration,
+        registrations: &RegistrationSnapshot,
+    ) -> Result<Option<ArtifactSet>, DynCfgsyncError> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        self.0.materialize(node, registrations)
+    }
+}
+
 #[tokio::test]
 async fn a_node_materializer_is_asked_again_after_a_registration() {
-    let source = Arc::new(MaterializingConfigSource::new(SeedFirst));
-    let state = CfgsyncServerState::new(source.clone());
-    let client = CfgsyncClient::new(serve(state.clone()).await);
+    let materializer = Counted::new(SeedFirst);
+    let source = MaterializingConfigSource::new(Arc::clone(&materializer));
+    let state = CfgsyncServerState::new(Arc::new(source));
+    let client = CfgsyncClient::new(serve(state.clone()));
     let a = node("a");
     let (payload, ()) = tokio::join!(client.wait_for_node_config(&a, SOON), async {
         until_held(&state, 1).await;
@@ -287,5 +302,5 @@ async fn a_node_materializer_is_asked_again_after_a_registration() {
     });
     assert_eq!(text(&payload.unwrap(), "id"), "a");
     client.fetch_node_config(&a).await.unwrap();
-    assert_eq!(source.materializations(), 2);
+    assert_eq!(materializer.calls(), 2);
 }

@@ -12,11 +12,11 @@ use axum::{
     Router,
     http::{HeaderMap, StatusCode, Uri},
 };
-use cfgsync_core::{CfgsyncClient, ClientError, ConfigStatus, bind_loopback};
+use cfgsync_core::{CfgsyncClient, ClientError, ConfigStatus};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::support::{Program, SERVER, SOON, client_command, node, run, text};
+use super::support::{Program, SERVER, SOON, client_command, loopback, node, run, text};
 
 #[derive(Clone, Deserialize)]
 struct Exchange {
@@ -126,7 +126,7 @@ async fn a_request_of_an_e283cb3_client_registers_its_node() {
 }
 
 /// Answers like the recorded server: 404 until the node registers, then 425, then its files.
-async fn recorded_server() -> String {
+fn recorded_server() -> String {
     let all = exchanges("exchanges.ndjson");
     let first = |status| {
         let mut of_node = all.iter().filter(|it| it.request.body.contains("node-1"));
@@ -154,11 +154,11 @@ async fn recorded_server() -> String {
         let status = StatusCode::from_u16(response.status).unwrap();
         (status, header_map(&response.headers), response.body)
     };
-    serve(Router::new().fallback(answer)).await
+    serve(Router::new().fallback(answer))
 }
 
-async fn serve(router: Router) -> String {
-    let listener = bind_loopback(0).await.unwrap();
+fn serve(router: Router) -> String {
+    let listener = loopback();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, router).into_future());
     url
@@ -168,7 +168,7 @@ async fn serve(router: Router) -> String {
 async fn the_client_gets_its_files_from_a_server_of_9009a13() {
     let folder = tempfile::tempdir().unwrap();
     let errors = run(
-        &mut client_command(&recorded_server().await, "node-1", folder.path()),
+        &mut client_command(&recorded_server(), "node-1", folder.path()),
         0,
     );
     assert!(
@@ -184,7 +184,7 @@ async fn the_client_gets_its_files_from_a_server_of_9009a13() {
 async fn the_client_understands_errors_without_a_code() {
     let status = async |status: StatusCode| {
         let body = axum::Json(json!({"message": "text"}));
-        let client = CfgsyncClient::new(serve(Router::new().fallback((status, body))).await);
+        let client = CfgsyncClient::new(serve(Router::new().fallback((status, body))));
         client.fetch_node_config_status(&node("a")).await
     };
     let message = || "text".to_owned();

@@ -2,15 +2,13 @@
 
 use std::{env, fs, process::Command};
 
-use cfgsync_artifacts::{ArtifactFile, ArtifactSet};
-use cfgsync_core::{CfgsyncClient, NodeArtifactsBundle, bind_loopback};
+use cfgsync_core::{CfgsyncClient, NodeArtifactsBundle};
 use cfgsync_runtime::{
     ArtifactOutputMap, ClientSettings, run_cfgsync_client_from_env, serve_cfgsync_from_config,
-    write_artifacts,
 };
 use tempfile::TempDir;
 
-use super::support::{Program, SERVER, SOON, client_command, node, run, text};
+use super::support::{Program, SERVER, SOON, client_command, loopback, node, run, text};
 
 const BUNDLE: &str = "nodes: [{identifier: a, files: [{path: x, content: '1'}]}]";
 const SOURCE: &str = "source: {kind: bundle, bundle_path: bundle.yaml}";
@@ -39,7 +37,7 @@ fn server_in(folder: &TempDir, arguments: &str) -> Command {
 
 #[tokio::test]
 async fn a_configuration_file_is_served() {
-    let port = bind_loopback(0).await.unwrap().local_addr().unwrap().port();
+    let port = loopback().local_addr().unwrap().port();
     let folder = folder(&format!("port: {port}\ntoken_file: token"), BUNDLE);
     tokio::spawn(serve_cfgsync_from_config(folder.path().join("server.yaml")));
     let client = CfgsyncClient::new(format!("http://127.0.0.1:{port}"));
@@ -115,8 +113,6 @@ fn a_written_bundle_is_read_back() {
     let bundle = NodeArtifactsBundle::from_yaml(BUNDLE).unwrap();
     let yaml = serde_saphyr::to_string(&bundle).unwrap();
     assert_eq!(NodeArtifactsBundle::from_yaml(&yaml).unwrap(), bundle);
-    // Earlier releases refuse the key.
-    assert!(!yaml.contains("version"));
 }
 
 #[tokio::test]
@@ -216,40 +212,4 @@ fn routes_may_be_on_lines_and_empty_variables_are_not_set() {
             .route("b", "/2")
             .route("c", "/3")
     );
-}
-
-#[test]
-fn resolve_refuses_the_files_that_cannot_be_written() {
-    let folder = TempDir::new().unwrap();
-    let outputs = ArtifactOutputMap::new()
-        .under(folder.path())
-        .route("routed", "");
-    let set = |paths: &[&str]| {
-        ArtifactSet::new(paths.iter().map(|path| ArtifactFile::new(*path, ""))).unwrap()
-    };
-    let targets = ["z", "dir/a"].map(|path| folder.path().join(path));
-    let valid = set(&["z", "dir/a"]);
-    assert!(
-        outputs
-            .resolve(&valid)
-            .unwrap()
-            .iter()
-            .map(|pair| &pair.0)
-            .eq(&targets)
-    );
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
-    assert_eq!(write_artifacts(&valid, &outputs).unwrap(), targets);
-    for (paths, reason) in [
-        (&["../x"][..], "\"..\" needs a route"),
-        (&["/x"], "absolute"),
-        (&["routed"], "the path is empty"),
-        (&["dir"], "is a folder"),
-        (&["z/x"], "is not a folder"),
-        (&["x", "./x"], "same target"),
-        (&["y", "y/x"], "the target of the file \"y\""),
-    ] {
-        let error = outputs.resolve(&set(paths)).unwrap_err();
-        assert!(error.to_string().contains(reason), "{error}");
-        write_artifacts(&set(paths), &outputs).unwrap_err();
-    }
 }

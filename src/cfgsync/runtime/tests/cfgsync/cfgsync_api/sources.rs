@@ -10,7 +10,7 @@ use cfgsync_core::{
     BearerToken, CfgsyncClient, CfgsyncServerState, ClientError, ClientLimits, ConfigResolution,
     DynCfgsyncError, NodeArtifactsPayload, NodeConfigSource, NodeRegistration, NotReady,
     RegisterError, RegisterOutcome, RegistrationOverview, RegistrationStore, ServerLimits,
-    StaticConfigSource, WaitState, bind_loopback, build_cfgsync_router, serve_cfgsync,
+    StaticConfigSource, WaitState, build_cfgsync_router, serve_cfgsync,
 };
 use quick_async_trait::async_trait;
 use serde_json::{Value, json};
@@ -21,11 +21,11 @@ use tokio::{
     time::timeout,
 };
 
-use super::support::{SOON, node, serve, text, until_held};
+use super::support::{SOON, loopback, node, serve, text, until_held};
 
 fn static_state() -> CfgsyncServerState {
     let files = ArtifactSet::new([ArtifactFile::new("x", "1")]).unwrap();
-    let source = StaticConfigSource::uniform(["a"], NodeArtifactsPayload::new(files));
+    let source = StaticConfigSource::new([("a".to_owned(), NodeArtifactsPayload::new(files))]);
     CfgsyncServerState::new(Arc::new(source))
 }
 
@@ -68,10 +68,9 @@ fn waiting_request(url: &str) -> impl Future<Output = reqwest::Result<reqwest::R
 
 #[tokio::test]
 async fn the_router_works_below_a_path_of_another_server() {
-    let token = BearerToken::random();
-    assert_ne!(token, BearerToken::random());
+    let token = BearerToken::new("sesame");
     let routes = build_cfgsync_router(static_state().with_bearer_token(token.clone()));
-    let listener = bind_loopback(0).await.unwrap();
+    let listener = loopback();
     let client = CfgsyncClient::new(format!("http://{}/cfg/", listener.local_addr().unwrap()));
     tokio::spawn(axum::serve(listener, axum::Router::new().nest("/cfg", routes)).into_future());
     let error = client.fetch_node_config(&node("a")).await;
@@ -93,7 +92,7 @@ async fn each_refusal_has_a_code() {
         headers_bytes_max: 500,
         ..ServerLimits::default()
     };
-    let url = serve(static_state().with_limits(limits)).await;
+    let url = serve(static_state().with_limits(limits));
     let http = node_http::client();
     let post = || http.post(format!("{url}/node"));
     for (request, status, code) in [
@@ -128,7 +127,7 @@ async fn each_refusal_has_a_code() {
 
 #[tokio::test]
 async fn the_overview_of_a_source_has_no_metadata() {
-    let url = serve(static_state()).await;
+    let url = serve(static_state());
     let a = node("a").with_metadata(&"hunter2").unwrap();
     CfgsyncClient::new(&url).register_node(&a).await.unwrap();
     let response = node_http::client()
@@ -147,7 +146,7 @@ async fn a_shutdown_answers_waiting_requests() {
         held_max: 1,
         ..ServerLimits::default()
     });
-    let listener = bind_loopback(0).await.unwrap();
+    let listener = loopback();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let (stop, stopped) = oneshot::channel::<()>();
     let server = tokio::spawn(serve_cfgsync(listener, state.clone(), async {
@@ -170,7 +169,7 @@ async fn a_stalled_body_gives_up_its_connection() {
         read_within: Duration::from_millis(300),
         ..ServerLimits::default()
     };
-    let url = serve(static_state().with_limits(limits)).await;
+    let url = serve(static_state().with_limits(limits));
     let started = std::time::Instant::now();
     let mut stalled = TcpStream::connect(url.trim_start_matches("http://"))
         .await
@@ -196,7 +195,7 @@ async fn a_stalled_body_gives_up_its_connection() {
 #[tokio::test]
 async fn a_wait_reports_its_states_and_ends_with_the_last() {
     let states = Arc::new(Mutex::new(Vec::new()));
-    let client = CfgsyncClient::new(serve(never_ready()).await).with_progress({
+    let client = CfgsyncClient::new(serve(never_ready())).with_progress({
         let states = Arc::clone(&states);
         move |progress| states.lock().unwrap().push(progress.state.clone())
     });
@@ -215,7 +214,7 @@ async fn a_wait_reports_its_states_and_ends_with_the_last() {
 
 #[tokio::test]
 async fn invalid_settings_of_a_client_fail_its_first_request() {
-    let url = serve(static_state()).await;
+    let url = serve(static_state());
     let small = ClientLimits {
         body_bytes_max: 5,
         ..ClientLimits::default()
@@ -251,7 +250,7 @@ async fn a_newer_payload_is_refused() {
         r#"{"schema_version": 2, "files": []}"#,
         r#"{"schema_version": 2}"#,
     ] {
-        let listener = bind_loopback(0).await.unwrap();
+        let listener = loopback();
         let client = CfgsyncClient::new(format!("http://{}", listener.local_addr().unwrap()));
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(body)).into_future());
         let error = client.wait_for_node_config(&node("a"), SOON).await;

@@ -11,9 +11,12 @@ use std::{
 
 use cfgsync_core::{
     CfgsyncClient, CfgsyncServerState, NodeArtifactsPayload, NodeConfigSource, NodeRegistration,
-    bind_loopback, serve_cfgsync,
+    listen, serve_cfgsync,
 };
-use tokio::time::{sleep, timeout};
+use tokio::{
+    net::TcpListener,
+    time::{sleep, timeout},
+};
 
 /// Far more than any request here needs.
 pub(crate) const SOON: Duration = Duration::from_secs(15);
@@ -27,16 +30,21 @@ pub(crate) fn text<'a>(payload: &'a NodeArtifactsPayload, path: &str) -> &'a str
     str::from_utf8(&payload.files.get(path).unwrap().content).unwrap()
 }
 
+/// A listener on a free port of the loopback address.
+pub(crate) fn loopback() -> TcpListener {
+    listen(([127, 0, 0, 1], 0).into()).unwrap()
+}
+
 /// Serves until the runtime of the test ends, and returns the URL.
-pub(crate) async fn serve(state: CfgsyncServerState) -> String {
-    let listener = bind_loopback(0).await.unwrap();
+pub(crate) fn serve(state: CfgsyncServerState) -> String {
+    let listener = loopback();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(serve_cfgsync(listener, state, pending()));
     url
 }
 
-pub(crate) async fn client_of(source: Arc<dyn NodeConfigSource>) -> CfgsyncClient {
-    CfgsyncClient::new(serve(CfgsyncServerState::new(source)).await)
+pub(crate) fn client_of(source: Arc<dyn NodeConfigSource>) -> CfgsyncClient {
+    CfgsyncClient::new(serve(CfgsyncServerState::new(source)))
 }
 
 /// Waits until `count` requests wait in the server.
