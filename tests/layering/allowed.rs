@@ -31,7 +31,6 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "cfgsync-adapter",
             "cfgsync-artifacts",
             "cfgsync-core",
-            "node-http",
             "readable",
         ],
     ),

@@ -1,10 +1,8 @@
 //! Client: registers a node and fetches its payload.
 
 mod error;
-pub(crate) mod failure;
 mod limits;
 mod progress;
-pub(crate) mod transport;
 
 use std::{
     fmt,
@@ -15,22 +13,31 @@ use std::{
 pub use error::ClientError;
 pub use limits::ClientLimits;
 pub use progress::{WaitProgress, WaitState};
-use reqwest::Url;
-use tokio::time::Instant;
+use readable::NodeUrl;
+use reqwest::{
+    Url,
+    header::{AUTHORIZATION, HeaderMap},
+};
+use serde::Deserialize;
+use tokio::time::{Instant, sleep_until, timeout};
+use tracing::info;
 
-use self::{failure::Failure, transport::Transport};
-use crate::{BearerToken, NodeArtifactsPayload, NodeRegistration};
+use crate::{BearerToken, NodeArtifactsPayload, NodeRegistration, SCHEMA_VERSION};
+
+/// The time between two requests that get no files.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A client of one cfgsync server. It uses no proxy, and its clones share their connections.
 #[derive(Clone)]
 #[must_use]
 pub struct CfgsyncClient {
-    url: String,
+    /// The URL, or its problem.
+    server: Result<NodeUrl, String>,
     limits: ClientLimits,
     token: Option<BearerToken>,
     progress: Option<Arc<Report>>,
-    /// Made by the first request, which also reports an invalid URL or token.
-    transport: Arc<OnceLock<Transport>>,
+    /// Built by the first request, when the limits are final.
+    http: Arc<OnceLock<reqwest::Client>>,
 }
 
 type Report = dyn Fn(&WaitProgress) + Send + Sync;
@@ -56,11 +63,11 @@ impl CfgsyncClient {
     /// A client of the server at `base_url`, such as `http://127.0.0.1:4400`. The first request reports an invalid URL.
     pub fn new(base_url: impl Into<String>) -> Self {
         Self {
-            url: base_url.into(),
+            server: parse(&base_url.into()),
             limits: ClientLimits::default(),
             token: None,
             progress: None,
-            transport: Arc::default(),
+            http: Arc::default(),
         }
     }
 
@@ -68,7 +75,7 @@ impl CfgsyncClient {
     pub fn with_limits(self, limits: ClientLimits) -> Self {
         Self {
             limits,
-            transport: Arc::default(),
+            http: Arc::default(),
             ..self
         }
     }
@@ -77,7 +84,6 @@ impl CfgsyncClient {
     pub fn with_bearer_token(self, token: impl Into<BearerToken>) -> Self {
         Self {
             token: Some(token.into()),
-            transport: Arc::default(),
             ..self
         }
     }
@@ -95,9 +101,9 @@ impl CfgsyncClient {
     /// # Errors
     /// No connection, or a refusal of the server.
     pub async fn register_node(&self, registration: &NodeRegistration) -> Result<(), ClientError> {
-        let transport = self.transport()?;
-        let registered = transport.register(registration).await;
-        registered.map_err(to_error(transport, registration))
+        self.post("/register", registration, Duration::ZERO)
+            .await
+            .map(drop)
     }
 
     /// The node's files, without waiting for them.
@@ -108,11 +114,7 @@ impl CfgsyncClient {
         &self,
         registration: &NodeRegistration,
     ) -> Result<NodeArtifactsPayload, ClientError> {
-        let transport = self.transport()?;
-        let files = transport.files(registration, Duration::ZERO).await;
-        files
-            .map(NodeArtifactsPayload::new)
-            .map_err(to_error(transport, registration))
+        self.payload(registration, Duration::ZERO).await
     }
 
     /// As [`fetch_node_config`](Self::fetch_node_config), but files that are not ready or missing are not errors.
@@ -139,62 +141,170 @@ impl CfgsyncClient {
         registration: &NodeRegistration,
         within: Duration,
     ) -> Result<NodeArtifactsPayload, ClientError> {
-        let transport = self.transport()?;
-        let started = Instant::now();
-        let report = |state: &WaitState| {
-            if let Some(report) = &self.progress {
-                report(&WaitProgress {
-                    identifier: registration.identifier.clone(),
-                    waited: started.elapsed(),
-                    state: state.clone(),
-                });
-            }
-        };
-        let files = transport.wait(registration, within, report).await;
-        files
-            .map(NodeArtifactsPayload::new)
-            .map_err(to_error(transport, registration))
+        let mut state = WaitState::Asking;
+        let fetched = timeout(within, self.retry(registration, &mut state)).await;
+        fetched.unwrap_or_else(|_| {
+            Err(ClientError::TimedOut {
+                identifier: registration.identifier.clone(),
+                within,
+                last: state,
+            })
+        })
     }
 
-    fn transport(&self) -> Result<&Transport, ClientError> {
-        if let Some(transport) = self.transport.get() {
-            return Ok(transport);
+    async fn retry(
+        &self,
+        node: &NodeRegistration,
+        state: &mut WaitState,
+    ) -> Result<NodeArtifactsPayload, ClientError> {
+        let started = Instant::now();
+        // The first request does not wait, so that it returns the missing nodes at once.
+        let mut wait = Duration::ZERO;
+        loop {
+            let sent = Instant::now();
+            // Not every server registers a node that only asks for its files.
+            let seen = match self.register_node(node).await {
+                Err(error) => error.into_state()?,
+                Ok(()) => match self.payload(node, wait).await {
+                    Ok(payload) => return Ok(payload),
+                    // Once, this can be a server that restarted between the two requests.
+                    Err(ClientError::UnknownNode { message, .. })
+                        if !matches!(state, WaitState::Unknown { .. }) =>
+                    {
+                        WaitState::Unknown {
+                            message: readable::text(&message).into_owned(),
+                        }
+                    }
+                    Err(error) => error.into_state()?,
+                },
+            };
+            if seen != *state {
+                info!("{} waits: {seen}", node.identifier);
+                if let Some(report) = &self.progress {
+                    report(&WaitProgress {
+                        identifier: node.identifier.clone(),
+                        waited: started.elapsed(),
+                        state: seen.clone(),
+                    });
+                }
+                *state = seen;
+            }
+            let has_waited = !wait.is_zero();
+            wait = match state {
+                WaitState::NotReady { .. } => self.limits.hold,
+                _ => Duration::ZERO,
+            };
+            if has_waited || wait.is_zero() {
+                sleep_until(sent + RETRY_INTERVAL).await;
+            }
         }
-        let mut transport = Transport::new(parse(&self.url)?.into(), self.limits.clone());
+    }
+
+    /// Sends `POST /node`, which the server may hold for `wait`.
+    async fn payload(
+        &self,
+        node: &NodeRegistration,
+        wait: Duration,
+    ) -> Result<NodeArtifactsPayload, ClientError> {
+        #[derive(Deserialize)]
+        struct Header {
+            schema_version: u16,
+        }
+
+        let server = self.server()?;
+        let body = self.post("/node", node, wait).await?;
+        let version = match serde_json::from_slice::<NodeArtifactsPayload>(&body) {
+            Ok(payload) if payload.schema_version == SCHEMA_VERSION => return Ok(payload),
+            Ok(payload) => payload.schema_version,
+            Err(error) => match serde_json::from_slice(&body) {
+                Ok(Header { schema_version }) if schema_version != SCHEMA_VERSION => schema_version,
+                _ => return Err(ClientError::of_payload(server, &error)),
+            },
+        };
+        let url = server.to_string();
+        Err(ClientError::Schema { url, version })
+    }
+
+    async fn post(
+        &self,
+        path: &str,
+        node: &NodeRegistration,
+        wait: Duration,
+    ) -> Result<Vec<u8>, ClientError> {
+        let server = self.server()?;
+        let mut headers = HeaderMap::new();
         if let Some(token) = &self.token {
-            transport = transport
-                .with_token(token)
-                .map_err(|_| ClientError::Token)?;
+            headers.insert(
+                AUTHORIZATION,
+                token.header().map_err(|_| ClientError::Token)?,
+            );
         }
-        Ok(self.transport.get_or_init(|| transport))
+        let mut request = self
+            .http()
+            .post(server.at(path).expose())
+            .headers(headers)
+            .timeout(wait.saturating_add(self.limits.answer_within))
+            .json(node);
+        if !wait.is_zero() {
+            request = request.header("prefer", format!("wait={}", wait.as_secs()));
+        }
+        let response = request
+            .send()
+            .await
+            .map_err(|error| ClientError::Unreachable {
+                url: server.to_string(),
+                source: error.into(),
+            })?;
+        let status = response.status();
+        let body = node_http::body(response, self.limits.body_bytes_max).await;
+        let body = body.map_err(|source| ClientError::Body {
+            url: server.to_string(),
+            source,
+        })?;
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(ClientError::of_response(
+                server,
+                &node.identifier,
+                status,
+                &body,
+            ))
+        }
+    }
+
+    fn server(&self) -> Result<&NodeUrl, ClientError> {
+        self.server.as_ref().map_err(|problem| ClientError::Url {
+            problem: problem.clone(),
+        })
+    }
+
+    fn http(&self) -> &reqwest::Client {
+        self.http.get_or_init(|| {
+            node_http::builder()
+                // The server is in the network of its nodes, where a name need not have a dot.
+                .no_proxy()
+                .connect_timeout(self.limits.connect_within)
+                .build()
+                .expect("only TLS could fail, and node-http configures it")
+        })
     }
 }
 
-/// Does not show a URL that may have a password.
 impl fmt::Debug for CfgsyncClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CfgsyncClient")
-            .field("url", &parse(&self.url).ok().map(String::from))
+            .field("server", &self.server)
             .field("limits", &self.limits)
             .finish_non_exhaustive()
     }
 }
 
-fn to_error(transport: &Transport, node: &NodeRegistration) -> impl FnOnce(Failure) -> ClientError {
-    move |failure| ClientError::new(failure, &node.identifier, transport.server().to_string())
-}
-
-fn parse(text: &str) -> Result<Url, ClientError> {
-    let problem = match Url::parse(text) {
-        Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-            return Err(ClientError::Credentials);
-        }
-        Ok(url) if matches!(url.scheme(), "http" | "https") => return Ok(url),
-        // The error below would show the password.
-        _ if text.contains('@') => return Err(ClientError::Credentials),
-        Ok(url) => format!("the scheme is {}", url.scheme()),
-        Err(error) => error.to_string(),
-    };
-    let url = text.to_owned();
-    Err(ClientError::Url { url, problem })
+/// The problem does not repeat the text, which may have a password.
+fn parse(text: &str) -> Result<NodeUrl, String> {
+    let url = Url::parse(text).map_err(|error| error.to_string())?;
+    match url.scheme() {
+        "http" | "https" => Ok(url.into()),
+        _ => Err("it does not start with http:// or https://".to_owned()),
+    }
 }

@@ -50,8 +50,6 @@ pub use token::BearerToken;
 /// Shared with `cfgsync-runtime`; not a public API.
 #[doc(hidden)]
 pub mod internal {
-    #[cfg(feature = "client")]
-    pub use crate::client::{failure::Failure, transport::Transport};
     pub use crate::format::{Version, from_yaml};
     #[cfg(feature = "server")]
     pub use crate::server::deployment::serve_deployment;

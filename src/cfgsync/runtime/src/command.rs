@@ -16,7 +16,7 @@ use std::{
 };
 
 use cfgsync_core::{
-    BearerToken, Bundle, CfgsyncServerState,
+    BearerToken, Bundle, CfgsyncServerState, ClientError,
     internal::{from_yaml, serve_deployment},
     listen,
 };
@@ -30,8 +30,8 @@ use tokio::{
 use tracing_subscriber::EnvFilter;
 
 use crate::{
-    CfgsyncClient, CfgsyncServerConfig, ClientSettings, EnvironmentError, FetchError,
-    environment::{TOKEN, token_from_env},
+    CfgsyncServerConfig, EnvironmentError, FetchError,
+    environment::{ClientSettings, TOKEN, token_from_env},
     fetch_and_write_with,
 };
 
@@ -141,21 +141,17 @@ pub enum ClientRunError {
 /// [`ClientRunError`].
 pub async fn run_cfgsync_client_from_env() -> Result<Vec<PathBuf>, ClientRunError> {
     let ClientSettings {
-        server,
+        client,
         registration,
         outputs,
         within,
-        token,
-    } = ClientSettings::from_env()?;
-    let mut client = cfgsync_core::CfgsyncClient::new(server).with_progress(|progress| {
+    } = ClientSettings::read(&|name| env::var_os(name))?;
+    let client = client.with_progress(|progress| {
         print(format_args!(
             "{} waits: {}",
             progress.identifier, progress.state
         ));
     });
-    if let Some(token) = token {
-        client = client.with_bearer_token(token);
-    }
     Ok(fetch_and_write_with(&client, &registration, within, &outputs).await?)
 }
 
@@ -252,25 +248,18 @@ pub fn client_main() -> ExitCode {
 async fn write_files(arguments: &ClientArguments) -> Result<(), ExitCode> {
     let settings = ClientSettings::read(&|name| arguments.variable(name));
     let settings = settings.map_err(|error| fail(EXIT_USAGE, error))?;
-    let server = settings
-        .server
-        .parse()
-        .expect("the settings have a valid URL");
-    let mut client = CfgsyncClient::new(server);
-    if let Some(token) = &settings.token {
-        client = client
-            .with_bearer_token(token)
-            .map_err(|error| fail(EXIT_USAGE, error))?;
-    }
     let mut signal = pin!(ended_by_signal());
-    let files = tokio::select! {
-        files = client.fetch_node_config(&settings.registration, settings.within) => files,
+    let payload = tokio::select! {
+        payload = settings.client.wait_for_node_config(&settings.registration, settings.within) => payload,
         code = &mut signal => return Err(code.into()),
     };
-    let files = files.map_err(|error| fail(EXIT_FAILED, in_one_line(&error)))?;
+    let payload = payload.map_err(|error| match error {
+        ClientError::Token => fail(EXIT_USAGE, error),
+        _ => fail(EXIT_FAILED, in_one_line(&error)),
+    })?;
     let mut written = settings
         .outputs
-        .write(&files)
+        .write(payload.files.iter().as_slice())
         .map_err(|error| fail(EXIT_NOT_WRITTEN, in_one_line(&error)))?;
     written.sort_unstable();
     for target in written {

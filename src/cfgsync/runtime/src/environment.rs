@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use cfgsync_core::{BearerToken, NodeRegistration};
+use cfgsync_core::{BearerToken, CfgsyncClient, NodeRegistration};
 use readable::NodeUrl;
 use serde_json::Value;
 use thiserror::Error;
@@ -19,18 +19,15 @@ use crate::{ArtifactOutputMap, FETCH_WITHIN};
 pub(crate) const TOKEN: &str = "CFGSYNC_TOKEN";
 
 /// The settings of a client, from the variables of `cfgsync-client`.
-#[derive(Debug, Clone)]
-pub struct ClientSettings {
-    /// The URL of the server: `CFGSYNC_SERVER`.
-    pub server: String,
+pub(crate) struct ClientSettings {
+    /// The server: `CFGSYNC_SERVER`, and `CFGSYNC_TOKEN` or `CFGSYNC_TOKEN_FILE`.
+    pub(crate) client: CfgsyncClient,
     /// The node: `CFGSYNC_IDENTIFIER`, `CFGSYNC_IP`, and `CFGSYNC_METADATA` or `CFGSYNC_METADATA_FILE`.
-    pub registration: NodeRegistration,
+    pub(crate) registration: NodeRegistration,
     /// The targets of the files: `CFGSYNC_OUTPUT_DIR` and `CFGSYNC_ROUTES`.
-    pub outputs: ArtifactOutputMap,
+    pub(crate) outputs: ArtifactOutputMap,
     /// The deadline: `CFGSYNC_DEADLINE_SECS`.
-    pub within: Duration,
-    /// The token of the server: `CFGSYNC_TOKEN` or `CFGSYNC_TOKEN_FILE`.
-    pub token: Option<BearerToken>,
+    pub(crate) within: Duration,
 }
 
 /// All problems of the variables. It shows no token, password or metadata.
@@ -41,29 +38,7 @@ pub struct EnvironmentError(Vec<String>);
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
 impl ClientSettings {
-    /// Reads the variables of this process.
-    ///
-    /// # Errors
-    /// Missing or invalid variables.
-    pub fn from_env() -> Result<Self, EnvironmentError> {
-        Self::from_lookup(|name| env::var(name).ok())
-    }
-
     /// Reads the variables that `lookup` returns. An empty variable counts as not set.
-    ///
-    /// # Errors
-    /// Missing or invalid variables, or a URL with a user or password.
-    pub fn from_lookup(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, EnvironmentError> {
-        let settings = Self::read(&|name| lookup(name).map(OsString::from))?;
-        let url = settings.server.parse().map(|url: NodeUrl| url.expose());
-        // Debug output of the settings would show them.
-        if url.is_ok_and(|url| !url.username().is_empty() || url.password().is_some()) {
-            let problem = "CFGSYNC_SERVER must not have a user or password; use CFGSYNC_TOKEN";
-            return Err(EnvironmentError(vec![problem.to_owned()]));
-        }
-        Ok(settings)
-    }
-
     pub(crate) fn read(lookup: Lookup<'_>) -> Result<Self, EnvironmentError> {
         let variables = Variables(lookup);
         let mut problems = Vec::new();
@@ -75,8 +50,12 @@ impl ClientSettings {
         let within = note(variables.deadline(), &mut problems);
         let token = note(variables.token(), &mut problems);
         let settings = || {
+            let mut client = CfgsyncClient::new(server?.expose());
+            if let Some(token) = token? {
+                client = client.with_bearer_token(token);
+            }
             Some(Self {
-                server: server?.expose().into(),
+                client,
                 registration: NodeRegistration {
                     identifier: identifier?,
                     ip: ip?,
@@ -84,7 +63,6 @@ impl ClientSettings {
                 },
                 outputs: outputs?,
                 within: within?,
-                token: token?,
             })
         };
         settings().ok_or(EnvironmentError(problems))
@@ -215,4 +193,52 @@ fn own_address(server: &NodeUrl) -> io::Result<IpAddr> {
         });
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(variables: &[(&str, &str)]) -> Result<ClientSettings, String> {
+        let lookup = |name: &str| Some(variables.iter().find(|pair| pair.0 == name)?.1.into());
+        ClientSettings::read(&lookup).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn all_invalid_variables_are_reported_at_once() {
+        let variables = [
+            ("CFGSYNC_SERVER", "qa:hunter2@localhost"),
+            ("CFGSYNC_IDENTIFIER", ""),
+            ("CFGSYNC_IP", "here"),
+            ("CFGSYNC_METADATA", "hunter2"),
+            ("CFGSYNC_ROUTES", "a-b"),
+            ("CFGSYNC_DEADLINE_SECS", "soon"),
+            ("CFGSYNC_TOKEN_FILE", "/no/such/file"),
+        ];
+        let error = settings(&variables).err().unwrap();
+        assert!(
+            variables.iter().all(|(name, _)| error.contains(name)),
+            "{error}"
+        );
+        assert!(!error.contains("hunter2"), "{error}");
+    }
+
+    #[test]
+    fn routes_may_be_on_lines_and_empty_variables_are_not_set() {
+        let settings = settings(&[
+            ("CFGSYNC_SERVER", "http://127.0.0.1:1"),
+            ("CFGSYNC_IDENTIFIER", "a"),
+            ("CFGSYNC_IP", ""),
+            ("CFGSYNC_ROUTES", "a=/1, b=/2\n c=/3\n"),
+        ]);
+        let settings = settings.unwrap();
+        assert_eq!(settings.registration.ip.to_string(), "127.0.0.1");
+        assert_eq!(
+            settings.outputs,
+            ArtifactOutputMap::new()
+                .route("a", "/1")
+                .route("b", "/2")
+                .route("c", "/3")
+        );
+    }
 }

@@ -3,8 +3,6 @@
 //! - Serve a materializer with [`serve_snapshot_cfgsync`], a configuration file with [`serve_cfgsync_from_config`], or a [`Deployment`](cfgsync_core::Deployment) with [`serve_cfgsync`].
 //! - Get the files of a node with [`fetch_and_write_artifacts`] or [`run_cfgsync_client_from_env`].
 //!
-//! `cfgsync-core` has a `serve_cfgsync` and a `CfgsyncClient` too, with the same router and requests. Here the server takes a `Deployment`, and the client always waits for the files.
-//!
 //! # Serve other machines
 //!
 //! `serve_snapshot_cfgsync` listens on 127.0.0.1. For another address, a token or a graceful shutdown, use the server of `cfgsync-core`:
@@ -44,7 +42,6 @@
 //!
 //! For a token or another deadline, pass a `cfgsync_core::CfgsyncClient` to `fetch_and_write_with`. To keep the files in memory, call `wait_for_node_config` of that client.
 
-mod client;
 pub mod command;
 mod config;
 mod environment;
@@ -53,10 +50,9 @@ mod output;
 mod serve;
 mod server;
 
-pub use client::{CfgsyncClient, ClientError};
 pub use command::{ClientRunError, run_cfgsync_client_from_env};
 pub use config::{CfgsyncServerConfig, CfgsyncServingMode, ServerConfigError};
-pub use environment::{ClientSettings, EnvironmentError};
+pub use environment::EnvironmentError;
 pub use fetch::{
     FETCH_WITHIN, FetchError, fetch_and_write_artifacts, fetch_and_write_with,
     register_and_fetch_artifacts,

@@ -1,62 +1,41 @@
 //! The errors of the client.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use node_http::BodyError;
+use node_http::{BodyError, HttpError};
+use readable::{NodeUrl, in_one_line};
 use reqwest::StatusCode;
 use thiserror::Error;
 
-use super::{failure::Failure, progress::WaitState};
+use super::progress::WaitState;
 use crate::{ErrorBody, SCHEMA_VERSION};
 
-/// Why a request of a node failed.
+/// Why a request of a node failed. It shows no token or password.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ClientError {
     /// The URL cannot be used.
     #[error(
-        "{url:?} is not the URL of a cfgsync server: {problem}; expected a URL such as http://127.0.0.1:4400"
+        "invalid URL of a cfgsync server: {problem}; expected a URL such as http://127.0.0.1:4400"
     )]
     Url {
-        /// The URL.
-        url: String,
         /// The problem.
         problem: String,
     },
-    /// The URL has a user or password.
-    #[error(
-        "the URL of a cfgsync server must not have a user or password in it; use a bearer token"
-    )]
-    Credentials,
     /// The token cannot be sent.
     #[error("the token has characters that a header cannot have")]
     Token,
-    /// The HTTP client cannot be built.
-    #[error("cannot build the HTTP client")]
-    Unusable {
-        /// The cause.
-        source: Arc<reqwest::Error>,
-    },
-    /// No connection to the server.
+    /// No connection, a broken connection, or no response in time.
     #[error("cfgsync server not up: cannot reach {url}")]
     Unreachable {
-        /// The URL.
+        /// The server.
         url: String,
         /// The cause.
-        source: reqwest::Error,
+        source: HttpError,
     },
-    /// The connection broke, or the server did not answer in time.
-    #[error("no complete response from {url}")]
-    Interrupted {
-        /// The URL.
-        url: String,
-        /// The cause.
-        source: reqwest::Error,
-    },
-    /// The response cannot be read.
+    /// The response is incomplete or too large.
     #[error("cannot read the response of {url}")]
     Body {
-        /// The URL.
+        /// The server.
         url: String,
         /// The cause.
         source: BodyError,
@@ -70,61 +49,34 @@ pub enum ClientError {
         message: String,
     },
     /// The server has no files for this node.
-    #[error("unknown node {identifier:?}: {message}")]
+    #[error("{url} answered {}: {message}", StatusCode::NOT_FOUND)]
     UnknownNode {
-        /// The node.
-        identifier: String,
+        /// The server.
+        url: String,
         /// The message of the server.
         message: String,
     },
-    /// The server failed.
-    #[error("server error ({status}): {message}")]
-    Server {
-        /// The status.
-        status: u16,
-        /// The message of the server.
-        message: String,
-    },
-    /// The server has reached a limit.
-    #[error("the server is full ({code}): {message}")]
-    Busy {
-        /// The error code.
-        code: String,
-        /// The message of the server.
-        message: String,
-    },
-    /// The server refuses the request permanently.
-    #[error("the server refuses the request ({status} {code}): {message}")]
+    /// Any other response without files.
+    #[error("{url} answered {status}: {message}")]
     Refused {
-        /// The status.
-        status: u16,
-        /// The error code.
-        code: String,
-        /// The message of the server.
-        message: String,
-    },
-    /// The response is not that of a cfgsync server.
-    #[error("{url} answered {status}: {problem}")]
-    Foreign {
-        /// The URL.
+        /// The server.
         url: String,
         /// The status.
-        status: u16,
-        /// The problem.
-        problem: String,
-    },
-    /// The response exceeds the limit of the client.
-    #[error("the response has more than {limit} bytes, which is the limit of this client")]
-    TooLarge {
-        /// The limit.
-        limit: usize,
+        status: StatusCode,
+        /// The error code; empty if the response is not from a cfgsync server.
+        code: String,
+        /// The message of the server.
+        message: String,
     },
     /// The payload has a version that this client cannot read.
     #[error(
-        "the payload has schema version {version}; this client reads version {SCHEMA_VERSION}; upgrade the client"
+        "{url} answered {}: the payload has schema version {version}; this client reads version {SCHEMA_VERSION}; upgrade the client",
+        StatusCode::OK
     )]
     Schema {
-        /// Its version.
+        /// The server.
+        url: String,
+        /// The version of the payload.
         version: u16,
     },
     /// The deadline has passed.
@@ -139,55 +91,68 @@ pub enum ClientError {
     },
 }
 
+const FOREIGN: &str = "not a cfgsync response";
+
 impl ClientError {
-    /// The error for a failed request of the node `identifier` to the server `url`.
-    pub(super) fn new(failure: Failure, identifier: &str, url: String) -> Self {
-        let identifier = identifier.to_owned();
-        match failure {
-            Failure::Unreachable(source) if source.is_connect() => {
-                Self::Unreachable { url, source }
-            }
-            Failure::Unreachable(source) => Self::Interrupted { url, source },
-            Failure::Body(BodyError::TooLarge { bytes_max }) => Self::TooLarge { limit: bytes_max },
-            Failure::Body(source) => Self::Body { url, source },
-            Failure::NotReady(message) => Self::NotReady {
-                identifier,
+    /// The error for a response with an error status.
+    pub(super) fn of_response(
+        server: &NodeUrl,
+        identifier: &str,
+        status: StatusCode,
+        body: &[u8],
+    ) -> Self {
+        let url = server.to_string();
+        let ErrorBody { code, message } =
+            serde_json::from_slice(body).unwrap_or_else(|_| ErrorBody {
+                code: String::new(),
+                message: FOREIGN.to_owned(),
+            });
+        match (status, code.as_str()) {
+            (StatusCode::TOO_EARLY, _) => Self::NotReady {
+                identifier: identifier.to_owned(),
                 message,
             },
-            Failure::UnknownNode(message) => Self::UnknownNode {
-                identifier,
+            (StatusCode::NOT_FOUND, "unknown_node") => Self::UnknownNode { url, message },
+            _ => Self::Refused {
+                url,
+                status,
+                code,
                 message,
             },
-            Failure::Refused(status, ErrorBody { message, .. }) if status.is_server_error() => {
-                let status = status.as_u16();
-                Self::Server { status, message }
+        }
+    }
+
+    /// The error for a successful response that has no payload.
+    pub(super) fn of_payload(server: &NodeUrl, error: &serde_json::Error) -> Self {
+        Self::Refused {
+            url: server.to_string(),
+            status: StatusCode::OK,
+            code: String::new(),
+            message: format!("{FOREIGN}: {error}"),
+        }
+    }
+
+    /// The state of a waiting node; the error itself if another request cannot succeed.
+    pub(super) fn into_state(self) -> Result<WaitState, Self> {
+        let text = in_one_line(&self);
+        match self {
+            Self::Unreachable { .. }
+            | Self::Body {
+                source: BodyError::Broken(_),
+                ..
+            } => Ok(WaitState::Unreachable { reason: text }),
+            Self::NotReady { message, .. } => Ok(WaitState::NotReady {
+                message: readable::text(&message).into_owned(),
+            }),
+            // Also the response of a proxy while the server is away.
+            Self::Refused { status, .. } if status.is_server_error() => {
+                Ok(WaitState::ServerError { message: text })
             }
-            Failure::Refused(
-                StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT,
-                ErrorBody { code, message },
-            ) => Self::Busy { code, message },
-            Failure::Refused(status, ErrorBody { code, message }) => {
-                let status = status.as_u16();
-                Self::Refused {
-                    status,
-                    code,
-                    message,
-                }
-            }
-            Failure::Foreign(status, problem) => {
-                let status = status.as_u16();
-                Self::Foreign {
-                    url,
-                    status,
-                    problem,
-                }
-            }
-            Failure::Schema(version) => Self::Schema { version },
-            Failure::TimedOut(within, last) => Self::TimedOut {
-                identifier,
-                within,
-                last,
-            },
+            Self::Refused {
+                status: StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS,
+                ..
+            } => Ok(WaitState::Busy { message: text }),
+            permanent => Err(permanent),
         }
     }
 }

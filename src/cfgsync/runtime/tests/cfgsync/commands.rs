@@ -192,6 +192,12 @@ fn an_invalid_environment_is_refused_without_its_secrets() {
             "",
             "CFGSYNC_SERVER is not a URL",
         ),
+        (
+            "http://[::1]:1",
+            "CFGSYNC_TOKEN",
+            "hunter2\nx",
+            "a header cannot have",
+        ),
         ("http://[::1]:1", "CFGSYNC_IP", "here", "invalid IP address"),
         (
             "http://[::1]:1",

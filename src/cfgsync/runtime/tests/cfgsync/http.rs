@@ -2,8 +2,10 @@
 
 use std::{error::Error, time::Duration};
 
-use cfgsync_core::{ArtifactFile, Bundle, Deployment, NodeRegistration, Nodes};
-use cfgsync_runtime::{CfgsyncClient, ClientError, serve_cfgsync};
+use cfgsync_core::{
+    ArtifactFile, Bundle, CfgsyncClient, ClientError, Deployment, NodeRegistration, Nodes,
+};
+use cfgsync_runtime::serve_cfgsync;
 use reqwest::Response;
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, task::JoinHandle};
@@ -63,7 +65,7 @@ where
 
 impl Server {
     fn client(&self) -> CfgsyncClient {
-        CfgsyncClient::new(self.url.parse().unwrap())
+        CfgsyncClient::new(&self.url)
     }
 
     async fn post(&self, path: &str, body: String, wait: &str) -> Response {
@@ -144,15 +146,15 @@ async fn only_clients_with_the_token_are_served() {
     let a = node("a", "::1");
     for client in [
         server.client(),
-        server.client().with_token("s3cre").unwrap(),
-        server.client().with_token("s3cretly").unwrap(),
+        server.client().with_bearer_token("s3cre"),
+        server.client().with_bearer_token("s3cretly"),
     ] {
-        let refused = client.fetch_node_config(&a, SOON).await.unwrap_err();
+        let refused = client.wait_for_node_config(&a, SOON).await.unwrap_err();
         assert!(refused.to_string().contains("401"), "{refused}");
     }
-    let client = server.client().with_token("s3cret").unwrap();
+    let client = server.client().with_bearer_token("s3cret");
     assert!(!format!("{client:?}").contains("s3cret"));
-    client.fetch_node_config(&a, SOON).await.unwrap();
+    client.wait_for_node_config(&a, SOON).await.unwrap();
     let health = node_http::client().get(format!("{}/healthz", server.url));
     assert_eq!(health.send().await.unwrap().status(), 200);
 }
@@ -162,41 +164,42 @@ async fn a_client_waits_for_the_server_and_for_other_nodes() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     drop(listener);
-    let client = CfgsyncClient::new(format!("http://{address}").parse().unwrap());
+    let client = CfgsyncClient::new(format!("http://{address}"));
     let (a, b) = (node("a", "10.0.0.1"), node("b", "10.0.0.2"));
-    let error = client.fetch_node_config(&a, BRIEFLY).await.unwrap_err();
+    let error = client.wait_for_node_config(&a, BRIEFLY).await.unwrap_err();
     let text = error.to_string();
     assert!(
         text.contains("cfgsync server not up") && text.contains("Connection refused"),
         "{text}"
     );
 
-    let first = client.fetch_node_config(&a, SOON);
+    let first = client.wait_for_node_config(&a, SOON);
     let second = async {
         let listener = TcpListener::bind(address).await.unwrap();
         tokio::spawn(serve_cfgsync(listener, Peers { expected: 2 }, None));
-        let error = client.fetch_node_config(&b, BRIEFLY / 5).await.unwrap_err();
+        let error = client
+            .wait_for_node_config(&b, BRIEFLY / 5)
+            .await
+            .unwrap_err();
         assert!(error.to_string().contains("1 of 2 registered"), "{error}");
-        client.fetch_node_config(&b, SOON).await
+        client.wait_for_node_config(&b, SOON).await
     };
     let (first, second) = tokio::join!(first, second);
     let files = [ArtifactFile::new("peers", "10.0.0.1,10.0.0.2:80")];
-    assert_eq!(
-        (first.unwrap(), second.unwrap()),
-        (files.to_vec(), files.to_vec())
-    );
+    assert_eq!(first.unwrap().files.iter().as_slice(), files);
+    assert_eq!(second.unwrap().files.iter().as_slice(), files);
 }
 
 #[tokio::test]
 async fn an_error_of_the_application_is_the_last_state_of_its_node() {
     let server = serve(Peers { expected: 0 }, None).await;
     let node = node("a", "::1").with_metadata(&"eighty").unwrap();
-    let fetched = server.client().fetch_node_config(&node, BRIEFLY).await;
-    let Err(ClientError::TimedOut { state, .. }) = fetched else {
+    let fetched = server.client().wait_for_node_config(&node, BRIEFLY).await;
+    let Err(ClientError::TimedOut { last, .. }) = fetched else {
         panic!("{fetched:?}");
     };
     let reason = "the metadata of \"a\" do not have the expected type: invalid type";
-    assert!(state.contains(reason), "{state}");
+    assert!(last.to_string().contains(reason), "{last}");
 }
 
 #[tokio::test]
@@ -204,27 +207,11 @@ async fn a_server_of_another_kind_ends_the_wait() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async { axum::serve(listener, axum::Router::new()).await });
-    let client = CfgsyncClient::new(url.parse().unwrap());
-    let refused = client.fetch_node_config(&node("a", "::1"), SOON).await;
+    let client = CfgsyncClient::new(url);
+    let refused = client.wait_for_node_config(&node("a", "::1"), SOON).await;
     let refused = refused.unwrap_err().to_string();
     assert!(
         refused.ends_with("answered 404 Not Found: not a cfgsync response"),
         "{refused}"
     );
-}
-
-/// Servers of e283cb3 send no `schema_version`.
-#[tokio::test]
-async fn the_client_accepts_files_without_a_schema_version() {
-    let files = r#"{"files": [{"path": "a", "content": "1"}]}"#;
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let server = Server {
-        url: format!("http://{}", listener.local_addr().unwrap()),
-        task: tokio::spawn(
-            axum::serve(listener, axum::Router::new().fallback(files)).into_future(),
-        ),
-    };
-    let node = node("a", "127.0.0.1");
-    let files = server.client().fetch_node_config(&node, SOON).await;
-    assert_eq!(files.unwrap(), [ArtifactFile::new("a", "1")]);
 }

@@ -214,7 +214,7 @@ async fn failures_of_the_application_are_reported_and_not_cached() {
     ] {
         let error = client.fetch_node_config(&node("seed")).await.unwrap_err();
         assert!(
-            matches!(error, ClientError::Server { status: 500, .. }),
+            matches!(error, ClientError::Refused { status, .. } if status == 500),
             "{error:?}"
         );
         assert!(error.to_string().contains(reason), "{error}");

@@ -3,9 +3,7 @@
 use std::{env, fs, process::Command};
 
 use cfgsync_core::{CfgsyncClient, NodeArtifactsBundle};
-use cfgsync_runtime::{
-    ArtifactOutputMap, ClientSettings, run_cfgsync_client_from_env, serve_cfgsync_from_config,
-};
+use cfgsync_runtime::{run_cfgsync_client_from_env, serve_cfgsync_from_config};
 use tempfile::TempDir;
 
 use super::support::{Program, SERVER, SOON, client_command, loopback, node, run, text};
@@ -169,47 +167,4 @@ async fn the_client_function_reads_the_variables() {
     );
     run(child.arg("the_client_function_reads_the_variables"), 0);
     assert_eq!(fs::read_to_string(folder.path().join("x")).unwrap(), "1");
-}
-
-fn settings(variables: &[(&str, &str)]) -> Result<ClientSettings, String> {
-    let lookup = |name: &str| Some(variables.iter().find(|pair| pair.0 == name)?.1.to_owned());
-    ClientSettings::from_lookup(lookup).map_err(|error| error.to_string())
-}
-
-#[test]
-fn all_invalid_variables_are_reported_at_once() {
-    let variables = [
-        ("CFGSYNC_SERVER", "qa:hunter2@localhost"),
-        ("CFGSYNC_IDENTIFIER", ""),
-        ("CFGSYNC_IP", "here"),
-        ("CFGSYNC_METADATA", "hunter2"),
-        ("CFGSYNC_ROUTES", "a-b"),
-        ("CFGSYNC_DEADLINE_SECS", "soon"),
-        ("CFGSYNC_TOKEN_FILE", "/no/such/file"),
-    ];
-    let error = settings(&variables).unwrap_err();
-    assert!(
-        variables.iter().all(|(name, _)| error.contains(name)),
-        "{error}"
-    );
-    assert!(!error.contains("hunter2"), "{error}");
-}
-
-#[test]
-fn routes_may_be_on_lines_and_empty_variables_are_not_set() {
-    let settings = settings(&[
-        ("CFGSYNC_SERVER", "http://127.0.0.1:1"),
-        ("CFGSYNC_IDENTIFIER", "a"),
-        ("CFGSYNC_IP", ""),
-        ("CFGSYNC_ROUTES", "a=/1, b=/2\n c=/3\n"),
-    ]);
-    let settings = settings.unwrap();
-    assert_eq!(settings.registration.ip.to_string(), "127.0.0.1");
-    assert_eq!(
-        settings.outputs,
-        ArtifactOutputMap::new()
-            .route("a", "/1")
-            .route("b", "/2")
-            .route("c", "/3")
-    );
 }

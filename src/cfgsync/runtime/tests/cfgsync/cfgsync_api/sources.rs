@@ -75,7 +75,7 @@ async fn the_router_works_below_a_path_of_another_server() {
     tokio::spawn(axum::serve(listener, axum::Router::new().nest("/cfg", routes)).into_future());
     let error = client.fetch_node_config(&node("a")).await;
     assert!(
-        matches!(error, Err(ClientError::Refused { status: 401, .. })),
+        matches!(error, Err(ClientError::Refused { status, .. }) if status == 401),
         "{error:?}"
     );
     let client = client.with_bearer_token(token);
@@ -220,26 +220,29 @@ async fn invalid_settings_of_a_client_fail_its_first_request() {
         ..ClientLimits::default()
     };
     for (client, reason) in [
-        (CfgsyncClient::new("localhost:4400"), "is not the URL"),
         (
-            CfgsyncClient::new(url.replace("//", "//qa:hunter2@")),
-            "user or password",
+            CfgsyncClient::new("localhost:4400"),
+            "does not start with http://",
         ),
-        (CfgsyncClient::new("http://qa:hunter2@"), "user or password"),
+        (
+            CfgsyncClient::new(format!("{url}/other").replace("//", "//qa:hunter2@")),
+            "answered 404",
+        ),
+        (CfgsyncClient::new("http://qa:hunter2@"), "invalid URL"),
         (
             CfgsyncClient::new(&url).with_bearer_token("hunter2\n"),
             "a header cannot have",
         ),
         (
             CfgsyncClient::new(&url).with_limits(small),
-            "more than 5 bytes",
+            "larger than 5 bytes",
         ),
     ] {
         let error = client
             .wait_for_node_config(&node("a"), SOON)
             .await
             .unwrap_err();
-        assert!(error.to_string().contains(reason), "{error}");
+        assert!(readable::in_one_line(&error).contains(reason), "{error}");
         assert!(!format!("{client:?} {error:?}").contains("hunter2"));
     }
 }
@@ -255,7 +258,7 @@ async fn a_newer_payload_is_refused() {
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(body)).into_future());
         let error = client.wait_for_node_config(&node("a"), SOON).await;
         assert!(
-            matches!(error, Err(ClientError::Schema { version: 2 })),
+            matches!(error, Err(ClientError::Schema { version: 2, .. })),
             "{error:?}"
         );
     }
