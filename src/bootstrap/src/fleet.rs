@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use cfgsync_core::Registry;
+use cfgsync_core::RegistrationStore;
 use futures::{StreamExt, TryStreamExt, stream};
 use tracing::warn;
 use trellis_domain::{
@@ -47,7 +47,8 @@ pub struct Fleet {
     uses_images: bool,
     /// The time limit of a command of the initialisation or the setup.
     init_within: Duration,
-    registry: Registry<NodeFiles>,
+    registry: RegistrationStore<NodeRecord>,
+    node_files: NodeFiles,
     /// The folder with the logs of all nodes.
     logs: PathBuf,
     /// The commands of the launches of each node.
@@ -84,7 +85,8 @@ impl Fleet {
             configures: deployer.capabilities().contains(Capability::ConfigPatch),
             uses_images: !deployer.needs_program(true),
             init_within,
-            registry: Registry::new(NodeFiles::new(app)),
+            registry: RegistrationStore::default(),
+            node_files: NodeFiles::new(app),
             changes: Mutex::default(),
             reserved: Mutex::default(),
             imported: Mutex::default(),
@@ -108,7 +110,7 @@ impl Fleet {
 
     /// The application of the nodes.
     pub fn app(&self) -> &Arc<dyn Application> {
-        &self.registry.deployment().app
+        &self.node_files.app
     }
 
     /// Makes later nodes join `network`. Their numbers begin after `index_offset`, to avoid conflicts with other nodes there.
@@ -119,7 +121,7 @@ impl Fleet {
 
     /// Sets the borrowed peers of all managed nodes.
     pub(crate) fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
-        self.registry.deployment().set_borrowed_peers(peers);
+        self.node_files.set_borrowed_peers(peers);
     }
 
     /// Lets nodes with a network of their own reach the borrowed ones among `nodes`.
@@ -264,7 +266,7 @@ impl Fleet {
     /// The application or the backend failed, or the backend has its own configuration.
     pub async fn configure(&self, node: &NodeName) -> Result<(), BootstrapError> {
         self.check_configures(node)?;
-        let files = self.registry.files(&self.record(node)?)?;
+        let files = self.registry.files(&self.node_files, &self.record(node)?)?;
         Ok(self.control.configure(node, &files).await?)
     }
 
@@ -280,7 +282,7 @@ impl Fleet {
         let _change = self.change();
         let mut record = self.record(node)?;
         record.spec.overrides.extend(overrides.clone());
-        self.registry.files(&record)?;
+        self.registry.files(&self.node_files, &record)?;
         self.register(record);
         Ok(())
     }
@@ -340,7 +342,7 @@ impl Fleet {
     }
 
     fn register(&self, record: NodeRecord) {
-        self.registry.register(record.plan.name.to_string(), record);
+        self.registry.insert(record.plan.name.to_string(), record);
     }
 
     fn record(&self, node: &NodeName) -> Result<NodeRecord, UnknownNode> {

@@ -29,12 +29,14 @@ impl Fleet {
         let (record, before) = (self.record(node)?, self.profile(node));
         self.assign_kind(node, kind)?;
         let ports = self.profile(node).ports;
-        let files = self.registry.files(&self.after_upgrade(&record));
+        let files = self
+            .registry
+            .files(&self.node_files, &self.after_upgrade(&record));
         if let Some(provisioning) = self.provisioning() {
             let restored = provisioning.set_kind(node, before.kind.as_ref());
             restored.expect("the node had this kind");
             // An application keeps the variables of the files that it made last.
-            self.registry.files(&record)?;
+            self.registry.files(&self.node_files, &record)?;
         }
         if ports != before.ports {
             let problem = format!(
@@ -71,14 +73,14 @@ impl Fleet {
     async fn migrate(&self, node: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
         let record = self.record(node)?;
         let old_kind = self.profile(node).kind;
-        let old_files = self.registry.files(&record)?;
+        let old_files = self.registry.files(&self.node_files, &record)?;
         self.assign_kind(node, kind)?;
         let Some(provisioning) = self.provisioning() else {
             return Ok(());
         };
         // The new kind may bring the script that migrates.
         let upgraded = self.after_upgrade(&record);
-        let mut files = self.registry.files(&upgraded)?;
+        let mut files = self.registry.files(&self.node_files, &upgraded)?;
         files.retain(|new| old_files.iter().all(|old| old.path != new.path));
         files.extend(old_files);
         let runner = self.runner(node, "migrate.log");
@@ -103,7 +105,7 @@ impl Fleet {
     /// `record` without the parts that do not pass on to the kind that its node has just got.
     fn after_upgrade(&self, record: &NodeRecord) -> NodeRecord {
         let node = &record.plan.name;
-        let config = self.registry.deployment().config_of(node);
+        let config = self.node_files.config_of(node);
         let mut record = record.clone();
         record.migrated.clear();
         // The migration reads a file with the overrides. Applying them again would hide that it has lost one.
@@ -125,7 +127,7 @@ impl Fleet {
     }
 
     pub(crate) fn provisioning(&self) -> Option<&Arc<dyn Provisioning>> {
-        let provisioning = self.registry.deployment().provisioning.as_ref();
+        let provisioning = self.node_files.provisioning.as_ref();
         provisioning.filter(|_| self.configures)
     }
 
@@ -171,8 +173,7 @@ impl Fleet {
             self.configure(node).await?;
         }
         let record = self.record(node)?;
-        let files = self.registry.deployment();
-        let peers = files.peers(&record, &self.registry.nodes());
+        let peers = self.node_files.peers(&record, &self.registry.nodes());
         let runner = self.runner(node, "init.log");
         let done = provisioning.initialize(stage, &record.plan, &peers, &runner);
         done.await.map_err(|source| BootstrapError::Init {

@@ -79,7 +79,7 @@ impl CachedSnapshotMaterializer {
         let store = Arc::clone(store);
         let changes = changes.clone();
         move || {
-            let registrations = RegistrationSnapshot::from(store.snapshot());
+            let registrations = store.snapshot();
             let made = guarded(|| materialize(&*materializer, &registrations));
             if !matches!(made, Ok(Materialized::NotReady(_))) {
                 // A request that wakes before the result is stored waits for it.

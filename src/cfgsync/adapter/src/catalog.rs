@@ -26,7 +26,6 @@ pub struct NodeArtifactsCatalog {
 
 /// A conflict in a catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum CatalogError {
     /// A node that is listed twice.
     #[error("{identifier:?} is listed twice in the catalog")]
@@ -135,10 +134,6 @@ impl ServableCatalog {
         let files = own.files.clone().merge(self.shared.clone());
         let files = files.expect("own files at shared paths are refused or left out by `new`");
         Some(Arc::new(NodeArtifactsPayload::new(files)))
-    }
-
-    pub(crate) fn contains(&self, identifier: &str) -> bool {
-        self.nodes.contains_key(identifier)
     }
 }
 

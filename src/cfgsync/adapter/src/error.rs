@@ -9,7 +9,6 @@ use crate::CatalogError;
 
 /// Why an application could not make artifacts. All requests that waited for them get the same error.
 #[derive(Debug, Clone, Error)]
-#[non_exhaustive]
 pub enum MaterializeError {
     /// The application returned an error.
     #[error("the application failed")]

@@ -8,24 +8,20 @@
 
 mod cached;
 mod catalog;
-mod catalog_source;
 mod deployment;
 mod error;
 mod expected;
 mod flight;
 mod materializer;
 mod node_source;
-mod snapshot;
 mod snapshot_source;
 
 pub use cached::CachedSnapshotMaterializer;
 pub use catalog::{CatalogError, NodeArtifacts, NodeArtifactsCatalog};
-pub use catalog_source::CatalogConfigSource;
-pub use cfgsync_core::DynCfgsyncError;
+pub use cfgsync_core::{DynCfgsyncError, RegistrationSnapshot};
 pub use deployment::{DeploymentAdapter, DeploymentMaterializer, TypedRegistration};
 pub use error::MaterializeError;
 pub use expected::Expected;
 pub use materializer::{NodeArtifactsMaterializer, RegistrationSnapshotMaterializer};
 pub use node_source::MaterializingConfigSource;
-pub use snapshot::RegistrationSnapshot;
 pub use snapshot_source::SnapshotConfigSource;

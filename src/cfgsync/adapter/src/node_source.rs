@@ -15,7 +15,6 @@ use tokio::sync::watch;
 use crate::{
     DynCfgsyncError, MaterializeError, NodeArtifactsMaterializer, RegistrationSnapshot,
     flight::{SingleFlight, guarded},
-    snapshot_source::unregistered,
 };
 
 /// Serves the artifacts that a [`NodeArtifactsMaterializer`] makes, and caches them until the registrations change.
@@ -23,11 +22,8 @@ use crate::{
 /// It answers like a [`SnapshotConfigSource`](crate::SnapshotConfigSource), but each new registration wakes all waiting requests.
 pub struct MaterializingConfigSource {
     store: Arc<RegistrationStore>,
-    /// The last snapshot, which all nodes share.
-    snapshot: Arc<Mutex<RegistrationSnapshot>>,
     materializer: Arc<dyn NodeArtifactsMaterializer>,
     flights: Mutex<HashMap<String, Arc<NodeFlight>>>,
-    changes: watch::Sender<u64>,
 }
 
 type NodeFlight = SingleFlight<ConfigResolution>;
@@ -45,10 +41,8 @@ impl MaterializingConfigSource {
     ) -> Self {
         Self {
             store: Arc::new(RegistrationStore::new(limits)),
-            snapshot: Arc::default(),
             materializer: Arc::new(materializer),
             flights: Mutex::default(),
-            changes: watch::Sender::new(0),
         }
     }
 
@@ -69,23 +63,13 @@ impl MaterializingConfigSource {
     ) -> impl Fn() -> (u64, Result<ConfigResolution, MaterializeError>) + Send + 'static {
         let materializer = Arc::clone(&self.materializer);
         let store = Arc::clone(&self.store);
-        let snapshot = Arc::clone(&self.snapshot);
         let identifier = identifier.to_owned();
         move || {
-            let registrations = current(&snapshot, &store);
+            let registrations = store.snapshot();
             let made = guarded(|| materialize(&*materializer, &identifier, &registrations));
             (registrations.version(), made)
         }
     }
-}
-
-/// The snapshot of the current version; it is made once.
-fn current(last: &Mutex<RegistrationSnapshot>, store: &RegistrationStore) -> RegistrationSnapshot {
-    let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
-    if last.version() != store.version() {
-        *last = store.snapshot().into();
-    }
-    last.clone()
 }
 
 fn materialize(
@@ -94,7 +78,7 @@ fn materialize(
     registrations: &RegistrationSnapshot,
 ) -> Result<ConfigResolution, MaterializeError> {
     let Some(registration) = registrations.get(identifier) else {
-        return Ok(unregistered(identifier));
+        return Ok(ConfigResolution::unregistered(identifier));
     };
     let files = materializer
         .materialize(registration, registrations)
@@ -111,11 +95,7 @@ impl NodeConfigSource for MaterializingConfigSource {
         &self,
         registration: NodeRegistration,
     ) -> Result<RegisterOutcome, RegisterError> {
-        let outcome = self.store.register(registration)?;
-        if outcome != RegisterOutcome::Unchanged {
-            self.changes.send_modify(|version| *version += 1);
-        }
-        Ok(outcome)
+        self.store.register(registration)
     }
 
     async fn resolve(
@@ -124,7 +104,7 @@ impl NodeConfigSource for MaterializingConfigSource {
     ) -> Result<ConfigResolution, DynCfgsyncError> {
         let identifier = &registration.identifier;
         if !self.store.contains(identifier) {
-            return Ok(unregistered(identifier));
+            return Ok(ConfigResolution::unregistered(identifier));
         }
         let flight = self.flight(identifier);
         let made = flight
@@ -134,13 +114,13 @@ impl NodeConfigSource for MaterializingConfigSource {
     }
 
     fn changes(&self) -> watch::Receiver<u64> {
-        self.changes.subscribe()
+        self.store.changes()
     }
 
     /// `ready` is whether the expected nodes have registered.
     fn overview(&self) -> RegistrationOverview {
         let expected = self.materializer.expected();
-        let ready = expected.is_met_by(&self.store.snapshot().into());
+        let ready = expected.is_met_by(&self.store.snapshot());
         expected.overview(&self.store, ready)
     }
 }

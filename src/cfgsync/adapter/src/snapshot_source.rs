@@ -64,7 +64,7 @@ impl NodeConfigSource for SnapshotConfigSource {
     ) -> Result<ConfigResolution, DynCfgsyncError> {
         let identifier = &registration.identifier;
         if !self.store.contains(identifier) {
-            return Ok(unregistered(identifier));
+            return Ok(ConfigResolution::unregistered(identifier));
         }
         let materialized = self
             .materializer
@@ -90,10 +90,4 @@ impl NodeConfigSource for SnapshotConfigSource {
         let expected = self.materializer.expected();
         expected.overview(&self.store, self.materializer.is_ready())
     }
-}
-
-pub(crate) fn unregistered(identifier: &str) -> ConfigResolution {
-    ConfigResolution::Missing(format!(
-        "{identifier:?} has not registered; register the node before requesting its files"
-    ))
 }

@@ -3,10 +3,10 @@
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_saphyr::{Error, Options, from_str_with_options};
 
-/// The version that this release reads.
+/// The supported version.
 const VERSION: u64 = 1;
 
-/// The key `version` of a file. It can only be read if this release supports it.
+/// The key `version` of a file. Reading fails for an unsupported version.
 #[derive(Debug, Default, Deserialize)]
 #[serde(try_from = "u64")]
 pub struct Version;

@@ -1,13 +1,12 @@
-//! Server: one router, in front of a [`Deployment`](crate::Deployment) or a [`NodeConfigSource`](crate::NodeConfigSource).
+//! Server: the HTTP routes in front of a [`NodeConfigSource`](crate::NodeConfigSource).
 
-pub(crate) mod deployment;
 mod limits;
 mod listener;
 mod prefer;
 mod refusal;
 mod request;
+mod resolve;
 mod router;
-mod source;
 mod state;
 
 pub use limits::ServerLimits;

@@ -57,6 +57,15 @@ pub enum ConfigResolution {
     Missing(String),
 }
 
+impl ConfigResolution {
+    /// The state of a node that must register first.
+    pub fn unregistered(identifier: &str) -> Self {
+        Self::Missing(format!(
+            "{identifier:?} has not registered; register the node before requesting its files"
+        ))
+    }
+}
+
 /// Why files are not ready.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NotReady {
@@ -64,33 +73,48 @@ pub struct NotReady {
     pub registered: usize,
     /// How many nodes are expected; `None` if only the application knows.
     pub expected: Option<usize>,
-    /// The expected nodes that have not registered, if their names are known.
+    /// The expected nodes that have not registered, if their names are known. The first ten are enough for the message.
     pub missing: Vec<String>,
 }
 
 /// How many names a message lists.
-const NAMED_MAX: usize = 10;
+pub(crate) const NAMED_MAX: usize = 10;
 
-/// A list of names for a message: `node-1, node-2`, or the first ten with `and 9990 more`.
-pub fn in_short<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
-    match readable::__private::abridged(names, ", ", NAMED_MAX) {
-        listed if listed.is_empty() => "none".to_owned(),
-        listed => listed,
+impl NotReady {
+    /// `3 of 5 registered, missing node-4, node-5`.
+    pub(crate) fn summary(&self) -> String {
+        let registered = self.registered;
+        let count = match self.expected {
+            Some(expected) => format!("{registered} of {expected} registered"),
+            None => format!("{registered} registered"),
+        };
+        if self.missing.is_empty() {
+            return count;
+        }
+        let named = self.missing.len().min(NAMED_MAX);
+        let names = self.missing[..named].join(", ");
+        let absent = self.expected.unwrap_or(0).saturating_sub(registered);
+        match absent.max(self.missing.len()) - named {
+            0 => format!("{count}, missing {names}"),
+            more => format!("{count}, missing {names} and {more} more"),
+        }
+    }
+}
+
+impl From<RegistrationOverview> for NotReady {
+    fn from(overview: RegistrationOverview) -> Self {
+        Self {
+            registered: overview.registered.len(),
+            expected: overview.expected,
+            missing: overview.missing,
+        }
     }
 }
 
 /// `not ready: 3 of 5 registered, missing node-4, node-5`.
 impl fmt::Display for NotReady {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not ready: {}", self.registered)?;
-        if let Some(expected) = self.expected {
-            write!(f, " of {expected}")?;
-        }
-        f.write_str(" registered")?;
-        if self.missing.is_empty() {
-            return Ok(());
-        }
-        write!(f, ", missing {}", in_short(&self.missing))
+        write!(f, "not ready: {}", self.summary())
     }
 }
 
@@ -107,7 +131,6 @@ pub enum RegisterOutcome {
 
 /// Why a registration is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum RegisterError {
     /// The node is not among those that the source serves.
     #[error("{identifier:?} is not a node of this deployment; known nodes: {known}")]
@@ -133,6 +156,21 @@ pub enum RegisterError {
         /// The limit.
         limit: usize,
     },
+}
+
+impl RegisterError {
+    /// The error for a node that is not among the `known` ones.
+    pub fn unknown<'a>(identifier: &str, known: impl IntoIterator<Item = &'a String>) -> Self {
+        let known = readable::__private::abridged(known, ", ", NAMED_MAX);
+        Self::Unknown {
+            identifier: identifier.to_owned(),
+            known: if known.is_empty() {
+                "none".to_owned()
+            } else {
+                known
+            },
+        }
+    }
 }
 
 /// The registered and the missing nodes: the body of `GET /registrations`.

@@ -8,7 +8,6 @@ use tokio::sync::watch;
 use crate::{
     ConfigResolution, DynCfgsyncError, NodeArtifactsPayload, NodeConfigSource, NodeRegistration,
     RegisterError, RegisterOutcome, RegistrationLimits, RegistrationOverview, RegistrationStore,
-    source::in_short,
 };
 
 /// Serves a predefined payload to each of its nodes, and refuses other nodes.
@@ -37,10 +36,6 @@ impl StaticConfigSource {
             store: RegistrationStore::new(limits),
         }
     }
-
-    fn known(&self) -> String {
-        in_short(self.payloads.keys())
-    }
 }
 
 #[async_trait]
@@ -52,10 +47,10 @@ impl NodeConfigSource for StaticConfigSource {
         if self.payloads.contains_key(&registration.identifier) {
             self.store.register(registration)
         } else {
-            Err(RegisterError::Unknown {
-                identifier: registration.identifier,
-                known: self.known(),
-            })
+            Err(RegisterError::unknown(
+                &registration.identifier,
+                self.payloads.keys(),
+            ))
         }
     }
 
@@ -67,11 +62,7 @@ impl NodeConfigSource for StaticConfigSource {
         Ok(match self.payloads.get(identifier) {
             Some(payload) => ConfigResolution::Ready(Arc::clone(payload)),
             None => ConfigResolution::Missing(
-                RegisterError::Unknown {
-                    identifier: identifier.clone(),
-                    known: self.known(),
-                }
-                .to_string(),
+                RegisterError::unknown(identifier, self.payloads.keys()).to_string(),
             ),
         })
     }

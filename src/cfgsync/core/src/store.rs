@@ -1,9 +1,9 @@
-//! Registration store: a [`Registry`] with limits and a version, for config sources.
+//! Registration store: the registry of a server or a cluster.
 
 use std::{
-    convert::Infallible,
+    collections::BTreeMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
     time::SystemTime,
 };
 
@@ -11,19 +11,20 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use crate::{
-    ArtifactFile, Deployment, NodeRegistration, Nodes, RegisterError, RegisterOutcome,
-    RegistrationOverview, RegistrationRecord, Registry,
+    ArtifactFile, Deployment, NodeRegistration, RegisterError, RegisterOutcome,
+    RegistrationOverview, RegistrationRecord, RegistrationSnapshot,
 };
 
-/// The registrations of a config source.
+/// Registered nodes by identifier.
+pub type Nodes<N> = BTreeMap<String, N>;
+
+/// The registered nodes. A server keeps a [`NodeRegistration`] for each; a program that registers nodes itself may keep any `N`.
 ///
 /// The version starts at 0 and increases by one with each new or changed registration.
-pub struct RegistrationStore {
-    registry: Registry<Open>,
+pub struct RegistrationStore<N = NodeRegistration> {
     limits: RegistrationLimits,
     started: SystemTime,
-    /// Held while the registry changes, and while a reader needs it to match the version.
-    state: Mutex<State>,
+    state: RwLock<State<N>>,
     version: watch::Sender<u64>,
 }
 
@@ -45,53 +46,86 @@ impl Default for RegistrationLimits {
     }
 }
 
-/// All registrations of one version, by identifier.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct StoredRegistrations {
-    /// The version.
-    pub version: u64,
-    /// The registrations, sorted by identifier.
-    pub registrations: Vec<Arc<NodeRegistration>>,
-}
-
-#[derive(Debug, Default)]
-struct State {
+struct State<N> {
     version: u64,
     bytes: usize,
+    /// Shared with snapshots. A registration copies the nodes only while a snapshot of them is in use.
+    nodes: Arc<Nodes<N>>,
+    entries: Nodes<Entry>,
 }
 
-/// Accepts every node. The source makes the files.
-struct Open;
-
-impl Deployment for Open {
-    type Node = Stored;
-    type Error = Infallible;
-
-    fn files(&self, _: &Stored, _: &Nodes<Stored>) -> Result<Vec<ArtifactFile>, Infallible> {
-        Ok(Vec::new())
-    }
-}
-
-#[derive(Debug)]
-struct Stored {
-    registration: Arc<NodeRegistration>,
+/// What the store notes about a node.
+struct Entry {
     bytes: usize,
     version: u64,
     since: SystemTime,
 }
 
-impl RegistrationStore {
+impl<N: Clone> RegistrationStore<N> {
     /// An empty store.
     pub fn new(limits: RegistrationLimits) -> Self {
+        let state = State {
+            version: 0,
+            bytes: 0,
+            nodes: Arc::default(),
+            entries: Nodes::new(),
+        };
         Self {
-            registry: Registry::new(Open),
             limits,
             started: SystemTime::now(),
-            state: Mutex::default(),
+            state: RwLock::new(state),
             version: watch::Sender::new(0),
         }
     }
 
+    /// Registers a node of this program, in place of its earlier registration. The limits do not apply.
+    pub fn insert(&self, identifier: String, node: N) {
+        self.put(&mut self.write(), identifier, node, 0);
+    }
+
+    /// The nodes that have registered so far.
+    pub fn nodes(&self) -> Arc<Nodes<N>> {
+        Arc::clone(&self.read().nodes)
+    }
+
+    /// The files that `deployment` makes for `node`. No node can register meanwhile.
+    ///
+    /// # Errors
+    /// As for [`Deployment::files`].
+    pub fn files<D: Deployment<Node = N>>(
+        &self,
+        deployment: &D,
+        node: &N,
+    ) -> Result<Vec<ArtifactFile>, D::Error> {
+        deployment.files(node, &self.read().nodes)
+    }
+
+    fn put(&self, state: &mut State<N>, identifier: String, node: N, bytes: usize) {
+        let before = state.entries.get(&identifier);
+        state.version += 1;
+        state.bytes = state.bytes - before.map_or(0, |entry| entry.bytes) + bytes;
+        let entry = Entry {
+            bytes,
+            version: state.version,
+            since: before.map_or_else(SystemTime::now, |entry| entry.since),
+        };
+        state.entries.insert(identifier.clone(), entry);
+        Arc::make_mut(&mut state.nodes).insert(identifier, node);
+        // Under the lock, so that watchers see the versions in order.
+        self.version.send_replace(state.version);
+    }
+
+    /// No code panics between two changes of the state, so a poisoned lock is safe to use.
+    fn read(&self) -> RwLockReadGuard<'_, State<N>> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, State<N>> {
+        self.state.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl RegistrationStore {
     /// Registers a node. An unchanged registration succeeds even if the store is full.
     ///
     /// # Errors
@@ -100,62 +134,45 @@ impl RegistrationStore {
         &self,
         registration: NodeRegistration,
     ) -> Result<RegisterOutcome, RegisterError> {
-        let mut state = self.state();
-        let nodes = self.registry.nodes();
-        let before = nodes.get(&registration.identifier);
-        if before.is_some_and(|stored| *stored.registration == registration) {
+        let mut state = self.write();
+        if state.nodes.get(&registration.identifier) == Some(&registration) {
             return Ok(RegisterOutcome::Unchanged);
         }
-        if before.is_none() && nodes.len() >= self.limits.nodes_max {
+        let before = state.entries.get(&registration.identifier);
+        if before.is_none() && state.nodes.len() >= self.limits.nodes_max {
             return Err(RegisterError::Full {
                 limit: self.limits.nodes_max,
             });
         }
         let bytes = weight(&registration);
-        let others = state.bytes - before.map_or(0, |stored| stored.bytes);
+        let others = state.bytes - before.map_or(0, |entry| entry.bytes);
         if bytes > self.limits.bytes_max.saturating_sub(others) {
             return Err(RegisterError::TooLarge {
                 identifier: registration.identifier,
                 limit: self.limits.bytes_max,
             });
         }
-        let since = before.map_or_else(SystemTime::now, |stored| stored.since);
         let outcome = match before {
             None => RegisterOutcome::New,
             Some(_) => RegisterOutcome::Changed,
         };
-        drop(nodes);
-        let version = state.version + 1;
-        let stored = Stored {
+        self.put(
+            &mut state,
+            registration.identifier.clone(),
+            registration,
             bytes,
-            version,
-            since,
-            registration: Arc::new(registration),
-        };
-        let identifier = stored.registration.identifier.clone();
-        self.registry.register(identifier, stored);
-        state.version = version;
-        state.bytes = others + bytes;
-        // Under the lock, so that watchers see the versions in order.
-        self.version.send_replace(version);
+        );
         Ok(outcome)
-    }
-
-    /// The registration of one node.
-    pub fn get(&self, identifier: &str) -> Option<Arc<NodeRegistration>> {
-        let nodes = self.registry.nodes();
-        let stored = nodes.get(identifier)?;
-        Some(Arc::clone(&stored.registration))
     }
 
     /// Whether this node has registered.
     pub fn contains(&self, identifier: &str) -> bool {
-        self.registry.nodes().contains_key(identifier)
+        self.read().nodes.contains_key(identifier)
     }
 
     /// How many nodes have registered.
     pub fn len(&self) -> usize {
-        self.registry.nodes().len()
+        self.read().nodes.len()
     }
 
     /// Whether no node has registered.
@@ -165,7 +182,7 @@ impl RegistrationStore {
 
     /// The current version.
     pub fn version(&self) -> u64 {
-        self.state().version
+        self.read().version
     }
 
     /// Watches the version.
@@ -173,23 +190,19 @@ impl RegistrationStore {
         self.version.subscribe()
     }
 
-    /// All registrations. The time grows with their number, but no registration is copied.
-    pub fn snapshot(&self) -> StoredRegistrations {
-        let state = self.state();
-        let nodes = self.registry.nodes();
-        let registrations = nodes.values();
-        StoredRegistrations {
+    /// All registrations, with their version.
+    pub fn snapshot(&self) -> RegistrationSnapshot {
+        let state = self.read();
+        RegistrationSnapshot {
             version: state.version,
-            registrations: registrations
-                .map(|stored| Arc::clone(&stored.registration))
-                .collect(),
+            registrations: Arc::clone(&state.nodes),
         }
     }
 
     /// The nodes of `expected` that have not registered, in the given order.
     pub fn missing<'a>(&self, expected: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-        let nodes = self.registry.nodes();
-        let absent = |name: &&str| !nodes.contains_key(*name);
+        let state = self.read();
+        let absent = |name: &&str| !state.nodes.contains_key(*name);
         let missing = expected.into_iter().filter(absent);
         missing.map(str::to_owned).collect()
     }
@@ -201,10 +214,16 @@ impl RegistrationStore {
         expected: Option<usize>,
         missing: Vec<String>,
     ) -> RegistrationOverview {
-        let state = self.state();
-        let nodes = self.registry.nodes();
+        let state = self.read();
+        let nodes = &state.nodes;
         let waits = !missing.is_empty() || expected.is_some_and(|count| nodes.len() < count);
-        let registered = nodes.values().map(Stored::record).collect();
+        let record = |(identifier, entry): (&String, &Entry)| RegistrationRecord {
+            identifier: identifier.clone(),
+            ip: nodes[identifier].ip,
+            version: entry.version,
+            since: entry.since,
+        };
+        let registered = state.entries.iter().map(record).collect();
         RegistrationOverview {
             version: state.version,
             ready,
@@ -214,45 +233,29 @@ impl RegistrationStore {
             waiting_since: waits.then_some(self.started),
         }
     }
-
-    /// No code panics between two changes of the state, so a poisoned lock is safe to use.
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-impl fmt::Debug for RegistrationStore {
+impl<N> fmt::Debug for RegistrationStore<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RegistrationStore")
             .field("limits", &self.limits)
-            .field("state", &self.state)
+            .field("version", &*self.version.borrow())
             .finish_non_exhaustive()
     }
 }
 
-impl Default for RegistrationStore {
+impl<N: Clone> Default for RegistrationStore<N> {
     fn default() -> Self {
         Self::new(RegistrationLimits::default())
     }
 }
 
-impl Stored {
-    fn record(&self) -> RegistrationRecord {
-        RegistrationRecord {
-            identifier: self.registration.identifier.clone(),
-            ip: self.registration.ip,
-            version: self.version,
-            since: self.since,
-        }
-    }
-}
-
 /// The approximate memory of a registration. The length of its JSON is no measure: `[0,0,0]` takes sixteen times as much.
 fn weight(registration: &NodeRegistration) -> usize {
-    // The identifier is kept as the key, too.
-    size_of::<Stored>()
+    // The identifier is also the key of two maps.
+    size_of::<Entry>()
         + size_of::<NodeRegistration>()
-        + 2 * registration.identifier.len()
+        + 3 * registration.identifier.len()
         + weight_of(&registration.metadata)
 }
 
@@ -289,7 +292,7 @@ mod tests {
         assert_eq!(store.version(), 1);
         assert_eq!(store.register(node("a", 2)), Ok(RegisterOutcome::Changed));
         assert_eq!(*changes.borrow_and_update(), 2);
-        assert_eq!(store.get("a").as_deref(), Some(&node("a", 2)));
+        assert_eq!(store.snapshot().get("a"), Some(&node("a", 2)));
     }
 
     #[test]
@@ -301,12 +304,11 @@ mod tests {
         let snapshot = store.snapshot();
         store.register(node("a", 9)).unwrap();
         let names: Vec<&str> = snapshot
-            .registrations
             .iter()
             .map(|registration| registration.identifier.as_str())
             .collect();
         assert_eq!((names, snapshot.version), (vec!["a", "b", "c"], 3));
-        assert_eq!(*snapshot.registrations[0], node("a", 1));
+        assert_eq!(snapshot.registrations["a"], node("a", 1));
     }
 
     #[test]

@@ -6,20 +6,16 @@ use std::{
     env,
     error::Error,
     ffi::OsString,
-    fmt, fs,
+    fmt,
     io::{self, Write as _},
     net::SocketAddr,
     os::unix::process::CommandExt as _,
-    path::{Path, PathBuf},
+    path::PathBuf,
     pin::pin,
     process::{Command, ExitCode},
 };
 
-use cfgsync_core::{
-    BearerToken, Bundle, CfgsyncServerState, ClientError,
-    internal::{from_yaml, serve_deployment},
-    listen,
-};
+use cfgsync_core::{CfgsyncServerState, ClientError, NodeArtifactsBundle, listen, serve_cfgsync};
 use clap::Parser;
 use readable::in_one_line;
 use thiserror::Error;
@@ -123,7 +119,6 @@ impl ClientArguments {
 
 /// Why [`run_cfgsync_client_from_env`] wrote no files.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ClientRunError {
     /// The variables are not valid.
     #[error(transparent)]
@@ -155,22 +150,16 @@ pub async fn run_cfgsync_client_from_env() -> Result<Vec<PathBuf>, ClientRunErro
     Ok(fetch_and_write_with(&client, &registration, within, &outputs).await?)
 }
 
-/// The content of a server.
-enum Served {
-    Bundle(Bundle, Option<BearerToken>),
-    Configured(CfgsyncServerState),
-}
-
 /// Runs `cfgsync-server`.
 pub fn server_main() -> ExitCode {
     let arguments = ServerArguments::parse();
-    let (address, served) = match load(&arguments) {
+    let (address, state) = match load(&arguments) {
         Ok(_) if arguments.check => return ExitCode::SUCCESS,
         Ok(loaded) => loaded,
         Err(error) => return fail(EXIT_USAGE, in_one_line(&*error)),
     };
     init_log(EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn".into()));
-    match in_runtime(serve(address, served)) {
+    match in_runtime(serve(address, state)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let error = in_one_line(&error);
@@ -182,51 +171,38 @@ pub fn server_main() -> ExitCode {
     }
 }
 
-fn load(arguments: &ServerArguments) -> Result<(SocketAddr, Served), Box<dyn Error>> {
-    if let Some(path) = &arguments.bundle {
-        let mut bundle =
-            read_bundle(path).map_err(|error| format!("{}: {error}", path.display()))?;
+fn load(arguments: &ServerArguments) -> Result<(SocketAddr, CfgsyncServerState), Box<dyn Error>> {
+    let (address, mut state, mut token) = if let Some(path) = &arguments.config {
+        let config = CfgsyncServerConfig::from_file(path)?;
+        let state = CfgsyncServerState::new(config.open()?);
+        (config.address(), state, config.token()?)
+    } else {
+        let path = arguments.bundle.as_ref();
+        let path = path.expect("clap requires it without a configuration");
+        let mut bundle = NodeArtifactsBundle::from_file(path)?;
         if arguments.wait_for_all {
             bundle = bundle.wait_for_all();
         }
-        return Ok((arguments.listen, Served::Bundle(bundle, token_from_env()?)));
-    }
-    let path = arguments
-        .config
-        .as_ref()
-        .expect("clap requires it without a bundle");
-    let config = CfgsyncServerConfig::from_file(path)?;
-    let mut state = CfgsyncServerState::new(config.open()?);
-    let token = match config.token()? {
-        None => token_from_env()?,
-        token => token,
+        let state = CfgsyncServerState::for_deployment(bundle);
+        (arguments.listen, state, None)
     };
+    if token.is_none() {
+        token = token_from_env()?;
+    }
     if let Some(token) = token {
         state = state.with_bearer_token(token);
     }
-    Ok((config.address(), Served::Configured(state)))
+    Ok((address, state))
 }
 
-fn read_bundle(path: &Path) -> Result<Bundle, Box<dyn Error>> {
-    // The file is the user's own, and may be as large as the deployment needs.
-    let options = || serde_saphyr::options! { with_snippet: false, budget: None };
-    Ok(from_yaml(&fs::read_to_string(path)?, options)?)
-}
-
-async fn serve(address: SocketAddr, served: Served) -> io::Result<()> {
+async fn serve(address: SocketAddr, state: CfgsyncServerState) -> io::Result<()> {
     let listener = listen(address)?;
     // A closed output must not end the server.
     let _ = writeln!(io::stdout(), "serving on http://{}", listener.local_addr()?);
     let signal = async {
         ended_by_signal().await;
     };
-    match served {
-        Served::Configured(state) => cfgsync_core::serve_cfgsync(listener, state, signal).await,
-        Served::Bundle(bundle, token) => tokio::select! {
-            result = serve_deployment(listener, bundle, token) => result,
-            () = signal => Ok(()),
-        },
-    }
+    serve_cfgsync(listener, state, signal).await
 }
 
 /// Runs `cfgsync-client`.

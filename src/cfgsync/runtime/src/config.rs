@@ -9,11 +9,9 @@ use std::{
     sync::Arc,
 };
 
-use cfgsync_adapter::{CatalogConfigSource, CatalogError, NodeArtifacts, NodeArtifactsCatalog};
 use cfgsync_core::{
-    BearerToken, BundleConfigSource, NodeArtifactsBundle, NodeArtifactsBundleError,
-    NodeConfigSource,
-    internal::{Version, from_yaml},
+    BearerToken, BundleConfigSource, DeploymentSource, NodeArtifactsBundle,
+    NodeArtifactsBundleError, NodeConfigSource, Version, from_yaml,
 };
 use serde::Deserialize;
 use thiserror::Error;
@@ -52,7 +50,7 @@ pub enum CfgsyncServingMode {
         /// The bundle.
         bundle_path: PathBuf,
     },
-    /// A predefined catalog for registered nodes.
+    /// A bundle for registered nodes only.
     Registration {
         /// The files, in the form of a bundle.
         artifacts_path: PathBuf,
@@ -63,7 +61,6 @@ pub enum CfgsyncServingMode {
 
 /// Why a configuration is not valid.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ServerConfigError {
     /// A file cannot be read.
     #[error("cannot read {}", path.display())]
@@ -86,9 +83,6 @@ pub enum ServerConfigError {
     /// The bundle is not valid.
     #[error("cannot load the files to serve")]
     Bundle(#[from] NodeArtifactsBundleError),
-    /// The files have a conflict.
-    #[error("the files to serve have a conflict")]
-    Catalog(#[from] CatalogError),
     /// The token file is empty.
     #[error("the token file {} is empty; write the token into it", path.display())]
     EmptyToken {
@@ -198,13 +192,11 @@ impl CfgsyncServerConfig {
                 artifacts_path,
                 wait_for_all,
             } => {
-                let catalog = catalog(&NodeArtifactsBundle::from_file(artifacts_path)?);
-                let source = CatalogConfigSource::new(catalog)?;
-                Ok(if *wait_for_all {
-                    Arc::new(source.waiting_for_all())
-                } else {
-                    Arc::new(source)
-                })
+                let mut bundle = NodeArtifactsBundle::from_file(artifacts_path)?;
+                if *wait_for_all {
+                    bundle = bundle.wait_for_all();
+                }
+                Ok(Arc::new(DeploymentSource::from(bundle)))
             }
         }
     }
@@ -241,15 +233,6 @@ fn mode(source: ReadSource, folder: &Path) -> Result<CfgsyncServingMode, String>
             None => Err(needs("registration", "artifacts_path")),
         },
     }
-}
-
-fn catalog(bundle: &NodeArtifactsBundle) -> NodeArtifactsCatalog {
-    let nodes = bundle.nodes().iter().map(|node| NodeArtifacts {
-        identifier: node.identifier.clone(),
-        files: node.files.iter().cloned().collect(),
-    });
-    let shared: Vec<_> = bundle.shared_files().iter().cloned().collect();
-    NodeArtifactsCatalog::new(nodes.collect()).with_shared_files(shared)
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ pub const FETCH_WITHIN: Duration = Duration::from_mins(5);
 
 /// Why a node did not get its files.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum FetchError {
     /// The files could not be fetched.
     #[error("cannot fetch the files of {identifier:?}")]

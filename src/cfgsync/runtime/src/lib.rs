@@ -48,7 +48,6 @@ mod environment;
 mod fetch;
 mod output;
 mod serve;
-mod server;
 
 pub use command::{ClientRunError, run_cfgsync_client_from_env};
 pub use config::{CfgsyncServerConfig, CfgsyncServingMode, ServerConfigError};
@@ -58,8 +57,7 @@ pub use fetch::{
     register_and_fetch_artifacts,
 };
 pub use output::{ArtifactOutputMap, WriteError};
-pub use serve::{ServeError, serve_cfgsync_from_config, serve_snapshot_cfgsync};
-pub use server::serve_cfgsync;
+pub use serve::{ServeError, serve_cfgsync, serve_cfgsync_from_config, serve_snapshot_cfgsync};
 
 /// Compiles and runs the code of the page in the book.
 #[cfg(doctest)]

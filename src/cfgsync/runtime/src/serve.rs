@@ -1,18 +1,18 @@
-//! Servers for a configuration file and for a materializer.
+//! Servers for a configuration file, a materializer and a deployment.
 
 use std::{io, net::SocketAddr, path::Path, sync::Arc};
 
 use cfgsync_adapter::{
     CachedSnapshotMaterializer, RegistrationSnapshotMaterializer, SnapshotConfigSource,
 };
-use cfgsync_core::{CfgsyncServerState, listen, serve_cfgsync};
+use cfgsync_core::{CfgsyncServerState, Deployment, DynCfgsyncError, NodeRegistration, listen};
 use thiserror::Error;
+use tokio::net::TcpListener;
 
 use crate::{CfgsyncServerConfig, ServerConfigError};
 
 /// Why a server cannot serve.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ServeError {
     /// The configuration is not valid.
     #[error("invalid server configuration")]
@@ -71,8 +71,28 @@ pub async fn serve_snapshot_cfgsync(
     serve(SocketAddr::from(([127, 0, 0, 1], port)), state).await
 }
 
+/// Serves the files that `deployment` makes, until it is dropped. With a `token`, clients must send it.
+///
+/// # Errors
+/// A token with characters that a header cannot have.
+pub async fn serve_cfgsync<D>(
+    listener: TcpListener,
+    deployment: D,
+    token: Option<&str>,
+) -> io::Result<()>
+where
+    D: Deployment<Node = NodeRegistration>,
+    D::Error: Into<DynCfgsyncError>,
+{
+    let mut state = CfgsyncServerState::for_deployment(deployment);
+    if let Some(token) = token {
+        state = state.with_bearer_token(token);
+    }
+    cfgsync_core::serve_cfgsync(listener, state, std::future::pending()).await
+}
+
 async fn serve(address: SocketAddr, state: CfgsyncServerState) -> Result<(), ServeError> {
     let listener = listen(address).map_err(|source| ServeError::Listen { address, source })?;
-    let served = serve_cfgsync(listener, state, std::future::pending()).await;
+    let served = cfgsync_core::serve_cfgsync(listener, state, std::future::pending()).await;
     served.map_err(|source| ServeError::Ended { address, source })
 }

@@ -15,7 +15,6 @@ pub struct WaitProgress {
 
 /// Why a node has no files yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WaitState {
     /// The first request has no response yet.
     Asking,

@@ -7,18 +7,18 @@ use axum::{
 };
 use tokio::time::timeout;
 
-use super::{limits::ServerLimits, refusal::Refusal, router::Settings};
+use super::{limits::ServerLimits, refusal::Refusal, state::CfgsyncServerState};
 use crate::NodeRegistration;
 
 /// The registration of an authorized request.
 pub(super) async fn receive(
-    settings: &Settings,
+    server: &CfgsyncServerState,
     mut request: Request,
 ) -> Result<NodeRegistration, Refusal> {
-    authorize(settings, request.headers())?;
+    authorize(server, request.headers())?;
     // As a layer, the limit would cost each request another boxed service.
-    DefaultBodyLimit::max(settings.limits.body_bytes_max).apply(&mut request);
-    let within = settings.limits.read_within;
+    DefaultBodyLimit::max(server.limits.body_bytes_max).apply(&mut request);
+    let within = server.limits.read_within;
     let Ok(body) = timeout(within, Json::from_request(request, &())).await else {
         let message = format!("the body did not arrive within {within:?}");
         return Err(Refusal(
@@ -27,16 +27,16 @@ pub(super) async fn receive(
             message,
         ));
     };
-    check_identifier(body?.0, &settings.limits)
+    check_identifier(body?.0, &server.limits)
 }
 
 /// Checks the size of the headers, and the token.
-pub(super) fn authorize(settings: &Settings, headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn authorize(server: &CfgsyncServerState, headers: &HeaderMap) -> Result<(), Refusal> {
     let ServerLimits {
         headers_max,
         headers_bytes_max,
         ..
-    } = settings.limits;
+    } = server.limits;
     let sizes = headers
         .iter()
         .map(|(name, value)| name.as_str().len() + value.len());
@@ -46,7 +46,7 @@ pub(super) fn authorize(settings: &Settings, headers: &HeaderMap) -> Result<(), 
         );
         return Err(Refusal::too_large("headers_too_large", message));
     }
-    match &settings.token {
+    match &server.token {
         Some(token) if !bearer(headers).is_some_and(|given| token.matches(given)) => {
             let message = "the server needs `Authorization: Bearer <token>` with its token";
             Err(Refusal(

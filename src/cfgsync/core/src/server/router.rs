@@ -9,101 +9,80 @@ use std::{
 };
 
 use axum::{
-    Router,
+    Json, Router,
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
     routing::{get, post},
 };
-use serde::Serialize;
+use serde_json::json;
 
 use super::{
-    limits::ServerLimits,
     prefer,
     refusal::Refusal,
     request::{authorize, receive},
+    state::CfgsyncServerState,
 };
-use crate::{ArtifactFile, BearerToken, NodeRegistration};
+use crate::{NodeArtifactsPayload, NodeRegistration, NotReady};
 
-/// Keeps the registrations of a server and provides its files.
-pub(super) trait Backend: Send + Sync + 'static {
-    /// Whether every request for files registers its node.
-    const ALWAYS_REGISTERS: bool;
-
-    fn register(&self, node: NodeRegistration) -> impl Future<Output = Result<(), Refusal>> + Send;
-
-    /// The files of a node, after waiting for them for at most `wait`.
-    fn files(
-        &self,
-        node: &NodeRegistration,
-        wait: Duration,
-    ) -> impl Future<Output = Result<Response, Refusal>> + Send;
-
-    /// The response to `GET /registrations`.
-    fn overview(&self) -> Response;
-}
-
-/// The settings of a server, and the number of its waiting requests.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Settings {
-    pub(super) limits: ServerLimits,
-    pub(super) token: Option<BearerToken>,
-    pub(super) held: Arc<AtomicUsize>,
-}
-
-pub(super) fn router<B: Backend>(backend: B, settings: Settings) -> Router {
+pub(super) fn router(state: CfgsyncServerState) -> Router {
     Router::new()
-        .route("/register", post(register::<B>))
-        .route("/node", post(node::<B>))
-        .route("/registrations", get(registrations::<B>))
+        .route("/register", post(register))
+        .route("/node", post(node))
+        .route("/registrations", get(registrations))
         .route("/healthz", get(async || "ok\n"))
         .method_not_allowed_fallback(async |method, uri| unknown_method(&method, &uri))
         .fallback(async |uri| unknown_path(&uri))
-        .with_state(Arc::new((backend, settings)))
+        .with_state(Arc::new(state))
 }
 
-type Server<B> = State<Arc<(B, Settings)>>;
+type Server = State<Arc<CfgsyncServerState>>;
 
-async fn register<B: Backend>(server: Server<B>, request: Request) -> Result<StatusCode, Refusal> {
-    let (backend, settings) = &**server;
-    backend.register(receive(settings, request).await?).await?;
+async fn register(server: Server, request: Request) -> Result<StatusCode, Refusal> {
+    server.register(receive(&server, request).await?).await?;
     Ok(StatusCode::ACCEPTED)
 }
 
-async fn node<B: Backend>(server: Server<B>, request: Request) -> Result<Response, Refusal> {
-    let (backend, settings) = &**server;
+async fn node(server: Server, request: Request) -> Result<Response, Refusal> {
     let preferred = prefer::wait(request.headers());
-    let wait = preferred.unwrap_or_default().min(settings.limits.hold_max);
-    let node = receive(settings, request).await?;
-    // Clients of e283cb3 always send `Prefer`, and never `POST /register`.
-    if B::ALWAYS_REGISTERS || preferred.is_some() {
-        backend.register(node.clone()).await?;
+    let wait = preferred.unwrap_or_default().min(server.limits.hold_max);
+    let node = receive(&server, request).await?;
+    // Otherwise a node could wait for a set of registrations that lacks its own.
+    if server.deployment.is_some() || preferred.is_some() {
+        server.register(node.clone()).await?;
     }
-    let hold = (!wait.is_zero()).then(|| Hold::new(settings)).flatten();
+    let hold = (!wait.is_zero()).then(|| Hold::new(&server)).flatten();
     if hold.is_none() {
-        return backend.files(&node, Duration::ZERO).await;
+        return server.files(&node, Duration::ZERO).await.map(payload);
     }
-    // Without this header, clients of 9009a13 pause between their requests.
+    // The header tells a client that it need not pause before its next request.
     let applied = [("preference-applied", format!("wait={}", wait.as_secs()))];
-    Ok((applied, backend.files(&node, wait).await).into_response())
+    Ok((applied, server.files(&node, wait).await.map(payload)).into_response())
 }
 
-async fn registrations<B: Backend>(
-    server: Server<B>,
-    headers: HeaderMap,
-) -> Result<Response, Refusal> {
-    let (backend, settings) = &**server;
-    authorize(settings, &headers).map(|()| backend.overview())
+async fn registrations(server: Server, headers: HeaderMap) -> Result<Response, Refusal> {
+    authorize(&server, &headers)?;
+    let overview = server.source.overview();
+    let Some(store) = &server.deployment else {
+        return Ok(Json(overview).into_response());
+    };
+    let missing = (!overview.ready).then(|| NotReady::from(overview).summary());
+    let snapshot = store.snapshot();
+    let registered: Vec<&NodeRegistration> = snapshot.iter().collect();
+    Ok(Json(json!({"registered": registered, "missing": missing})).into_response())
 }
 
-/// The response with the `files` of a node. `Json` would start with a small buffer and copy it several times.
-pub(super) fn payload(payload: &impl Serialize, files: &[ArtifactFile]) -> Response {
+/// The response with the files of a node. `Json` would start with a small buffer and copy it several times.
+fn payload(payload: Arc<NodeArtifactsPayload>) -> Response {
     /// More than the members around the content of a file usually take.
     const FRAME_BYTES: usize = 256;
-    let bytes = files.iter().map(|file| file.content.len() + FRAME_BYTES);
+    let bytes = payload
+        .files
+        .iter()
+        .map(|file| file.content.len() + FRAME_BYTES);
     let mut body = Vec::with_capacity(bytes.sum());
     let json = HeaderValue::from_static("application/json");
-    match serde_json::to_writer(&mut body, payload) {
+    match serde_json::to_writer(&mut body, &*payload) {
         Ok(()) => ([(header::CONTENT_TYPE, json)], body).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
@@ -131,9 +110,9 @@ struct Hold<'a>(&'a AtomicUsize);
 
 impl<'a> Hold<'a> {
     /// `None` if the maximum number of requests is waiting.
-    fn new(settings: &'a Settings) -> Option<Self> {
-        let hold = Self(&settings.held);
-        (settings.held.fetch_add(1, Ordering::Relaxed) < settings.limits.held_max).then_some(hold)
+    fn new(server: &'a CfgsyncServerState) -> Option<Self> {
+        let hold = Self(&server.held);
+        (server.held.fetch_add(1, Ordering::Relaxed) < server.limits.held_max).then_some(hold)
     }
 }
 

@@ -3,74 +3,93 @@
 use std::{
     fmt, io,
     pin::pin,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use axum::Router;
 use tokio::{net::TcpListener, sync::watch, time::timeout};
 use tracing::{info, warn};
 
-use super::{
-    limits::ServerLimits,
-    listener::LimitedListener,
-    router::{Settings, router},
-    source::SourceBackend,
+use super::{limits::ServerLimits, listener::LimitedListener, router::router};
+use crate::{
+    BearerToken, Deployment, DeploymentSource, DynCfgsyncError, NodeConfigSource, NodeRegistration,
+    RegistrationStore,
 };
-use crate::{BearerToken, NodeConfigSource};
 
 /// A source with the limits and the token of its server. Clones share the source.
 #[derive(Clone)]
 #[must_use]
 pub struct CfgsyncServerState {
-    source: Arc<dyn NodeConfigSource>,
-    settings: Settings,
+    pub(super) source: Arc<dyn NodeConfigSource>,
+    /// The registrations of a [`Deployment`]. With them, each `POST /node` registers its node, and `GET /registrations` shows metadata.
+    pub(super) deployment: Option<Arc<RegistrationStore>>,
+    pub(super) limits: ServerLimits,
+    pub(super) token: Option<BearerToken>,
+    pub(super) held: Arc<AtomicUsize>,
+    /// Its sender is dropped when the server shuts down; `None` for a router in another server.
+    pub(super) running: Option<watch::Receiver<()>>,
 }
 
 impl CfgsyncServerState {
     /// `source` with the default limits and without a token.
     pub fn new(source: Arc<dyn NodeConfigSource>) -> Self {
-        let settings = Settings::default();
-        Self { source, settings }
+        Self {
+            source,
+            deployment: None,
+            limits: ServerLimits::default(),
+            token: None,
+            held: Arc::default(),
+            running: None,
+        }
+    }
+
+    /// As [`new`](Self::new), for the files that `deployment` makes.
+    ///
+    /// Each `POST /node` registers its node, and `GET /registrations` shows the metadata of the nodes.
+    pub fn for_deployment<D>(deployment: D) -> Self
+    where
+        D: Deployment<Node = NodeRegistration>,
+        D::Error: Into<DynCfgsyncError>,
+    {
+        let source = DeploymentSource::from(deployment);
+        Self {
+            deployment: Some(Arc::clone(&source.store)),
+            ..Self::new(Arc::new(source))
+        }
     }
 
     /// The same source with other limits.
     pub fn with_limits(mut self, limits: ServerLimits) -> Self {
-        self.settings.limits = limits;
+        self.limits = limits;
         self
     }
 
     /// The same source, for clients that send `token`. `GET /healthz` needs no token.
     pub fn with_bearer_token(mut self, token: impl Into<BearerToken>) -> Self {
-        self.settings.token = Some(token.into());
+        self.token = Some(token.into());
         self
     }
 
     /// How many requests are waiting for files.
     pub fn held(&self) -> usize {
-        self.settings.held.load(Ordering::Relaxed)
-    }
-
-    fn into_router(self, running: Option<watch::Receiver<()>>) -> Router {
-        let backend = SourceBackend {
-            source: self.source,
-            settings: self.settings.clone(),
-            running,
-        };
-        router(backend, self.settings)
+        self.held.load(Ordering::Relaxed)
     }
 }
 
 impl fmt::Debug for CfgsyncServerState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CfgsyncServerState")
-            .field("settings", &self.settings)
+            .field("limits", &self.limits)
             .finish_non_exhaustive()
     }
 }
 
 /// The routes of cfgsync, for a server of your own. That server has to limit connections itself.
 pub fn build_cfgsync_router(state: CfgsyncServerState) -> Router {
-    state.into_router(None)
+    router(state)
 }
 
 /// Serves until `shutdown` completes.
@@ -78,25 +97,29 @@ pub fn build_cfgsync_router(state: CfgsyncServerState) -> Router {
 /// Then waiting requests get status 425 at once, and other requests have [`ServerLimits::drain_within`] to finish.
 ///
 /// # Errors
-/// The listener has no address.
+/// The listener has no address, or the token has characters that a header cannot have.
 ///
 /// # Cancel safety
 /// Dropping closes the listener, and closes each connection after its current request.
 pub async fn serve_cfgsync(
     listener: TcpListener,
-    state: CfgsyncServerState,
+    mut state: CfgsyncServerState,
     shutdown: impl Future<Output = ()>,
 ) -> io::Result<()> {
+    state.token.as_ref().map(BearerToken::header).transpose()?;
     let address = listener.local_addr()?;
     let ServerLimits {
         connections_max,
         drain_within,
         ..
-    } = state.settings.limits;
+    } = state.limits;
     let (sender, mut running) = watch::channel(());
-    let router = state.into_router(Some(running.clone()));
-    let server = axum::serve(LimitedListener::new(listener, connections_max), router)
-        .with_graceful_shutdown(async move { drop(running.changed().await) });
+    state.running = Some(running.clone());
+    let server = axum::serve(
+        LimitedListener::new(listener, connections_max),
+        router(state),
+    )
+    .with_graceful_shutdown(async move { drop(running.changed().await) });
     let mut server = pin!(server.into_future());
     info!("cfgsync listens on {address}");
     tokio::select! {

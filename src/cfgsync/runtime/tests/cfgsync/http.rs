@@ -3,7 +3,8 @@
 use std::{error::Error, time::Duration};
 
 use cfgsync_core::{
-    ArtifactFile, Bundle, CfgsyncClient, ClientError, Deployment, NodeRegistration, Nodes,
+    ArtifactFile, CfgsyncClient, ClientError, Deployment, NodeArtifactsBundle, NodeRegistration,
+    Nodes,
 };
 use cfgsync_runtime::serve_cfgsync;
 use reqwest::Response;
@@ -118,7 +119,7 @@ async fn a_node_gets_its_files_when_all_expected_nodes_have_registered() {
 
 #[tokio::test]
 async fn invalid_requests_are_refused_with_a_reason() {
-    let bundle = Bundle::new([("a".to_owned(), Vec::new())], Vec::new()).unwrap();
+    let bundle = NodeArtifactsBundle::from_yaml("nodes: [{identifier: a}]").unwrap();
     let server = serve(bundle, None).await;
     for (body, status, reason) in [
         ("{".to_owned(), 400, "EOF"),

@@ -248,6 +248,17 @@ async fn invalid_settings_of_a_client_fail_its_first_request() {
 }
 
 #[tokio::test]
+async fn a_response_without_a_schema_version_is_no_payload() {
+    let listener = loopback();
+    let client = CfgsyncClient::new(format!("http://{}", listener.local_addr().unwrap()));
+    let router = axum::Router::new().fallback(r#"{"files": []}"#);
+    tokio::spawn(axum::serve(listener, router).into_future());
+    let error = client.fetch_node_config(&node("a")).await.unwrap_err();
+    let reason = "not a cfgsync response: missing field `schema_version`";
+    assert!(error.to_string().contains(reason), "{error}");
+}
+
+#[tokio::test]
 async fn a_newer_payload_is_refused() {
     for body in [
         r#"{"schema_version": 2, "files": []}"#,

@@ -47,6 +47,7 @@ fn a_bundle_is_delivered() {
 #[tokio::test]
 async fn a_bundle_that_repeats_a_shared_file_is_delivered_in_each_mode() {
     for (server, token) in [
+        (with_bundle("bundle.yaml"), ""),
         (Program::with_config(&sample("bundle-server.yaml")), ""),
         (
             Program::with_config(&sample("registration-server.yaml")),

@@ -1,14 +1,14 @@
 //! Registration snapshot: the input of a materializer.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use cfgsync_core::{NodeRegistration, StoredRegistrations};
+use crate::{NodeRegistration, Nodes};
 
 /// All registrations of one version, sorted by identifier. Cheap to clone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RegistrationSnapshot {
-    version: u64,
-    registrations: Arc<[Arc<NodeRegistration>]>,
+    pub(crate) version: u64,
+    pub(crate) registrations: Arc<Nodes<NodeRegistration>>,
 }
 
 impl RegistrationSnapshot {
@@ -29,16 +29,12 @@ impl RegistrationSnapshot {
 
     /// The registrations, sorted by identifier.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &NodeRegistration> {
-        self.registrations.iter().map(Arc::as_ref)
+        self.registrations.values()
     }
 
     /// The registration of one node.
     pub fn get(&self, identifier: &str) -> Option<&NodeRegistration> {
-        let at = self
-            .registrations
-            .binary_search_by(|registration| registration.identifier.as_str().cmp(identifier))
-            .ok()?;
-        Some(&self.registrations[at])
+        self.registrations.get(identifier)
     }
 
     /// Whether this node has registered.
@@ -47,28 +43,18 @@ impl RegistrationSnapshot {
     }
 }
 
-/// The store keeps them sorted.
-impl From<StoredRegistrations> for RegistrationSnapshot {
-    fn from(stored: StoredRegistrations) -> Self {
-        Self {
-            version: stored.version,
-            registrations: stored.registrations.into(),
-        }
-    }
-}
-
 /// For tests of an adapter. A later registration replaces an earlier one of the same node; the version is the number of registrations.
 impl FromIterator<NodeRegistration> for RegistrationSnapshot {
     fn from_iter<I: IntoIterator<Item = NodeRegistration>>(registrations: I) -> Self {
         let mut version = 0;
-        let sorted: BTreeMap<String, Arc<NodeRegistration>> = registrations
+        let sorted: Nodes<NodeRegistration> = registrations
             .into_iter()
             .inspect(|_| version += 1)
-            .map(|registration| (registration.identifier.clone(), Arc::new(registration)))
+            .map(|registration| (registration.identifier.clone(), registration))
             .collect();
         Self {
             version,
-            registrations: sorted.into_values().collect(),
+            registrations: Arc::new(sorted),
         }
     }
 }

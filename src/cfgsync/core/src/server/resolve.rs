@@ -1,4 +1,4 @@
-//! Serves a [`NodeConfigSource`].
+//! The calls of a server to its source, and the wait for files.
 
 use std::{
     future::{pending, poll_fn},
@@ -9,46 +9,34 @@ use std::{
     time::Duration,
 };
 
-use axum::{
-    Json,
-    response::{IntoResponse as _, Response},
-};
 use readable::__private::panic_text;
 use tokio::{sync::watch, time::sleep};
 
-use super::{
-    refusal::Refusal,
-    router::{Backend, Settings, payload},
-};
-use crate::{ConfigResolution, NodeConfigSource, NodeRegistration, NotReady};
+use super::{refusal::Refusal, state::CfgsyncServerState};
+use crate::{ConfigResolution, NodeArtifactsPayload, NodeRegistration, NotReady};
 
 /// The pause after a change, for each waiting request.
 ///
 /// A source may change with each registration. Without the pause, 10,000 waiting requests would each ask it 10,000 times.
 const PAUSE_PER_REQUEST: Duration = Duration::from_micros(10);
 
-pub(super) struct SourceBackend {
-    pub(super) source: Arc<dyn NodeConfigSource>,
-    pub(super) settings: Settings,
-    /// Its sender is dropped when the server shuts down; `None` for a router in another server.
-    pub(super) running: Option<watch::Receiver<()>>,
-}
-
-impl Backend for SourceBackend {
-    /// The source decides what a node gets that has not registered.
-    const ALWAYS_REGISTERS: bool = false;
-
-    async fn register(&self, node: NodeRegistration) -> Result<(), Refusal> {
+impl CfgsyncServerState {
+    pub(super) async fn register(&self, node: NodeRegistration) -> Result<(), Refusal> {
         let identifier = node.identifier.clone();
         let outcome = catch_panic(self.source.register(node)).await;
         outcome.map_err(|panic| Refusal::failed("register", &identifier, &panic))??;
         Ok(())
     }
 
-    async fn files(&self, node: &NodeRegistration, wait: Duration) -> Result<Response, Refusal> {
+    /// The files of a node, after waiting for them for at most `wait`.
+    pub(super) async fn files(
+        &self,
+        node: &NodeRegistration,
+        wait: Duration,
+    ) -> Result<Arc<NodeArtifactsPayload>, Refusal> {
         // A source needs time to make files even if the request does not wait for other nodes.
         let (changes, within) = if wait.is_zero() {
-            (None, self.settings.limits.hold_max)
+            (None, self.limits.hold_max)
         } else {
             (Some(self.source.changes()), wait)
         };
@@ -60,22 +48,14 @@ impl Backend for SourceBackend {
             () = self.shutdown() => None,
         };
         let not_ready = match resolution {
-            Some(ConfigResolution::Ready(ready)) => {
-                return Ok(payload(&*ready, ready.files.iter().as_slice()));
-            }
+            Some(ConfigResolution::Ready(ready)) => return Ok(ready),
             Some(ConfigResolution::Missing(message)) => return Err(Refusal::unknown_node(message)),
             Some(ConfigResolution::NotReady(not_ready)) => not_ready,
-            None => last.unwrap_or_else(|| self.unfinished()),
+            None => last.unwrap_or_else(|| self.source.overview().into()),
         };
         Err(Refusal::not_ready(not_ready.to_string()))
     }
 
-    fn overview(&self) -> Response {
-        Json(self.source.overview()).into_response()
-    }
-}
-
-impl SourceBackend {
     /// Asks the source. With `changes`, asks again after each change while the files are not ready, and keeps the reason in `last`.
     async fn resolve(
         &self,
@@ -103,7 +83,7 @@ impl SourceBackend {
             // The source will not change again.
             pending::<()>().await;
         }
-        let held = self.settings.held.load(Ordering::Relaxed);
+        let held = self.held.load(Ordering::Relaxed);
         let pause = PAUSE_PER_REQUEST.saturating_mul(held.try_into().unwrap_or(u32::MAX));
         // The timer has no finer resolution.
         if pause >= Duration::from_millis(1) {
@@ -116,16 +96,6 @@ impl SourceBackend {
         match self.running.clone() {
             Some(mut running) => drop(running.changed().await),
             None => pending().await,
-        }
-    }
-
-    /// The state to report if the source has not answered.
-    fn unfinished(&self) -> NotReady {
-        let overview = self.source.overview();
-        NotReady {
-            registered: overview.registered.len(),
-            expected: overview.expected,
-            missing: overview.missing,
         }
     }
 }
