@@ -41,16 +41,24 @@ fn assert_delivers(server: &Program, token: &str, key_path: &str, key: [u8; 4]) 
 
 #[test]
 fn a_bundle_is_delivered() {
-    assert_delivers(&with_bundle("one-node.yaml"), "", "node.key", [0, 1, 2, 3]);
+    assert_delivers(
+        &with_bundle("0.0.2/bundle.yaml"),
+        "",
+        "node.key",
+        [0, 1, 2, 3],
+    );
 }
 
 #[tokio::test]
 async fn a_bundle_that_repeats_a_shared_file_is_delivered_in_each_mode() {
     for (server, token) in [
-        (with_bundle("bundle.yaml"), ""),
-        (Program::with_config(&sample("bundle-server.yaml")), ""),
+        (with_bundle("0.0.1/bundle.yaml"), ""),
         (
-            Program::with_config(&sample("registration-server.yaml")),
+            Program::with_config(&sample("0.0.1/bundle-server.yaml")),
+            "",
+        ),
+        (
+            Program::with_config(&sample("0.0.1/registration-server.yaml")),
             "sample-token",
         ),
     ] {
