@@ -1,9 +1,11 @@
 //! The cluster folders in a state folder.
 
+use std::fs;
+
 use test_support::trellis_command::TrellisCommand;
 use trellis_bootstrap::RunLedger;
 
-use super::subfolders;
+use super::{ledgers::assert_lists_stored_leftovers, subfolders};
 use crate::{TRELLIS, contents, read, trellis_in};
 
 /// No cleanup runs, because the test does not own what the ledger names.
@@ -13,10 +15,23 @@ fn a_killed_cluster_is_listed_with_its_leftovers() {
         let trellis = trellis_in(&folder);
         let before = contents(&trellis.state());
         assert_eq!(trellis.ok(&["status"]), read(&trellis.path("status.txt")));
-        let leftovers = trellis.ok(&["clean", "--dry-run"]);
-        assert_eq!(leftovers, read(&trellis.path("clean.txt")));
+        assert_lists_stored_leftovers(&trellis);
         assert!(contents(&trellis.state()) == before);
     }
+}
+
+#[test]
+fn up_keeps_every_file_of_the_first_registry() {
+    let trellis = trellis_in("stored/cluster-registry/first");
+    let killed = "the supervisor of up-demo-1-2 was killed";
+    trellis.call(&["status"]).assert(0, &[killed]);
+    assert_lists_stored_leftovers(&trellis);
+
+    // The test does not own what the ledger names.
+    fs::remove_dir_all(trellis.path("state/runs")).unwrap();
+    let before = contents(&trellis.path("state/clusters"));
+    assert_up_keeps(&trellis, &[]);
+    assert!(contents(&trellis.path("state/clusters")) == before);
 }
 
 /// Starts and ends a cluster, which removes the leftovers in the state folder.
