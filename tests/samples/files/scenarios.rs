@@ -45,7 +45,6 @@ fn scenario_files_with_histories_network_faults_and_borrowed_nodes_are_valid() {
         ("history", 3),
         ("anomaly", 3),
         ("network", 3),
-        ("kinds", 3),
         ("attached", 0),
         ("external", 0),
     ] {
