@@ -14,6 +14,8 @@ mod parts;
 mod render;
 #[path = "catalogue/sources.rs"]
 mod sources;
+#[path = "catalogue/surface.rs"]
+mod surface;
 
 use parts::{PARTS, PROJECTION};
 use sources::{modules, parameters, step_files};

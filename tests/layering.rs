@@ -2,8 +2,6 @@
 
 #[path = "layering/allowed.rs"]
 mod allowed;
-#[path = "layering/api.rs"]
-mod api;
 #[path = "layering/ci.rs"]
 mod ci;
 #[path = "layering/clock.rs"]
@@ -14,8 +12,8 @@ mod clock;
 mod features;
 #[path = "layering/folders.rs"]
 mod folders;
-#[path = "layering/library.rs"]
-mod library;
+#[path = "layering/imports.rs"]
+mod imports;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use syn::Item;
 
-use super::{library::imports, read, rust_files};
+use super::{imports::imports, read, rust_files};
 
 /// The sources of a crate, and its folders from the lowest to the highest. A folder includes the file of its name.
 const ORDERS: &[(&str, &[&str])] = &[
