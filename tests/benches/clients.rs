@@ -7,7 +7,7 @@ use std::{fs, time::Duration};
 use tokio::{task::JoinSet, time::Instant};
 use trellis::{FileApp, ScenarioApp};
 use trellis_local::{LocalConfig, LocalDeployer};
-use trellis_scenario::{DeployScenario as _, Scenario, StepResult, Topology};
+use trellis_scenario::{DeployScenario as _, Scenario, StepResult, Topology, kv::ClientKind};
 
 const FILE: &str = include_str!("../../fixtures/anomalies/apps/deposed-leader.toml");
 const CLIENTS: usize = 6;
@@ -43,7 +43,7 @@ async fn main() -> StepResult {
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
         let bare = bare_loop(&url).await;
-        kv.start_clients(CLIENTS, 2).await?;
+        kv.start_clients_of(ClientKind::Keys, CLIENTS, 2).await?;
         let done = kv
             .confirm_operations(OPERATIONS, Duration::from_mins(5))
             .await?;

@@ -23,7 +23,7 @@ pub use node::application::{FileApp, nodes_variable};
 pub use node::chain::{ChainBlock, ChainClient, ChainError};
 pub use node::client::NodeClient;
 #[doc(hidden)]
-pub use node::client::{Headers, RepeatedRequest, Unread};
+pub use node::client::{RepeatedRequest, Unread};
 pub use node::keys::{KeyConnection, KeyError};
 pub use node::replica::ReplicaState;
 pub use request::answer::Answer;
@@ -32,8 +32,6 @@ pub use request::{Request, error::RequestError};
 #[doc(hidden)]
 pub use watch::WatchHost;
 pub use watch::claim::{Claim, Comparison};
-#[doc(hidden)]
-pub use watch::logs::count::count_lines;
 pub use watch::logs::{LogMarks, LogSearch};
 pub use watch::quantifier::Quantifier;
 pub use watch::view::{Reading, ValuesView};

@@ -91,16 +91,6 @@ impl SyncCheck {
         self.conclude(report).await.report
     }
 
-    /// The same, with the difference between the networks for [`Verdict::OtherNetwork`].
-    #[doc(hidden)]
-    pub async fn run_explained(
-        self,
-        report: impl FnMut(&SyncProgress),
-    ) -> (SyncReport, Option<String>) {
-        let conclusion = self.conclude(report).await;
-        (conclusion.report, conclusion.network_difference)
-    }
-
     /// Like [`SyncCheck::run`], with the reasons for the result.
     pub async fn conclude(mut self, report: impl FnMut(&SyncProgress)) -> Conclusion {
         (self.within, self.interval) = (self.within.min(WAIT_MAX), self.interval.min(WAIT_MAX));

@@ -65,12 +65,6 @@ impl History {
         self.answers_of(self.judged().since(0))
     }
 
-    /// The number of operations, without those on [unchecked keys](History::unchecked_keys).
-    pub fn judged_len(&self) -> usize {
-        let registers = self.judged().registers.into_iter();
-        registers.map(|it| it.entries.len()).sum::<usize>() + self.other_calls().count()
-    }
-
     /// The time from the first operation of a client to the last one.
     pub fn clients_duration_us(&self) -> u64 {
         let begins = || self.of_clients().map(|it| it.begin_us);
@@ -457,7 +451,7 @@ mod tests {
         .by(Some(1));
         history.push(&again.ended(Outcome::Ok, 301));
         assert_eq!(history.stored_gap(), None);
-        assert_eq!(history.judged_len(), history.len());
+        assert_eq!(history.unchecked_keys().count(), 0);
     }
 
     #[test]

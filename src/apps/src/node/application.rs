@@ -122,14 +122,6 @@ impl FileApp {
         }
     }
 
-    /// Renders a file that is the same for all nodes of `cluster`.
-    ///
-    /// # Errors
-    /// There is no such file, or it depends on the node.
-    pub fn shared_file(&self, path: &str, cluster: &str) -> Result<String, DynError> {
-        shared_file_of_kind(self, None, path, cluster)
-    }
-
     /// The client of `node`.
     pub fn client(&self, node: &NodeHandle) -> NodeClient {
         let cluster = node.context.get();

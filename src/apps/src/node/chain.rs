@@ -167,11 +167,6 @@ impl ChainClient {
         values::id(self.ask(request, &operands).await?)
     }
 
-    /// The block with this id; `None` if the node does not know it.
-    pub async fn block(&self, id: &[u8]) -> Asked<Option<ChainBlock>> {
-        block(self, &hex::encode(id)).await
-    }
-
     /// The name or number of its chain; `None` without a request for it.
     #[doc(hidden)]
     pub async fn chain_id(&self) -> Asked<Option<String>> {
@@ -251,21 +246,6 @@ impl ChainClient {
             return Ok(None);
         };
         values::number("a number", &self.ask(request, &[]).await?).map(Some)
-    }
-
-    /// Mines `blocks` blocks.
-    pub async fn mine(&self, blocks: u32) -> Asked<()> {
-        self.mine_with_answer(blocks).await.map(drop)
-    }
-
-    /// As [`ChainClient::mine`], and returns the beginning of the last answer.
-    #[doc(hidden)]
-    pub async fn mine_with_answer(&self, blocks: u32) -> Asked<Option<String>> {
-        let mut answer = None;
-        for count in mining_calls(self, blocks) {
-            answer = Some(mine_for(self, count, "").await?);
-        }
-        Ok(answer)
     }
 
     async fn flag(&self, request: &Request) -> Asked<bool> {
@@ -422,7 +402,7 @@ fn as_text(value: Value) -> String {
     }
 }
 
-/// As [`ChainClient::block`], for an id in any notation.
+/// The block with this id; `None` if the node does not know it.
 pub async fn block(client: &ChainClient, id: &str) -> Asked<Option<ChainBlock>> {
     let operands = [("id", id.into())];
     let _permit = client.block_permits.acquire().await;

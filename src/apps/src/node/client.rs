@@ -50,9 +50,6 @@ use crate::{
     },
 };
 
-/// The headers of an answer.
-pub type Headers = reqwest::header::HeaderMap;
-
 /// A request or command whose templates are rendered for one node.
 enum Rendered {
     Http(Box<reqwest::Request>),
@@ -186,8 +183,8 @@ impl NodeClient {
         within: Duration,
     ) -> Result<Answer, RequestError> {
         let route = self.route(Resend::IfSafe);
-        let read = self.send_and_read(purpose, request, variables, route, None, within);
-        Ok(read.await?.0)
+        self.send_and_read(purpose, request, variables, route, None, within)
+            .await
     }
 
     /// Like [`NodeClient::send`], for a watch. `spelling` learns which keys of its filter the answer has.
@@ -207,7 +204,7 @@ impl NodeClient {
             Some(spelling),
             within,
         );
-        let mut answer = read.await?.0;
+        let mut answer = read.await?;
         if let Some(error) = self
             .file
             .error
@@ -221,49 +218,6 @@ impl NodeClient {
         Ok(answer)
     }
 
-    /// Like [`NodeClient::send`]; also returns whether the answer is that to a followed redirect.
-    ///
-    /// # Errors
-    /// No answer in time, or one that cannot be read.
-    pub async fn send_noting_redirect(
-        &self,
-        request: &Request,
-        variables: &Variables,
-        within: Duration,
-    ) -> Result<(Answer, bool), RequestError> {
-        let (answer, was_redirected, _) = self
-            .send_and_read(
-                Purpose::Step,
-                request,
-                variables,
-                self.route(Resend::IfSafe),
-                None,
-                within,
-            )
-            .await?;
-        Ok((answer, was_redirected))
-    }
-
-    /// Like [`NodeClient::send_noting_redirect`]; also returns the headers of the answer. It uses a new connection, which no keep-alive timeout can meet.
-    ///
-    /// # Errors
-    /// No answer in time, or one that cannot be read.
-    #[doc(hidden)]
-    pub async fn send_keeping_headers(
-        &self,
-        request: &Request,
-        variables: &Variables,
-        within: Duration,
-    ) -> Result<(Answer, bool, Headers), RequestError> {
-        let route = Route {
-            connections: Some(&Connections::default()),
-            resend: Resend::IfSafe,
-        };
-        let spelling = Some(&self.cluster.reader.spelling);
-        self.send_and_read(Purpose::Step, request, variables, route, spelling, within)
-            .await
-    }
-
     async fn send_and_read(
         &self,
         purpose: Purpose,
@@ -272,7 +226,7 @@ impl NodeClient {
         route: Route<'_>,
         spelling: Option<&Spelling>,
         within: Duration,
-    ) -> Result<(Answer, bool, Headers), RequestError> {
+    ) -> Result<Answer, RequestError> {
         let own = self.own(request)?;
         let rendered = self.render(own, variables)?;
         let mut received = self.send_rendered(own, &rendered, route, within).await?;
@@ -281,9 +235,7 @@ impl NodeClient {
             Box::pin(spelling.learn_from(request, own, &received, within)).await;
         }
         received.keeps_text = matches!(purpose, Purpose::Watch | Purpose::Ready);
-        let was_redirected = received.was_redirected;
-        let headers = std::mem::take(&mut received.headers);
-        Ok((received.read(own, within).await?, was_redirected, headers))
+        received.read(own, within).await
     }
 
     /// Sends `request` on a new connection. It must succeed, and not be denied by its filter.
@@ -314,8 +266,8 @@ impl NodeClient {
             .send_and_read(purpose, request, variables, route, None, within)
             .await
         {
-            Ok((answer, ..)) if request.confirms(&answer) => Ok(answer),
-            Ok((answer, ..)) => Err(format!("{shown} returned {answer}")),
+            Ok(answer) if request.confirms(&answer) => Ok(answer),
+            Ok(answer) => Err(format!("{shown} returned {answer}")),
             Err(error) => Err(format!("{shown}: {}", readable::in_one_line(&error))),
         }
     }

@@ -64,21 +64,6 @@ impl ChainSession {
         confirmed.await.map(drop)
     }
 
-    /// [`ChainSession::confirm_never`] without the evidence.
-    ///
-    /// # Errors
-    /// As for that method.
-    pub async fn must_not_happen(
-        &self,
-        invariant: &str,
-        within: Duration,
-        is_known: impl Fn(&ChainView) -> bool + Sync,
-        breach: impl FnMut(&ChainView) -> bool + Send,
-    ) -> StepResult {
-        let confirmed = self.confirm_never(invariant, within, is_known, breach);
-        confirmed.await.map(drop)
-    }
-
     /// Waits for a reorg that satisfies `predicate`; earlier ones count.
     ///
     /// # Errors

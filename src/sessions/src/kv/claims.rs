@@ -181,18 +181,10 @@ impl KvSession {
         self.confirm_all_writes(Purpose::Copies, within).await
     }
 
-    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one. Without leaders it reads from every running node.
+    /// Checks by linearizable reads that the leader has every acknowledged write with its last value. After a change of leader it reads from the new one. Without leaders it reads from every running node. The evidence is the reads.
     ///
     /// # Errors
     /// The lost writes; no leader that answers in time; or no acknowledged write at all.
-    pub async fn verify_at_leader(&self, within: Duration) -> StepResult {
-        self.confirm_at_leader(within).await.map(drop)
-    }
-
-    /// Like [`KvSession::verify_at_leader`], for an assertion. The evidence is the reads.
-    ///
-    /// # Errors
-    /// As for [`KvSession::verify_at_leader`].
     pub async fn confirm_at_leader(&self, within: Duration) -> StepResult<Evidence> {
         let reads = KeyReads::new(FinalReads::new(&self.store, Purpose::Losses, within))?;
         let read = Box::pin(reads.linearizably());

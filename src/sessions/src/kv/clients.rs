@@ -156,14 +156,6 @@ impl KvSession {
         Ok(())
     }
 
-    /// [`KvSession::start_clients_of`] for clients that read and write `keys` shared keys.
-    ///
-    /// # Errors
-    /// As for that method.
-    pub async fn start_clients(&self, clients: usize, keys: usize) -> StepResult {
-        self.start_clients_of(ClientKind::Keys, clients, keys).await
-    }
-
     /// Tries each kind of operation, and then starts clients that share this many keys or logs, each through its own node. A node that joins later gets as many clients as the others have. Each node also gets a client that only writes.
     ///
     /// # Errors

@@ -321,7 +321,7 @@ impl KvSession {
     }
 
     /// The counts of the background writer; `None` if there is none.
-    pub fn write_counts(&self) -> Option<watch::Receiver<WriteCounts>> {
+    pub(super) fn write_counts(&self) -> Option<watch::Receiver<WriteCounts>> {
         let state = self.state();
         state.writer.as_ref().map(|writer| writer.counts.clone())
     }

@@ -39,11 +39,6 @@ impl KvSession {
         self.cluster().remove_member(name, change).await
     }
 
-    /// Adds `node` to the voters through the port, and retries until that succeeds. The caller sets the deadline.
-    pub async fn add_voter(&self, node: &NodeHandle) {
-        self.set_voter(node, true).await;
-    }
-
     async fn change_voters(&self, request: AdminRequest<'_>, name: &NodeName) -> StepResult {
         let cluster = self.cluster();
         if cluster.declares(AdminRequest::Remove, name) {

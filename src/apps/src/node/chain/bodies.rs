@@ -4,19 +4,7 @@ use std::time::Duration;
 
 use super::{Asked, ChainClient, ChainError, NOT_FOUND, refused, values};
 
-impl ChainClient {
-    /// The result of `transactions` for the block with this id; `None` if the table has no such request.
-    pub async fn transaction_ids(&self, id: &[u8]) -> Asked<Option<Vec<String>>> {
-        transaction_ids(self, &hex::encode(id)).await
-    }
-
-    /// The unfiltered response to `transactions`, or else to `block`; `None` if the node does not know the block.
-    pub async fn block_response(&self, id: &[u8]) -> Asked<Option<String>> {
-        block_response(self, &hex::encode(id)).await
-    }
-}
-
-/// As [`ChainClient::transaction_ids`], for an id in any notation.
+/// The result of `transactions` for the block with this id; `None` if the table has no such request.
 pub async fn transaction_ids(client: &ChainClient, id: &str) -> Asked<Option<Vec<String>>> {
     let Some(request) = &client.table.transactions else {
         return Ok(None);
@@ -36,7 +24,7 @@ pub async fn transaction_ids(client: &ChainClient, id: &str) -> Asked<Option<Vec
     }
 }
 
-/// As [`ChainClient::block_response`], for an id in any notation.
+/// The unfiltered response to `transactions`, or else to `block`; `None` if the node does not know the block.
 pub async fn block_response(client: &ChainClient, id: &str) -> Asked<Option<String>> {
     let table = &client.table;
     let request = table.transactions.as_ref().unwrap_or(&table.block);

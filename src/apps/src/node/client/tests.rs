@@ -127,12 +127,15 @@ async fn a_redirect_is_followed_unless_it_is_expected() {
     let node = node([("http", echo().route("/a", moved))]).await;
     for (expected, was_redirected) in [(308, false), (200, true)] {
         let request = Request::parse("GET /a").unwrap().expecting(expected);
-        let sent = node
-            .send_noting_redirect(&request, &Variables::new(), WITHIN)
-            .await
-            .unwrap();
-        assert_eq!((sent.0.status, sent.1), (expected, was_redirected));
+        let response = as_step(&node, &request).await.unwrap();
+        assert_eq!(response.answer.status, expected);
+        assert_eq!(response.was_redirected(), was_redirected);
     }
+}
+
+async fn as_step(node: &NodeClient, request: &Request) -> Result<response::Response, RequestError> {
+    let (_, ending) = call::Call::new(node, request, &Variables::new(), WITHIN)?;
+    ending.await
 }
 
 async fn repeat(node: &NodeClient, request: Request) -> Result<Answer, String> {

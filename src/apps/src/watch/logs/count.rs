@@ -47,15 +47,10 @@ impl MatchingLines {
     }
 }
 
-/// The number of lines that `log` has now and that match `pattern` without their colour codes. Blocks.
+/// The lines that `log` has now and that match `pattern` without their colour codes. Blocks.
 ///
 /// # Errors
 /// The log cannot be read, or a part of it was removed.
-pub fn count_lines(log: &Path, pattern: &Regex) -> io::Result<u64> {
-    Ok(matching_lines(log, pattern)?.count)
-}
-
-/// The same, with the first of those lines.
 pub fn matching_lines(log: &Path, pattern: &Regex) -> io::Result<MatchingLines> {
     let file = File::open(log)?;
     // Limited, because a node may write faster than this reads.

@@ -42,9 +42,9 @@ async fn accepting(node: &NodeClient) -> String {
         ),
         (
             "step",
-            node.send_keeping_headers(&request, &none, WITHIN)
+            as_step(node, &request)
                 .await
-                .is_ok_and(|it| it.0.is_success),
+                .is_ok_and(|it| it.answer.is_success),
         ),
         (
             "load",
