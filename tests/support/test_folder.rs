@@ -55,6 +55,7 @@ impl TestFolder {
                 logs: self.folder.path().join("logs"),
                 ledger: Arc::clone(&self.ledger),
             },
+            data: None,
             planned: Vec::new(),
             keep_on_failure: None,
             progress: Arc::new(Silent),

@@ -309,3 +309,11 @@ pub struct SelfDescription {
     /// Its network.
     pub network: NetworkIdentity,
 }
+
+/// The variable that makes a copy of this program the process of a node without a server.
+pub const SERVERLESS: &str = "__TRELLIS_SERVERLESS";
+
+/// The folder that all local nodes of a cluster share. It lies beside the folder of the node that has this `data`.
+pub fn shared_folder(data: &Path) -> PathBuf {
+    data.parent().unwrap_or(data).with_file_name(".shared")
+}

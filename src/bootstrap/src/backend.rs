@@ -9,7 +9,6 @@ pub mod node_log;
 pub(crate) mod node_run;
 mod placed_nodes;
 mod saved_copies;
-#[doc(hidden)]
 pub mod supervision;
 
 pub use container::{ContainerCluster, ContainerNode, StartRequest, container_ports, host_name};

@@ -66,7 +66,7 @@ pub use ledger::{
 };
 pub use node_operations::NodeOperations;
 pub use open_files::{inherited_open_files, raise_open_files};
-pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap, bootstrap_with_data};
+pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};
 pub use patch::{PatchError, apply_overrides, merge_yaml};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
@@ -98,6 +98,7 @@ pub type DynError = Box<dyn std::error::Error + Send + Sync>;
 /// For the other crates of Trellis. It can change in any release.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::application::{SERVERLESS, shared_folder};
     pub use crate::backend::log_files::{
         FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
         named_logs, naming_advice, unnamed_logs, unread_reason,
@@ -113,24 +114,4 @@ pub mod __private {
         document::Document,
     };
     pub use trellis_supervisor::__private::{Moment, Recorded, Recording, Restored, State, States};
-
-    use crate::{DynError, Loss, Supervisor};
-
-    /// The variable that makes a copy of this program the process of a node without a server.
-    pub const SERVERLESS: &str = "__TRELLIS_SERVERLESS";
-
-    /// The folder that all local nodes of a cluster share. It lies beside the folder of the node that has this `data`.
-    pub fn shared_folder(data: &std::path::Path) -> std::path::PathBuf {
-        data.parent().unwrap_or(data).with_file_name(".shared")
-    }
-
-    /// The effect of a power loss, in words.
-    pub fn describe_undone(undone: &trellis_supervisor::Undone) -> String {
-        crate::backend::supervision::describe(undone)
-    }
-
-    /// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any outcome. Blocks.
-    pub fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {
-        crate::backend::supervision::undo_as(supervisor, loss)
-    }
 }

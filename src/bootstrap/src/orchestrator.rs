@@ -49,6 +49,8 @@ pub struct BootstrapRequest {
     pub attach: Vec<Arc<dyn AttachProvider>>,
     /// The parameters of the managed cluster. Each attempt uses its own folder in `cluster.folder`.
     pub cluster: ClusterRequest,
+    /// The data with which each managed node begins, in place of its initialisation.
+    pub data: Option<SavedData>,
     /// The known operations of later steps.
     pub planned: Vec<PlannedOperation>,
     /// The folder for the configurations of a failed cluster, if they should be kept.
@@ -81,17 +83,6 @@ pub struct Bootstrapped {
 /// # Cancel safety
 /// Cancel the token of the request instead of dropping the future: a dropped start kills its processes but leaves their folders for `trellis clean`.
 pub async fn bootstrap(request: BootstrapRequest) -> Result<Bootstrapped, BootstrapError> {
-    bootstrap_with_data(request, None).await
-}
-
-/// Like [`bootstrap`]. Each managed node begins with `data` instead of its initialisation.
-///
-/// # Errors
-/// See [`bootstrap`]; also a backend that cannot import data.
-pub async fn bootstrap_with_data(
-    request: BootstrapRequest,
-    data: Option<SavedData>,
-) -> Result<Bootstrapped, BootstrapError> {
     let opening = Mutex::new(());
     let cancelled = async || {
         request.cancel.cancelled().await;
@@ -101,7 +92,6 @@ pub async fn bootstrap_with_data(
     for number in 1.. {
         let mut attempt = Attempt {
             request: &request,
-            data: data.as_ref(),
             number,
             opening: &opening,
             fleet: None,
@@ -147,7 +137,6 @@ pub(crate) fn taken_port(error: &BootstrapError) -> Option<(&NodeName, u16)> {
 /// One attempt to start the cluster. The fleet is separate from the running steps, so that they can be dropped and it can still be removed.
 struct Attempt<'a> {
     request: &'a BootstrapRequest,
-    data: Option<&'a SavedData>,
     number: u32,
     /// Held while the backend opens the cluster.
     opening: &'a Mutex<()>,
@@ -293,12 +282,12 @@ impl Attempt<'_> {
         }
         let last = waves.len().saturating_sub(1);
         let names: Vec<NodeName> = managed.iter().map(|node| node.name.clone()).collect();
-        since += match self.data {
+        since += match &self.request.data {
             Some(data) => self.restore_all(fleet, inventory, &names, data).await?,
             None => initialize_all(fleet, &names, InitStage::BeforeConfiguration).await?,
         };
         for (position, names) in waves.into_iter().enumerate() {
-            if self.data.is_none() {
+            if self.request.data.is_none() {
                 since += initialize_all(fleet, &names, InitStage::BeforeStart).await?;
             }
             let deadline =

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, Bootstrapped, Fleet, MissingNode,
-    NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier, SavedData,
-    SharedInventory, UnknownField, assign_kind, bootstrap_with_data,
+    NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier, SharedInventory,
+    UnknownField, assign_kind, bootstrap,
 };
 use trellis_domain::{
     Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
@@ -82,13 +82,12 @@ impl Cluster {
     /// See [`bootstrap`](trellis_bootstrap::bootstrap). A failed start is cleaned up.
     pub async fn boot(request: BootstrapRequest, journal: Journal) -> Result<Self, BootstrapError> {
         let timeline = Timeline::new(&journal);
-        Self::boot_with_kinds(request, &NodeKinds::new(), None, None, journal, timeline).await
+        Self::boot_with_kinds(request, &NodeKinds::new(), None, journal, timeline).await
     }
 
     pub(crate) async fn boot_with_kinds(
         mut request: BootstrapRequest,
         kinds: &NodeKinds,
-        data: Option<SavedData>,
         kept: Option<Arc<Kept>>,
         journal: Journal,
         timeline: Timeline,
@@ -121,7 +120,7 @@ impl Cluster {
             journal.set_output(request.cluster.logs.clone());
             tasks.spawn("logs", logs.clone().follow(journal.clone()));
         }
-        let bootstrapped = match bootstrap_until_alarm(request, data, &logs, &journal).await {
+        let bootstrapped = match bootstrap_until_alarm(request, &logs, &journal).await {
             Ok(bootstrapped) => bootstrapped,
             Err(error) => {
                 journal.note(format!("the cluster did not start: {error}"));
@@ -426,13 +425,12 @@ impl Cluster {
 
 async fn bootstrap_until_alarm(
     mut request: BootstrapRequest,
-    data: Option<SavedData>,
     logs: &NodeLogs,
     journal: &Journal,
 ) -> Result<Bootstrapped, BootstrapError> {
     let cancel = request.cancel.child_token();
     request.cancel = cancel.clone();
-    let mut start = Box::pin(bootstrap_with_data(request, data));
+    let mut start = Box::pin(bootstrap(request));
     let alarm = tokio::select! {
         biased;
         started = &mut start => return started,

@@ -73,19 +73,11 @@ impl Supervisor {
         self.ask("cut the power", &Request::Freeze)
     }
 
-    /// Undoes the unsynced writes, and lets the node start again. Kills any traced process that is left.
+    /// Undoes the unsynced writes that `loss` does not spare, and lets the node start again. Kills any traced process that is left.
     ///
     /// # Errors
     /// The model cannot tell what a power loss would do; nothing is undone then. The log is empty afterwards in any case.
-    pub fn undo(&self) -> Result<Undone, SupervisorError> {
-        self.undo_as(Loss::All)
-    }
-
-    /// The same for a power loss that may spare some of them.
-    ///
-    /// # Errors
-    /// As for [`undo`](Self::undo).
-    pub fn undo_as(&self, loss: Loss) -> Result<Undone, SupervisorError> {
+    pub fn undo(&self, loss: Loss) -> Result<Undone, SupervisorError> {
         self.ask("undo unsynced writes", &Request::Undo(loss))
     }
 

@@ -21,7 +21,7 @@ use super::{
     supervision,
 };
 use crate::{
-    ArtifactFile, DynError, ExitReport, Instance, Interference, LogTail, NetworkControl,
+    ArtifactFile, DynError, ExitReport, Instance, Interference, LogTail, Loss, NetworkControl,
     NodeAction, NodeCommand, NodeControl, NodeOperations, Placement, PortSpec, ProviderError,
     Shutdown, StopReport,
 };
@@ -359,7 +359,8 @@ impl NodeControl for ContainerControl {
     }
 
     async fn undo_writes(&self, permit: &Permit) -> Result<Option<String>, ProviderError> {
-        self.supervised(permit, supervision::undo).await
+        self.supervised(permit, |it| supervision::undo(it, Loss::All))
+            .await
     }
 
     async fn supervisor(&self, permit: &Permit) -> Result<Arc<Supervisor>, ProviderError> {

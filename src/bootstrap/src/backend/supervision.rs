@@ -82,20 +82,16 @@ pub fn changed_calls(supervisor: &Supervisor, operation: Operation) -> Result<u6
     }
 }
 
-/// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes). Blocks.
-pub fn undo(supervisor: &Supervisor) -> Result<Option<String>, DynError> {
-    undo_as(supervisor, Loss::All)
-}
-
-/// The same for any outcome.
-pub(crate) fn undo_as(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {
-    match supervisor.undo_as(loss) {
+/// As [`NodeControl::undo_writes`](crate::NodeControl::undo_writes), for any `loss`. Blocks.
+pub fn undo(supervisor: &Supervisor, loss: Loss) -> Result<Option<String>, DynError> {
+    match supervisor.undo(loss) {
         Err(SupervisorError::NoWrites { .. }) => Ok(None),
         undone => Ok(Some(describe(&undone?))),
     }
 }
 
-pub(crate) fn describe(undone: &Undone) -> String {
+/// The effect of a power loss, in words.
+pub fn describe(undone: &Undone) -> String {
     let bytes: u64 = undone.files.iter().map(|it| it.bytes).sum();
     let mut text = match undone.oldest.filter(|_| !undone.files.is_empty()) {
         None => "no unsynced write was undone".to_owned(),

@@ -287,6 +287,7 @@ fn request(deployer: Arc<dyn Deployer>, home: &Path, nodes: usize) -> BootstrapR
             logs: home.join("logs"),
             ledger: Arc::new(RunLedger::open(home, "bench".parse().unwrap()).unwrap()),
         },
+        data: None,
         planned: Vec::new(),
         keep_on_failure: None,
         progress: Arc::new(Silent),

@@ -178,6 +178,7 @@ fn request(home: &Path, kind: Kind, nodes: usize) -> BootstrapRequest {
             logs: home.join("logs"),
             ledger: Arc::new(RunLedger::open(home, "bench".parse().unwrap()).unwrap()),
         },
+        data: None,
         planned: Vec::new(),
         keep_on_failure: None,
         progress: Arc::new(Silent),

@@ -12,7 +12,7 @@ use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
-    Instance, Interference, LogTail, NetworkControl, NodeAction, NodeCommand, NodeControl,
+    Instance, Interference, LogTail, Loss, NetworkControl, NodeAction, NodeCommand, NodeControl,
     NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
     backend::supervision::{self, Supervision},
     backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
@@ -441,7 +441,8 @@ impl NodeControl for LocalControl {
     }
 
     async fn undo_writes(&self, permit: &Permit) -> Result<Option<String>, ProviderError> {
-        self.supervised(permit, supervision::undo).await
+        self.supervised(permit, |it| supervision::undo(it, Loss::All))
+            .await
     }
 
     async fn supervisor(&self, permit: &Permit) -> Result<Arc<Supervisor>, ProviderError> {

@@ -1,8 +1,10 @@
 //! The saved crash states of the only node of a cluster. Restoring one takes the place of a crash.
 
 use trellis_bootstrap::{
-    __private::{Moment, Recorded, Recording, Restored, State, States, describe_undone},
-    DynError, Supervisor, in_one_line,
+    __private::{Moment, Recorded, Recording, Restored, State, States},
+    DynError, Supervisor,
+    backend::supervision,
+    in_one_line,
 };
 use trellis_domain::{NodeName, OwnedNode};
 use trellis_report::ClusterEvent;
@@ -98,7 +100,7 @@ impl CrashStates {
         let mut text = crash.describe(&self.node, Some(&place));
         if let Some(undone) = undone {
             self.cluster.timeline().explain_downtime(&self.node, CAUSE);
-            text = format!("{text}\n{}", describe_undone(&undone));
+            text = format!("{text}\n{}", supervision::describe(&undone));
         }
         let journal = self.cluster.journal();
         journal.forget_entries();

@@ -7,10 +7,7 @@ use std::{
 
 use futures::future::{join_all, try_join_all};
 use quick_async_trait::async_trait;
-use trellis_bootstrap::{
-    __private::{incomplete_files, undo_as},
-    Loss,
-};
+use trellis_bootstrap::{__private::incomplete_files, Loss, backend::supervision};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
 
@@ -166,7 +163,7 @@ impl Cluster {
         }
         let salt = name.as_str().bytes().map(u64::from).sum::<u64>() << 32
             | u64::from(permit.node().incarnation);
-        let undo = |loss| self.supervise(name, move |it| undo_as(it, loss));
+        let undo = |loss| self.supervise(name, move |it| supervision::undo(it, loss));
         let undone = match loss {
             Loss::Torn(seed) => undo(Loss::Torn(seed ^ salt)).await,
             Loss::Reordered(seed) => undo(Loss::Reordered(seed ^ salt)).await,

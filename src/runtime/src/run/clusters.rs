@@ -266,20 +266,14 @@ impl Run {
                 logs: plan.logs.clone(),
                 ledger: plan.ledger.unwrap_or_else(|| Arc::clone(&self.ledger)),
             },
+            data: plan.data,
             planned: plan.operations,
             keep_on_failure: Some(plan.logs.clone()),
             progress,
             cancel: self.request.cancel.child_token(),
         };
-        let cluster = Cluster::boot_with_kinds(
-            request,
-            &plan.kinds,
-            plan.data,
-            kept,
-            journal.clone(),
-            timeline,
-        )
-        .await?;
+        let cluster =
+            Cluster::boot_with_kinds(request, &plan.kinds, kept, journal.clone(), timeline).await?;
         cluster
             .inner
             .dependencies

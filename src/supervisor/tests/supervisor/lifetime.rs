@@ -11,7 +11,7 @@ use rustix::{
     event::{PollFd, PollFlags, poll},
     process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal},
 };
-use trellis_supervisor::{Scope, Supervisor, SupervisorError};
+use trellis_supervisor::{Loss, Scope, Supervisor, SupervisorError};
 
 use crate::{
     child::Action,
@@ -31,7 +31,7 @@ fn several_processes_can_start_at_once() {
             scope.spawn(|| rig.start().run(&append("log", "x")));
         }
     });
-    assert_eq!(rig.supervisor.undo().unwrap().writes, 8);
+    assert_eq!(rig.supervisor.undo(Loss::All).unwrap().writes, 8);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rustix::process::geteuid;
-use trellis_supervisor::{__private::blind_spots, SupervisorError, Undone};
+use trellis_supervisor::{__private::blind_spots, Loss, SupervisorError, Undone};
 
 use crate::{
     child::{Action, Use},
@@ -274,7 +274,7 @@ fn acknowledged_writes_survive_a_cut_at_any_moment() {
             node.receive().unwrap().unwrap();
         }
         rig.supervisor.freeze().unwrap();
-        rig.supervisor.undo().unwrap();
+        rig.supervisor.undo(Loss::All).unwrap();
 
         let acknowledged = moment + std::iter::from_fn(|| node.receive()).count();
         assert!(rig.text("log").len() >= acknowledged);
@@ -292,7 +292,10 @@ fn nothing_starts_or_writes_between_the_cut_and_the_undo() {
     let refusal = rig.spawn(Node::command(rig.root.path())).err().unwrap();
     assert_eq!(refusal.raw_os_error(), Some(libc::EBUSY));
     wait_until("it opens the file", || node.is_in_call(libc::SYS_openat));
-    assert_eq!(losses(&rig.supervisor.undo().unwrap()), [("log", 4)]);
+    assert_eq!(
+        losses(&rig.supervisor.undo(Loss::All).unwrap()),
+        [("log", 4)]
+    );
     assert_eq!(node.receive(), None);
 }
 

@@ -73,7 +73,7 @@ impl Rig {
     pub(crate) fn cut_power_as(&self, node: Node, loss: Loss) -> Result<Undone, SupervisorError> {
         self.supervisor.freeze().unwrap();
         drop(node);
-        self.supervisor.undo_as(loss)
+        self.supervisor.undo(loss)
     }
 }
 

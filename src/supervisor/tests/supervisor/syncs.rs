@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use trellis_supervisor::Syncs;
+use trellis_supervisor::{Loss, Syncs};
 
 use crate::{
     child::{Action, Use},
@@ -62,7 +62,7 @@ fn a_sync_that_waits_at_the_cut_makes_nothing_durable() {
 
     rig.supervisor.freeze().unwrap();
     rig.supervisor.set_syncs(Syncs::Normal).unwrap();
-    rig.supervisor.undo().unwrap();
+    rig.supervisor.undo(Loss::All).unwrap();
 
     assert_eq!((node.receive(), rig.text("log")), (None, String::new()));
 }
