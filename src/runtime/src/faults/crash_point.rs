@@ -343,7 +343,7 @@ impl Cluster {
     pub async fn crash(&self, name: &NodeName, crash: Crash) -> Result<(), OperationError> {
         match crash {
             Crash::Kill => self.kill(name).await,
-            Crash::PowerLoss(loss) => self.cut_power_as(std::slice::from_ref(name), loss).await,
+            Crash::PowerLoss(loss) => self.cut_power(std::slice::from_ref(name), loss).await,
         }
     }
 

@@ -4,7 +4,7 @@ use std::{fmt, slice, time::Duration};
 
 use futures::future::join_all;
 use quick_async_trait::async_trait;
-use trellis_bootstrap::Interference;
+use trellis_bootstrap::{Interference, Loss};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation, VerdictKind};
 
@@ -151,7 +151,7 @@ impl Fault for DiskFailure {
             self.fault.heal(cluster).await?;
             sleep(Duration::from_secs(1)).await;
         }
-        cluster.cut_power(slice::from_ref(node)).await?;
+        cluster.cut_power(slice::from_ref(node), Loss::All).await?;
         if !self.is_repaired_first {
             self.fault.heal(cluster).await?;
         }

@@ -50,7 +50,7 @@ impl fmt::Display for PowerLoss {
 #[async_trait]
 impl Fault for PowerLoss {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.cut_power_as(slice::from_ref(&self.0), self.1).await
+        cluster.cut_power(slice::from_ref(&self.0), self.1).await
     }
 
     /// Injecting it fails unless the node has ended, and had written.
@@ -64,19 +64,12 @@ impl Fault for PowerLoss {
 }
 
 impl Cluster {
-    /// Kills these nodes, in any state, and undoes their writes that were not synced. None of them syncs once it could see the end of another.
+    /// Kills these nodes, in any state, and undoes their writes that were not synced, as far as `loss` says. None of them syncs once it could see the end of another.
+    /// The seed of a partial loss gives each node and each cut another choice.
     ///
     /// # Errors
     /// A refusal, nodes that have never written to their data folders, or writes whose fate is unknown.
-    pub async fn cut_power(&self, names: &[NodeName]) -> Result<(), OperationError> {
-        self.cut_power_as(names, Loss::All).await
-    }
-
-    /// The same with another outcome. Its seed gives each node and each cut another choice.
-    ///
-    /// # Errors
-    /// As for [`Cluster::cut_power`].
-    pub async fn cut_power_as(&self, names: &[NodeName], loss: Loss) -> Result<(), OperationError> {
+    pub async fn cut_power(&self, names: &[NodeName], loss: Loss) -> Result<(), OperationError> {
         let permits = names.iter().map(|it| self.permit(it, Operation::CutPower));
         let permits: Vec<Permit> = permits.collect::<Result<_, _>>()?;
         let up = || permits.iter().filter(|it| !it.node().state.is_down());

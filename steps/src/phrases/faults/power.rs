@@ -85,7 +85,7 @@ pub(super) fn delay(delay: Within) -> Result<Duration, String> {
 #[when(expr = "I cut the power of {node}")]
 async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.cut_power(&[name]).await?)
+    Ok(world.cluster()?.cut_power(&[name], Loss::All).await?)
 }
 
 /// Simulates a power loss on all managed nodes at the same moment.
@@ -101,7 +101,8 @@ async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[when(expr = "I cut the power of all nodes")]
 async fn cut_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
-    Ok(cluster.cut_power(&member_nodes(cluster, |_| true)).await?)
+    let nodes = member_nodes(cluster, |_| true);
+    Ok(cluster.cut_power(&nodes, Loss::All).await?)
 }
 
 /// Simulates a power loss in which a part of the unsynced writes has reached the disk.
@@ -113,7 +114,7 @@ async fn cut_all(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I cut the power of {node} with {outcome}")]
 async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> StepResult {
     let (name, loss) = (world.resolve(&node).await?, outcome.seeded(world.seed()));
-    Ok(world.cluster()?.cut_power_as(&[name], loss).await?)
+    Ok(world.cluster()?.cut_power(&[name], loss).await?)
 }
 
 /// Simulates a power loss on all managed nodes at the same moment, in which a part of the unsynced writes has reached the disks.
@@ -126,7 +127,7 @@ async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> 
 async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult {
     let (cluster, loss) = (world.cluster()?, outcome.seeded(world.seed()));
     let nodes = member_nodes(cluster, |_| true);
-    Ok(cluster.cut_power_as(&nodes, loss).await?)
+    Ok(cluster.cut_power(&nodes, loss).await?)
 }
 
 /// Treats everything that the managed nodes have written so far as safely on disk, as if 30 seconds had passed.
