@@ -18,8 +18,8 @@ const FILE: &str = "failure.txt";
 pub struct LogLine {
     /// The node.
     pub node: String,
-    /// Whether the line reports an error; otherwise it is the last line.
-    pub alarming: bool,
+    /// Why the line is shown, such as `first error`.
+    pub remark: String,
     /// The line.
     pub text: String,
 }
@@ -52,72 +52,37 @@ pub struct FailureReport {
     pub log_lines: Vec<LogLine>,
     /// The folder of the attempt, with all its files.
     pub bundle: PathBuf,
-    /// The command that runs the scenario again.
-    pub again: String,
+    /// The command that runs the scenario again, unless the report is that of a trial.
+    pub again: Option<String>,
 }
 
 impl FailureReport {
-    /// Writes the report with the complete error into the folder of its attempt.
+    /// Masks the parts that may quote a node, which are the only ones that can have its cookies.
+    pub fn mask_quoted(&mut self) {
+        let lines = self.log_lines.iter_mut().map(|line| &mut line.text);
+        let texts = lines.chain(&mut self.journal).chain(&mut self.nodes);
+        texts.chain([&mut self.error]).for_each(readable::mask);
+    }
+
+    /// Writes the report with the complete error into the folder of its attempt. [Mask it](Self::mask_quoted) first.
     ///
     /// # Errors
     /// A folder that cannot be written.
     pub fn write(&self) -> io::Result<()> {
-        let mut report = self.clone();
-        mask_quoted(&mut report);
-        ReportText::new(&report, &[]).write()
+        fs::create_dir_all(&self.bundle)?;
+        let text = format!("{self:#}\n");
+        fs::write(self.bundle.join(FILE), masked_own(&text).as_bytes())
     }
-}
-
-/// Masks the parts of `report` that may quote a node, which are the only ones that can have its cookies.
-pub fn mask_quoted(report: &mut FailureReport) {
-    let lines = report.log_lines.iter_mut().map(|line| &mut line.text);
-    let texts = lines.chain(&mut report.journal).chain(&mut report.nodes);
-    texts.chain([&mut report.error]).for_each(readable::mask);
 }
 
 /// Fits one screen. The alternate form (`{:#}`) has the complete error.
 impl fmt::Display for FailureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&ReportText::new(self, &[]), f)
-    }
-}
-
-/// The text of a report, with details for which the released structs cannot get a field.
-#[derive(Debug)]
-pub struct ReportText<'a> {
-    report: &'a FailureReport,
-    remarks: &'a [String],
-    /// Whether it ends with the command that runs the scenario again.
-    pub has_command: bool,
-}
-
-impl<'a> ReportText<'a> {
-    /// The `remarks` say why each log line is shown, in place of `first error` or `last line`.
-    pub fn new(report: &'a FailureReport, remarks: &'a [String]) -> Self {
-        Self {
-            report,
-            remarks,
-            has_command: true,
+        write!(f, "FAILED  {}", self.title)?;
+        if self.attempt > 1 {
+            write!(f, " (try {})", self.attempt)?;
         }
-    }
-
-    /// As [`FailureReport::write`], for a report that is masked.
-    pub fn write(&self) -> io::Result<()> {
-        let folder = &self.report.bundle;
-        fs::create_dir_all(folder)?;
-        let text = format!("{self:#}\n");
-        fs::write(folder.join(FILE), masked_own(&text).as_bytes())
-    }
-}
-
-impl fmt::Display for ReportText<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let report = self.report;
-        write!(f, "FAILED  {}", report.title)?;
-        if report.attempt > 1 {
-            write!(f, " (try {})", report.attempt)?;
-        }
-        if let Some(step) = &report.step {
+        if let Some(step) = &self.step {
             write!(f, "\n  at {}  ({})", step.text.trim(), step.place)?;
         }
         let lines_max = if f.alternate() {
@@ -125,24 +90,23 @@ impl fmt::Display for ReportText<'_> {
         } else {
             ERROR_LINES_MAX
         };
-        for line in elide_middle(&report.error, lines_max) {
+        for line in elide_middle(&self.error, lines_max) {
             write!(f, "\n  | {line}")?;
         }
-        if let Some(nodes) = &report.nodes {
+        if let Some(nodes) = &self.nodes {
             section(f, "nodes", nodes.lines())?;
         }
-        let journal = &report.journal[report.journal.len().saturating_sub(JOURNAL_LINES_MAX)..];
+        let journal = &self.journal[self.journal.len().saturating_sub(JOURNAL_LINES_MAX)..];
         section(
             f,
             "last events",
             journal.iter().map(|entry| first_line(entry)),
         )?;
-        let log_lines = report.log_lines.iter().take(LOG_LINES_MAX);
-        let remarked = |(index, line)| log_line(line, self.remarks.get(index));
-        section(f, "logs", log_lines.enumerate().map(remarked))?;
-        write!(f, "\n  bundle:    {}", report.bundle.display())?;
-        if self.has_command {
-            write!(f, "\n  run again: {}", report.again)?;
+        let log_lines = self.log_lines.iter().take(LOG_LINES_MAX);
+        section(f, "logs", log_lines.map(log_line))?;
+        write!(f, "\n  bundle:    {}", self.bundle.display())?;
+        if let Some(again) = &self.again {
+            write!(f, "\n  run again: {again}")?;
         }
         Ok(())
     }
@@ -160,13 +124,8 @@ fn section(
     lines.try_for_each(|line| write!(f, "\n    {line}"))
 }
 
-fn log_line(line: &LogLine, remark: Option<&String>) -> String {
-    let which = match remark {
-        Some(remark) => remark.as_str(),
-        None if line.alarming => "first error",
-        None => "last line",
-    };
-    format!("{} ({which}): {}", line.node, line.text)
+fn log_line(line: &LogLine) -> String {
+    format!("{} ({}): {}", line.node, line.remark, line.text)
 }
 
 fn first_line(text: &str) -> &str {
@@ -203,11 +162,11 @@ mod tests {
                 .collect(),
             log_lines: vec![LogLine {
                 node: "NODE_1".into(),
-                alarming: true,
+                remark: "first error".into(),
                 text: "ERROR x".into(),
             }],
             bundle: "/runs/1/scenarios/a/12-b-try-2".into(),
-            again: "cargo test --test cucumber -- features/failover.feature:12".into(),
+            again: Some("cargo test --test cucumber -- features/failover.feature:12".into()),
         }
     }
 
@@ -243,7 +202,7 @@ mod tests {
             title: "t".into(),
             error: "no room".into(),
             bundle: "/b".into(),
-            again: "x".into(),
+            again: Some("x".into()),
             ..FailureReport::default()
         };
         assert_eq!(
@@ -257,7 +216,7 @@ mod tests {
         let many = |n: usize| (0..n).map(|n| format!("line {n}")).collect::<Vec<_>>();
         let line = |n: usize| LogLine {
             node: format!("N{n}"),
-            alarming: false,
+            remark: "last line".into(),
             text: "x".into(),
         };
         let report = FailureReport {

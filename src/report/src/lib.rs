@@ -38,9 +38,3 @@ pub use reports::{ReportError, Reports};
 pub use rerun::EarlierRuns;
 pub use results::Totals;
 pub use table::{fit_tables, inventory_table, nodes_table};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::failure::{ReportText, mask_quoted};
-}

@@ -25,11 +25,12 @@ struct Annotation {
 pub(super) fn failures(reports: &[(ScenarioKey, FailureReport)], screen: &Screen) {
     let annotation = |(scenario, report): &(ScenarioKey, FailureReport)| {
         let step = report.step.as_ref();
+        let again = report.again.as_deref().unwrap_or_default();
         let at = step.map(|it| format!("{}\n", it.text)).unwrap_or_default();
         Annotation {
             place: Some(step.map_or_else(|| scenario.to_string(), |it| it.place.clone())),
             title: report.title.clone(),
-            message: format!("{at}{}\nrun again: {}", report.error, report.again),
+            message: format!("{at}{}\nrun again: {again}", report.error),
         }
     };
     print(reports.iter().map(annotation), screen);

@@ -250,10 +250,11 @@ impl Bundle {
         if !self.circumstances.is_of_state {
             section(WITH_TRELLIS, "sh", &self.command);
         }
+        let again = report.again.as_deref().filter(|_| self.is_of_crate);
         section(
             "Steps and applications in Rust need their own crate. There, run:",
             "text",
-            if self.is_of_crate { &report.again } else { "" },
+            again.unwrap_or_default(),
         );
         section(
             "Beside the files below, the folder has these, which the scenario uses:",

@@ -11,7 +11,7 @@ use std::{
 };
 
 use trellis_domain::VerdictKind;
-use trellis_report::{__private::mask_quoted, Attempt, Event, FailedStep, FailureReport, LogLine};
+use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
 use trellis_sessions::__private::Trial;
 
@@ -74,8 +74,6 @@ pub(super) struct Evidence {
     nodes: Option<String>,
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
-    /// Why each of these lines is shown.
-    pub(super) remarks: Vec<String>,
     bundle: PathBuf,
     /// Where the data of the nodes is kept.
     data: Option<String>,
@@ -136,9 +134,9 @@ impl Context {
             journal: evidence.journal.clone(),
             log_lines: evidence.log_lines.clone(),
             bundle: evidence.bundle.clone(),
-            again: self.again(&key.scenario, evidence.seed),
+            again: Some(self.again(&key.scenario, evidence.seed)),
         };
-        mask_quoted(&mut report);
+        report.mask_quoted();
         if let Some(situation) = &evidence.situation {
             report.error = situation.inserted_in(&report.error);
         }

@@ -62,7 +62,7 @@ pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
 /// For each node its alarm, else its `new` messages, else its first error or its last line, each with a remark that says which. They are in this order, since a report cuts the list.
 ///
 /// An error from before the fault is not shown: most are messages of the start, which only mislead.
-pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> (Vec<LogLine>, Vec<String>) {
+pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
     let nodes = world.cluster().map(all_nodes).unwrap_or_default();
     let affected = new.values().filter(|it| !it.is_empty()).count();
     let room = (LINES_MAX / affected.max(1)).clamp(1, LINES_OF_NODE_MAX);
@@ -75,13 +75,10 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> (Vec<LogLine>, Vec
             .find(|it| *it.name() == node)
             .and_then(|it| it.kind.as_ref());
         let kind = kind.map(|kind| format!("{kind}, ")).unwrap_or_default();
-        let line = |remark: &str, alarming, text: &String| {
-            let line = LogLine {
-                node: node.to_string(),
-                alarming,
-                text: text.clone(),
-            };
-            (line, format!("{kind}{remark}"))
+        let line = |remark: &str, text: &String| LogLine {
+            node: node.to_string(),
+            remark: format!("{kind}{remark}"),
+            text: text.clone(),
         };
         // The message of a traceback is in its last line.
         let alarm = log.alarms.first().and_then(|lines| match lines.first()? {
@@ -89,23 +86,23 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> (Vec<LogLine>, Vec
             first => Some(first),
         });
         if let Some(alarm) = alarm {
-            alarms.push(line("first error", true, alarm));
+            alarms.push(line("first error", alarm));
         } else if let Some(texts) = new.get(&node).filter(|it| !it.is_empty()) {
             of_fault.extend(
                 texts
                     .iter()
                     .take(room)
-                    .map(|text| line("since the fault", false, text)),
+                    .map(|text| line("since the fault", text)),
             );
         } else if let Some(error) = &log.first_error
             && !new.contains_key(&node)
         {
-            others.push(line("first error", true, error));
+            others.push(line("first error", error));
         } else if let Some(last) = &log.last_line {
-            others.push(line("last line", false, last));
+            others.push(line("last line", last));
         }
     }
-    [alarms, of_fault, others].into_iter().flatten().unzip()
+    [alarms, of_fault, others].concat()
 }
 
 fn logs(world: &TrellisWorld) -> Vec<(NodeName, PathBuf)> {

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DynError, in_one_line};
 use trellis_domain::ClusterName;
-use trellis_report::__private::ReportText;
+use trellis_report::FailureReport;
 use trellis_runtime::{Cluster, Run};
 
 use super::{Harness, hooks::AttemptKey, options::HarnessOptions, screen::Screen};
@@ -87,7 +87,7 @@ impl Pauser {
         suite: &Suite,
         key: &AttemptKey,
         cluster: &Cluster,
-        report: &ReportText<'_>,
+        report: &FailureReport,
     ) -> Option<Withdrawal> {
         let began = Instant::now();
         self.pauses().insert(key.clone(), None);

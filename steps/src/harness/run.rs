@@ -7,7 +7,6 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use readable::__private::panic_text;
 use regex::Regex;
 use tokio::time::timeout_at;
-use trellis_report::__private::ReportText;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -131,8 +130,7 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
 }
 
 fn print_failures(outcome: &Outcome, screen: &Screen) {
-    for (scenario, report) in &outcome.failed {
-        let report = ReportText::new(report, &outcome.remarks[scenario]);
+    for (_, report) in &outcome.failed {
         screen.line(format_args!("\n{report}"));
     }
     if !outcome.failed.is_empty() {

@@ -15,8 +15,7 @@ use cucumber::{
 use readable::__private::panic_text;
 use trellis_domain::VerdictKind;
 use trellis_report::{
-    __private::ReportText, Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status,
-    Totals,
+    Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals,
 };
 use trellis_sessions::__private::Trial;
 
@@ -36,8 +35,6 @@ pub(crate) struct Outcome {
     pub(crate) totals: Totals,
     /// The scenarios that failed, each with the report of its last attempt.
     pub(crate) failed: Vec<(ScenarioKey, FailureReport)>,
-    /// The remarks on the log lines of each of these reports.
-    pub(crate) remarks: BTreeMap<ScenarioKey, Vec<String>>,
     /// The scenarios that passed at a later attempt, each with the report of the attempt before.
     pub(crate) flaky: Vec<FailureReport>,
     /// A line for each scenario with a tag of `[known_failures]` that has failed as expected, or has passed.
@@ -74,7 +71,6 @@ pub(crate) struct Tracker {
     running: HashMap<AttemptKey, Running>,
     /// The last failure of each scenario that has not passed since.
     failed: BTreeMap<ScenarioKey, FailureReport>,
-    remarks: BTreeMap<ScenarioKey, Vec<String>>,
     flaky: Vec<FailureReport>,
     rates: BTreeMap<ScenarioKey, FailureRate>,
     expected: BTreeMap<ScenarioKey, Expected>,
@@ -117,7 +113,6 @@ impl Tracker {
             recording,
             running: HashMap::new(),
             failed: BTreeMap::new(),
-            remarks: BTreeMap::new(),
             flaky: Vec::new(),
             rates: BTreeMap::new(),
             expected: BTreeMap::new(),
@@ -149,7 +144,6 @@ impl Tracker {
         Outcome {
             totals: self.recording.totals(),
             failed: std::mem::take(&mut self.failed).into_iter().collect(),
-            remarks: std::mem::take(&mut self.remarks),
             flaky: std::mem::take(&mut self.flaky),
             expected: std::mem::take(&mut self.expected),
             rates: std::mem::take(&mut self.rates).into_values().collect(),
@@ -321,8 +315,7 @@ impl Tracker {
         if let Some(Ok(bundle)) = &bundle {
             report.error = format!("{}\napplication: {}", report.error, bundle.application);
         }
-        let mut text = ReportText::new(&report, &evidence.remarks);
-        let written = text
+        let written = report
             .write()
             .and_then(|()| bundle.map_or(Ok(()), |it| it?.write_report(&report)));
         if let Err(error) = written {
@@ -333,11 +326,12 @@ impl Tracker {
         }
         let mut reason = Reason {
             message,
-            details: format!("{text:#}"),
+            details: format!("{report:#}"),
         };
         if Trial::current().is_some() {
-            text.has_command = false;
-            let fact = Fact::new(TRIAL_REPORT, None, format!("{text:#}"));
+            let mut of_trial = report.clone();
+            of_trial.again = None;
+            let fact = Fact::new(TRIAL_REPORT, None, format!("{of_trial:#}"));
             self.recording.add(Some(key), Event::Observed(fact));
         }
         if running.interrupted {
@@ -366,7 +360,6 @@ impl Tracker {
             return (Status::Skipped, reason);
         }
         self.expected.remove(&key.scenario);
-        self.remarks.insert(key.scenario.clone(), evidence.remarks);
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason)
     }

@@ -8,7 +8,7 @@ use std::{
 use cucumber::event::ScenarioFinished;
 use trellis_bootstrap::in_one_line;
 use trellis_domain::VerdictKind;
-use trellis_report::{__private::ReportText, ClusterEvent, Fact};
+use trellis_report::{ClusterEvent, Fact};
 use trellis_runtime::{
     __private::{collect_data, own_words, report_logs},
     Cluster,
@@ -160,8 +160,7 @@ impl Context {
                 .map(|((_, step), _)| failed_step(&key.scenario, step));
         }
         let report = self.report_of(&evidence, key, target.full_name(), step, errors.join("\n"));
-        let text = ReportText::new(&report, &evidence.remarks);
-        let withdrawal = pauser.pause(&self.suite, key, cluster, &text).await;
+        let withdrawal = pauser.pause(&self.suite, key, cluster, &report).await;
         Some((evidence, incidents, withdrawal))
     }
 
@@ -286,7 +285,7 @@ impl<'a> LastLook<'a> {
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
-        let (log_lines, remarks) = log_lines::choose(world, &self.new_lines);
+        let log_lines = log_lines::choose(world, &self.new_lines);
         Evidence {
             situation: self
                 .situation
@@ -295,7 +294,6 @@ impl<'a> LastLook<'a> {
             nodes: tables.reduce(|nodes, network| format!("{nodes}\n{network}")),
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines,
-            remarks,
             bundle: world.attempt.folder.clone(),
             seed: world.used_seed(),
             ..Evidence::default()

@@ -154,7 +154,7 @@ fn a_failure_is_reported_with_its_step_and_a_command_that_runs_it_again() {
     assert_eq!(report.step.as_ref().unwrap().text, "Given a step");
     assert_eq!(report.step.as_ref().unwrap().place, "a b.feature:3");
     assert_eq!(report.error, "no leader");
-    assert_eq!(report.again, "run 'a b.feature:2'");
+    assert_eq!(report.again.as_ref().unwrap(), "run 'a b.feature:2'");
     assert_eq!((outcome.totals.failed, outcome.totals.all()), (1, 1));
 }
 
