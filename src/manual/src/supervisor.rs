@@ -193,10 +193,8 @@ async fn supervise(
     let record = SingleScenario::begin(run, request.name.as_str(), &request.spec_file, 1);
     let finish = |failures: Vec<(VerdictKind, String)>, interrupted| {
         let (kinds, failures): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
-        if let Some(kind) = VerdictKind::of_all(kinds.into_iter().map(Some)) {
-            record.failed(kind);
-        }
-        if let Err(error) = record.finish(&failures, interrupted) {
+        let kind = VerdictKind::of_all(kinds.into_iter().map(Some));
+        if let Err(error) = record.finish(&failures, kind, interrupted) {
             request.progress.note(&in_one_line(&error));
         }
     };

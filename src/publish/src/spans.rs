@@ -202,6 +202,7 @@ impl Spans {
                 status,
                 duration_us,
                 reason,
+                ..
             } => {
                 let name = self.names.get(&attempt.scenario)?.clone();
                 let reason = reason.as_ref().filter(|_| *status != Status::Skipped);

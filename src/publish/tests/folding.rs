@@ -79,6 +79,7 @@ async fn published_events_are_folded_into_views() {
         status: Status::Passed,
         duration_us: 7,
         reason: None,
+        kind: None,
     });
     log.record(None, Event::RunFinished { interrupted: false });
     let published = tokio::time::timeout(WITHIN, publishing).await;

@@ -132,6 +132,9 @@ pub enum Event {
         /// Why it failed, was skipped or was interrupted.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<Reason>,
+        /// The kind of its failure, so that scripts find the whole result in one event.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        kind: Option<VerdictKind>,
     },
     /// The last event of a run that was not killed.
     RunFinished {

@@ -1,7 +1,6 @@
 //! Writes and reads `events.ndjson`.
 
 use std::{
-    collections::HashMap,
     fs::{File, OpenOptions},
     io::{self, BufRead as _, BufReader, Write as _},
     path::{Path, PathBuf},
@@ -9,9 +8,7 @@ use std::{
     time::Instant,
 };
 
-use serde::Serialize;
 use thiserror::Error;
-use trellis_domain::VerdictKind;
 
 use crate::{Attempt, Event, RecordedEvent, version};
 
@@ -45,17 +42,6 @@ struct State {
     next: u64,
     lost: u64,
     first_error: Option<io::Error>,
-    /// The attempts that have failed, until they finish.
-    failed: HashMap<Attempt, VerdictKind>,
-}
-
-#[derive(Serialize)]
-struct Line<'a> {
-    #[serde(flatten)]
-    recorded: &'a RecordedEvent,
-    /// Scripts read the whole result of an attempt from its last event, whose released type cannot get a field.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kind: Option<VerdictKind>,
 }
 
 impl EventLog {
@@ -78,7 +64,6 @@ impl EventLog {
             next: 0,
             lost: 0,
             first_error: None,
-            failed: HashMap::new(),
         }))))
     }
 
@@ -130,15 +115,7 @@ impl State {
 
     /// Writes a complete line or nothing.
     fn write(&mut self, recorded: &RecordedEvent) -> io::Result<()> {
-        let kind = match (&recorded.attempt, &recorded.event) {
-            (Some(attempt), Event::AttemptFailed { kind }) => {
-                self.failed.insert(attempt.clone(), *kind);
-                None
-            }
-            (Some(attempt), Event::AttemptFinished { .. }) => self.failed.remove(attempt),
-            _ => None,
-        };
-        let mut line = serde_json::to_vec(&Line { recorded, kind })?;
+        let mut line = serde_json::to_vec(recorded)?;
         line.push(b'\n');
         if let Err(error) = self.file.write_all(&line) {
             // Remove a partial line, which would corrupt the next one. The first error is the useful one.

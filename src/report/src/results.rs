@@ -168,6 +168,7 @@ impl RunResults {
                     status,
                     duration_us,
                     reason,
+                    ..
                 },
                 Some(attempt),
             ) => {

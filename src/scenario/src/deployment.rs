@@ -176,9 +176,7 @@ fn finish(run: &Run, record: &SingleScenario, failures: &mut Vec<Failure>) {
     // An interruption after the last expectation changes nothing.
     let is_interrupted = run.is_interrupted() && !texts.is_empty();
     let kind = VerdictKind::of_all(failures.iter().map(|it| it.error.kind()));
-    if let Some(kind) = kind.filter(|_| !is_interrupted) {
-        record.failed(kind);
-    }
-    let lost = record.finish(&texts, is_interrupted).err();
+    let kind = kind.filter(|_| !is_interrupted);
+    let lost = record.finish(&texts, kind, is_interrupted).err();
     failures.extend(lost.map(|error| Failure::new("record of the run", error)));
 }

@@ -60,6 +60,7 @@ impl Recording {
         let skipped = Event::AttemptFinished {
             status: Status::Skipped,
             duration_us: 0,
+            kind: None,
             reason: Some(Reason {
                 message: reasons.join("; "),
                 details: String::new(),

@@ -255,7 +255,7 @@ impl Tracker {
         let paused = self.context.paused(key).unwrap_or_default();
         let duration_us = micros(running.began.elapsed().saturating_sub(paused));
         let known = self.context.known_failure(target);
-        let (status, reason) = if running.errors.is_empty() {
+        let (status, reason, kind) = if running.errors.is_empty() {
             if let Some(known) = known {
                 let title = target.full_name();
                 let line = format!(
@@ -270,7 +270,7 @@ impl Tracker {
             if self.context.repeat.is_none() {
                 self.flaky.extend(self.failed.remove(&key.scenario));
             }
-            (Status::Passed, None)
+            (Status::Passed, None, None)
         } else {
             // The steps after a failed one are not run.
             for (background, step) in target.steps().skip(running.steps) {
@@ -278,8 +278,8 @@ impl Tracker {
                 self.recording.add(Some(key), step);
             }
             let title = target.full_name();
-            let (status, reason) = self.fail(key, title, running, known);
-            (status, Some(reason))
+            let (status, reason, kind) = self.fail(key, title, running, known);
+            (status, Some(reason), kind)
         };
         self.context.board.end(key, status == Status::Failed);
         if self.context.repeat.is_some() && status != Status::Interrupted {
@@ -292,6 +292,7 @@ impl Tracker {
             status,
             duration_us,
             reason,
+            kind,
         };
         self.recording.add(Some(key), finished);
     }
@@ -302,13 +303,14 @@ impl Tracker {
         title: String,
         running: Running,
         known: Option<String>,
-    ) -> (Status, Reason) {
+    ) -> (Status, Reason, Option<VerdictKind>) {
         let error = running.errors.join("\n");
         let (mut report, kind, evidence) =
             self.context.report(key, title, running.failed_step, error);
         let bundle = evidence.reproduction;
         let message = report.error.clone();
-        if let Some(kind) = kind.filter(|_| !running.interrupted) {
+        let kind = kind.filter(|_| !running.interrupted);
+        if let Some(kind) = kind {
             report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
             self.recording.add(Some(key), Event::attempt_failed(kind));
         }
@@ -338,7 +340,7 @@ impl Tracker {
             if self.context.repeat.is_none() {
                 self.failed.remove(&key.scenario);
             }
-            return (Status::Interrupted, reason);
+            return (Status::Interrupted, reason, kind);
         }
         // Any other kind says nothing about the bug.
         if let Some(known) = known.filter(|_| kind == Some(VerdictKind::Violation)) {
@@ -357,11 +359,11 @@ impl Tracker {
                 self.failed.remove(&key.scenario);
             }
             reason.message = format!("{known}: {}", reason.message);
-            return (Status::Skipped, reason);
+            return (Status::Skipped, reason, kind);
         }
         self.expected.remove(&key.scenario);
         self.failed.insert(key.scenario.clone(), report);
-        (Status::Failed, reason)
+        (Status::Failed, reason, kind)
     }
 }
 

@@ -36,6 +36,7 @@ impl Event {
                 status: _,
                 duration_us: _,
                 reason,
+                kind: _,
             } => {
                 // They come from a failure report, which has masked what it quotes.
                 if let Some(Reason { message, details }) = reason {

@@ -100,6 +100,7 @@ impl Run {
                 status,
                 duration_us: 2_000_000,
                 reason: (status != Status::Passed).then_some(reason),
+                kind: None,
             },
         );
     }

@@ -52,17 +52,20 @@ impl SingleScenario {
         Journal::new(self.run.log.clone(), self.attempt.clone())
     }
 
-    /// Records the kind of its failure, before it [finishes](SingleScenario::finish).
-    pub fn failed(&self, kind: VerdictKind) {
-        self.run
-            .record(Some(&self.attempt), Event::attempt_failed(kind));
-    }
-
     /// Records its result, and finishes the run.
     ///
     /// # Errors
     /// As for [`Run::finish`].
-    pub fn finish(&self, failures: &[String], interrupted: bool) -> Result<(), RunError> {
+    pub fn finish(
+        &self,
+        failures: &[String],
+        kind: Option<VerdictKind>,
+        interrupted: bool,
+    ) -> Result<(), RunError> {
+        if let Some(kind) = kind {
+            self.run
+                .record(Some(&self.attempt), Event::attempt_failed(kind));
+        }
         let finished = Event::AttemptFinished {
             status: match failures {
                 _ if interrupted => Status::Interrupted,
@@ -74,6 +77,7 @@ impl SingleScenario {
                 message: first.clone(),
                 details: failures.join("\n"),
             }),
+            kind,
         };
         self.run.record(Some(&self.attempt), finished);
         self.run.finish(interrupted)
