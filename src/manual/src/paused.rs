@@ -7,7 +7,7 @@ use tokio::{sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DynError, RunLedger};
 use trellis_domain::ClusterName;
-use trellis_runtime::{Cluster, Run};
+use trellis_runtime::Cluster;
 
 use crate::{
     Phase, known_clusters,
@@ -23,7 +23,6 @@ const NAME: &str = "failed";
 /// Returns its name, and a future that removes the entry. Await that after the release of the cluster.
 pub fn share(
     cluster: &Cluster,
-    _run: &Run,
     state: &Path,
     scenario: String,
     end: CancellationToken,

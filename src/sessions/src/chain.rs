@@ -31,8 +31,6 @@ mod witnesses;
 
 pub use building::FeeTerms;
 pub use describe::{describe_chain, describe_reorg};
-#[doc(hidden)]
-pub use facts::{chain as chain_fact, reorg as reorg_fact};
 pub use feature::ChainFeature;
 pub use file::FileChain;
 pub use options::{ChainOptions, FeeSponsor, WalletResource};

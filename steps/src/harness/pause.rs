@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DynError, in_one_line};
 use trellis_domain::ClusterName;
 use trellis_report::FailureReport;
-use trellis_runtime::{Cluster, Run};
+use trellis_runtime::Cluster;
 
 use super::{Harness, hooks::AttemptKey, options::HarnessOptions, screen::Screen};
 use crate::world::Suite;
@@ -24,13 +24,8 @@ use crate::world::Suite;
 pub(super) type Withdrawal = BoxFuture<'static, ()>;
 
 /// Lists a cluster in a state folder with the place of its scenario, and returns its name there. `trellis down` cancels the token.
-pub(super) type Share = fn(
-    &Cluster,
-    &Run,
-    &Path,
-    String,
-    CancellationToken,
-) -> Result<(ClusterName, Withdrawal), DynError>;
+pub(super) type Share =
+    fn(&Cluster, &Path, String, CancellationToken) -> Result<(ClusterName, Withdrawal), DynError>;
 
 impl Harness {
     /// Sets the function that lets commands such as `trellis logs` reach a paused cluster.
@@ -94,15 +89,9 @@ impl Pauser {
         let mut lines = self.lines.clone();
         lines.mark_unchanged();
         let end = suite.cancel.child_token();
-        let shared = self.share.map(|share| {
-            share(
-                cluster,
-                &suite.run,
-                &self.state,
-                key.scenario.to_string(),
-                end.clone(),
-            )
-        });
+        let shared = self
+            .share
+            .map(|share| share(cluster, &self.state, key.scenario.to_string(), end.clone()));
         let advice = match &shared {
             Some(Ok((name, _))) => format!(
                 " as the cluster {:?}. In another terminal, try:\n  trellis status\n  trellis logs NODE --cluster {name}",

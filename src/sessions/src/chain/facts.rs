@@ -13,7 +13,7 @@ pub(super) fn facts(view: &ChainView, events: &Backlog<ChainEvent>) -> Vec<Fact>
 }
 
 /// The chain of one node.
-pub fn chain(view: &ChainView, node: &NodeView) -> Fact {
+fn chain(view: &ChainView, node: &NodeView) -> Fact {
     let height = node.head.map(|head| head.height);
     let best = view.best_head().filter(|_| node.is_running());
     let fact = ChainFact {
@@ -28,7 +28,7 @@ pub fn chain(view: &ChainView, node: &NodeView) -> Fact {
 }
 
 /// A switch of a node to another branch.
-pub fn reorg(reorg: &Reorg) -> Fact {
+fn reorg(reorg: &Reorg) -> Fact {
     let block = |block: BlockRef| (block.height, block.id.to_string());
     let fact = ReorgFact {
         depth: reorg.depth(),

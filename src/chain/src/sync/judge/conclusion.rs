@@ -19,7 +19,6 @@ pub struct Conclusion {
     pub text: String,
     /// The peers that confirm no node, each with the reason.
     pub left_out: Vec<(Arc<str>, String)>,
-    pub(in crate::sync) network_difference: Option<String>,
 }
 
 impl Judge<'_> {
@@ -73,7 +72,6 @@ impl Judge<'_> {
         Conclusion {
             text,
             left_out: left_out.collect(),
-            network_difference,
             report,
         }
     }

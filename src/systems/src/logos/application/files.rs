@@ -2,8 +2,7 @@
 
 use trellis_apps::FileApp;
 use trellis_bootstrap::{
-    __private::Document, Address, Application as _, ArtifactFile, DynError, NodePlan, PeerPlan,
-    merge_yaml,
+    __private::Document, Application as _, ArtifactFile, DynError, NodePlan, PeerPlan, merge_yaml,
 };
 use trellis_sessions::{StepError, StepResult};
 
