@@ -228,7 +228,7 @@ impl StepArguments<'_> {
     ) -> StepResult<T> {
         let text = &self.values[position];
         text.parse()
-            .map_err(|error| StepError::new(format!("cannot read {text:?}: {error}")))
+            .map_err(|error| StepError::mistake(format!("cannot read {text:?}: {error}")))
     }
 
     /// The parameter at `position` as a percentage from 1 to 100.
