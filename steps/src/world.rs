@@ -38,7 +38,7 @@ use std::{
 };
 
 use trellis_bootstrap::RunLedger;
-use trellis_runtime::{__private::Dependencies as _, Journal};
+use trellis_runtime::Journal;
 use trellis_sessions::{
     Needs, StepError, StepResult, Waiter,
     chain::{ChainSession, WalletRegistry},

@@ -443,6 +443,34 @@ impl AppFile {
         own.chain(&self.tool).chain(commands)
     }
 
+    /// Whether its nodes consist of their clients.
+    #[doc(hidden)]
+    pub fn is_serverless(&self) -> bool {
+        self.is_serverless
+    }
+
+    /// The kind as which the entry `name` of its `needs` starts.
+    #[doc(hidden)]
+    pub fn needed_kind(&self, name: &str) -> Option<&KindName> {
+        self.needed_kinds.get(name)
+    }
+
+    /// The longest `answer_within` of the file and its kinds.
+    #[doc(hidden)]
+    pub fn stated_answer_within(&self) -> Option<Duration> {
+        self.with_kinds()
+            .filter_map(|(_, it)| it.answer_within)
+            .max()
+    }
+
+    /// The same for `ready_within`.
+    #[doc(hidden)]
+    pub fn stated_ready_within(&self) -> Option<Duration> {
+        self.with_kinds()
+            .filter_map(|(_, it)| it.ready_within)
+            .max()
+    }
+
     /// The ports of a node.
     pub(crate) fn port_specs(&self) -> Vec<PortSpec> {
         if self.ports.is_empty() {
@@ -461,30 +489,6 @@ impl AppFile {
             _ => late,
         }
     }
-}
-
-/// Whether the nodes of `file` consist of their clients.
-pub fn is_serverless(file: &AppFile) -> bool {
-    file.is_serverless
-}
-
-/// The longest `answer_within` of `file` and its kinds.
-pub fn stated_answer_within(file: &AppFile) -> Option<Duration> {
-    file.with_kinds()
-        .filter_map(|(_, it)| it.answer_within)
-        .max()
-}
-
-/// The same for `ready_within`.
-pub fn stated_ready_within(file: &AppFile) -> Option<Duration> {
-    file.with_kinds()
-        .filter_map(|(_, it)| it.ready_within)
-        .max()
-}
-
-/// The kind as which the entry `name` in the `needs` of `file` starts.
-pub fn needed_kind<'a>(file: &'a AppFile, name: &str) -> Option<&'a KindName> {
-    file.needed_kinds.get(name)
 }
 
 /// The names of the results of `setup` that `request` uses.

@@ -13,101 +13,68 @@ mod node;
 mod request;
 mod watch;
 
-pub use data::json::{json_text, parse_json, shown};
-pub use data::template::Variables;
-pub use data::value::{ValueRef, is_same, is_same_in_any_order, literal};
-#[doc(hidden)]
-pub use file::phrases::WrittenPhrase;
-pub use file::{AppFile, BindingKey, chain::ChainTable, replica::ReplicaField};
-pub use node::application::{FileApp, nodes_variable};
-pub use node::chain::{ChainBlock, ChainClient, ChainError};
-pub use node::client::NodeClient;
-#[doc(hidden)]
-pub use node::client::{RepeatedRequest, Unread};
-pub use node::keys::{KeyConnection, KeyError};
-pub use node::replica::ReplicaState;
-pub use request::answer::Answer;
-pub use request::condition::Condition;
-pub use request::{Request, error::RequestError};
-#[doc(hidden)]
-pub use watch::WatchHost;
-pub use watch::claim::{Claim, Comparison};
-pub use watch::logs::{LogMarks, LogSearch};
-pub use watch::quantifier::Quantifier;
-pub use watch::view::{Reading, ValuesView};
-pub use watch::{Excuse, Guard, Proof, SILENCE_MAX, Unmet, Watcher};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::data::{
-        difference::{OtherFields, first_difference, json_with_values},
-        json::written_number,
-        placeholders::{
-            digits::{has_untyped_in_filter, with_fitting_digits},
-            with_resolved_link,
-        },
-        recorded::{Form, Tag, Text, is_name},
-        template::{SEQUENCE, check_functions},
-        text::fields_of,
-        value::untyped,
-    };
-    pub use crate::file::chain::{has_mempool, mines_for_owner};
-    pub use crate::file::chain_driver::{ChainDriverTable, GENESIS_VALUE};
-    pub use crate::file::kinds::runs_alike;
-    pub use crate::file::lookup::{check_beside, copied_from, read_beside};
-    pub use crate::file::phrases::{as_shipped, with_phrases_of};
-    pub use crate::file::promises::{Promises, promises_of};
-    pub use crate::file::{
-        is_serverless, needed_kind, stated_answer_within, stated_ready_within,
-        stub::{RECEIVED_HEADERS, is_stub},
-    };
-    pub use crate::node::{
-        application::{needed_app, shared_file_of_kind, with_transport},
-        chain::{
-            block as chain_block,
-            bodies::{block_response, transaction_ids},
-            driver::{ChainDriverError, ChainProgram},
-            mempool, mine_for, mining_calls, submit,
-            transfers::{ChainOutput, ChainTransfer},
-            transfers_of,
-        },
-        client::{
-            Transport,
-            call::{Call, Ending},
-            failure_of_load,
-            judge::{is_only_denial, is_unknown, looks_like_error, took_error_for_data},
-            misspelling_of_load, read_with_value,
-            response::{Part, Response, Section},
-            shown::Sent,
-        },
-        driver::renew_drivers,
-        keys::{
-            answerers::with_answerers,
-            doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
-            operands::{broken_statement, shown_read},
-            padding::{LARGEST_VALUE, pad_values},
-        },
-        ports::takes_request,
-        replica::implied::ImpliedKeys,
-        starts::{has_release, releases_of},
-    };
-    pub use crate::request::{
-        answer::response_in,
-        condition::{advice_for, condition_with_values, denies, existence_of},
-        cookies::CookieJar,
-        parts::{
-            named_in_filter, recalled_by, with_cookies, with_form, with_media_type, with_recorded,
-        },
-        payload::Field,
-    };
-    pub use crate::watch::{
-        awaited::Awaited,
-        claim::{claim_of_responses, keep_responses},
-        expectation::{Expectation, Polled},
-        guard::look_before_action,
-        logs::count::{MatchingLines, matching_lines},
-        logs::{merged_marks, watch_count},
-        marks::Mark,
-    };
-}
+pub use data::{
+    difference::{OtherFields, first_difference, json_with_values},
+    json::{json_text, parse_json, shown, written_number},
+    placeholders::{
+        digits::{has_untyped_in_filter, with_fitting_digits},
+        with_resolved_link,
+    },
+    recorded::{Form, Tag, Text, is_name},
+    template::{SEQUENCE, Variables, check_functions},
+    text::fields_of,
+    value::{ValueRef, is_same, is_same_in_any_order, literal, untyped},
+};
+pub use file::{
+    AppFile, BindingKey,
+    chain::ChainTable,
+    chain_driver::{ChainDriverTable, GENESIS_VALUE},
+    phrases::WrittenPhrase,
+    promises::Promises,
+    replica::ReplicaField,
+    stub::RECEIVED_HEADERS,
+};
+pub use node::{
+    application::{FileApp, nodes_variable},
+    chain::{
+        ChainBlock, ChainClient, ChainError,
+        driver::{ChainDriverError, ChainProgram},
+        transfers::{ChainOutput, ChainTransfer},
+    },
+    client::{
+        NodeClient, RepeatedRequest, Transport, Unread,
+        call::{Call, Ending},
+        response::{Part, Response, Section},
+        shown::Sent,
+    },
+    driver::renew_drivers,
+    keys::{
+        KeyConnection, KeyError,
+        answerers::with_answerers,
+        doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
+        padding::{LARGEST_VALUE, pad_values},
+    },
+    replica::{ReplicaState, implied::ImpliedKeys},
+    starts::releases_of,
+};
+pub use request::{
+    Request,
+    answer::{Answer, response_in},
+    condition::Condition,
+    cookies::CookieJar,
+    error::RequestError,
+    payload::Field,
+};
+pub use watch::{
+    Excuse, Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,
+    awaited::Awaited,
+    claim::{Claim, Comparison},
+    expectation::{Expectation, Polled},
+    logs::{
+        LogMarks, LogSearch,
+        count::{MatchingLines, matching_lines},
+    },
+    marks::Mark,
+    quantifier::Quantifier,
+    view::{Reading, ValuesView},
+};

@@ -2,7 +2,7 @@
 
 use tokio::task::spawn_blocking;
 use trellis_domain::{NodeHandle, Operation, OptIns, Permit};
-use trellis_supervisor::__private::{BlindSpots, blind_spots};
+use trellis_supervisor::BlindSpots;
 
 use crate::{ExitReport, NodeControl, backend::supervision::names};
 
@@ -45,7 +45,7 @@ pub async fn incomplete_files(control: &dyn NodeControl, node: &NodeHandle) -> O
 async fn ask(control: &dyn NodeControl, node: &NodeHandle) -> Option<BlindSpots> {
     let permit = Permit::check(node, Operation::TraceFiles, &OptIns::default()).ok()?;
     let supervisor = control.supervisor(&permit).await.ok()?;
-    spawn_blocking(move || blind_spots(&supervisor))
+    spawn_blocking(move || supervisor.blind_spots())
         .await
         .ok()?
         .ok()

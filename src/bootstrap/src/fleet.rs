@@ -23,9 +23,8 @@ use trellis_domain::{
 };
 
 use crate::{
-    __private::SERVERLESS,
     Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
-    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError,
+    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
     node_files::{NodeFiles, NodeRecord},
 };
 

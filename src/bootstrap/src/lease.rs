@@ -58,13 +58,18 @@ pub struct LentNode {
     pub state: serde_json::Value,
 }
 
-/// `layout` of a cluster that `lender` keeps.
-pub fn with_lender(mut layout: ClusterLayout, lender: Arc<dyn Lender>) -> ClusterLayout {
-    layout.lender = Some(lender);
-    layout
-}
+impl ClusterLayout {
+    /// The owner of the cluster, if that lends it.
+    #[doc(hidden)]
+    pub fn lender(&self) -> Option<&dyn Lender> {
+        self.lender.as_deref()
+    }
 
-/// The owner of the cluster of `layout`, if that lends it.
-pub fn lender_of(layout: &ClusterLayout) -> Option<&dyn Lender> {
-    layout.lender.as_deref()
+    /// Notes that `lender` keeps the cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lender(mut self, lender: Arc<dyn Lender>) -> Self {
+        self.lender = Some(lender);
+        self
+    }
 }

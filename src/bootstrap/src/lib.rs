@@ -37,17 +37,24 @@ mod reap;
 mod shared_inventory;
 mod shutdown;
 
-#[doc(hidden)]
 pub use administration::{AdminRequest, change_membership};
 pub use alarm_pattern::AlarmPatternError;
 pub use application::{
     Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
-    SelfDescription, Transport,
+    SERVERLESS, SelfDescription, Transport, shared_folder,
 };
 pub use attach::{
     AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, MissingNode,
 };
+pub use backend::{
+    log_files::{
+        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
+        named_logs, naming_advice, unnamed_logs, unread_reason,
+    },
+    node_log::telling::error_line,
+};
 pub use barrier::{NodeReadiness, ReadinessBarrier, probe_within};
+pub use blind_spots::{incomplete_files, refused_calls, unseen_calls, with_refused_calls};
 pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use cluster_hooks::ClusterHooks;
 pub use compatibility::{Incompatibility, UnknownField};
@@ -61,17 +68,24 @@ pub use faults::{Damage, DiskChange, FaultSupport, FilePattern, Interference};
 pub use fleet::{Fleet, InitOutputs, SavedData};
 pub use init::{InitOutcome, InitRunner};
 pub use join::{JoinRequest, join};
+pub use lease::{Lease, Lender, LentNode, Terms};
 pub use ledger::{
     AbandonedRun, KnownRuns, LedgerError, Resource, RunLedger, known_runs, newer_runs,
 };
 pub use node_operations::NodeOperations;
 pub use open_files::{inherited_open_files, raise_open_files};
 pub use orchestrator::{BootstrapRequest, Bootstrapped, bootstrap};
-pub use patch::{PatchError, apply_overrides, merge_yaml};
+pub use patch::{
+    PatchError, apply_overrides,
+    copy::{in_order, with_needed_copies},
+    document::Document,
+    merge_yaml,
+};
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
 pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};
 pub use provisioning::{FailedCheck, InitStage, NodeProfile, Provisioning, assign_kind};
+pub use readable::in_one_line;
 pub use reap::{ReapError, ReapReport};
 pub use shared_inventory::SharedInventory;
 pub use shutdown::{Shutdown, StopSignal, UnknownSignal};
@@ -84,34 +98,13 @@ pub use trellis_network::NetworkControl;
 
 /// The supervisor of a node, and the terms of its requests.
 pub use trellis_supervisor::{
-    CallCount, CrashPoint, FileCall, Loss, PointAction, Supervisor, Syncs,
+    CallCount, CrashPoint, FileCall, Loss, Moment, PointAction, Recorded, Recording, Restored,
+    State, States, Supervisor, Syncs,
 };
 
-pub use readable::in_one_line;
 /// For [`delegate_application!`].
 #[doc(hidden)]
 pub use trellis_domain as domain;
 
 /// Any error that an application or provider returns.
 pub type DynError = Box<dyn std::error::Error + Send + Sync>;
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::application::{SERVERLESS, shared_folder};
-    pub use crate::backend::log_files::{
-        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
-        named_logs, naming_advice, unnamed_logs, unread_reason,
-    };
-    pub use crate::backend::node_log::telling::error_line;
-    pub use crate::backend::node_run::{forget_end_request, is_end_requested, record_disruption};
-    pub use crate::blind_spots::{
-        incomplete_files, refused_calls, unseen_calls, with_refused_calls,
-    };
-    pub use crate::lease::{Lease, Lender, LentNode, Terms, lender_of, with_lender};
-    pub use crate::patch::{
-        copy::{in_order, with_needed_copies},
-        document::Document,
-    };
-    pub use trellis_supervisor::__private::{Moment, Recorded, Recording, Restored, State, States};
-}

@@ -28,6 +28,19 @@ pub struct Freshness {
 }
 
 impl Freshness {
+    /// Sets the age of a tip that was `made` at this time, which may be after `now` by the `tolerance`.
+    ///
+    /// A later time gives no age, because a halted chain would look new until that time has come.
+    #[doc(hidden)]
+    pub fn date_tip(&mut self, made: Duration, now: Duration, tolerance: Duration) {
+        let ahead = made.saturating_sub(now);
+        if ahead > tolerance.max(CLOCK_SKEW) {
+            self.dated_ahead = Some(ahead);
+        } else {
+            self.age = Some(now.saturating_sub(made));
+        }
+    }
+
     /// Whether it shows how old the tip is.
     pub(crate) fn is_dated(&self) -> bool {
         self.age.is_some() || self.is_recent_in_slots
@@ -53,18 +66,6 @@ impl Freshness {
     }
 }
 
-/// Sets the age of a tip that was `made` at this time, which may be after `now` by the `tolerance`.
-///
-/// A later time gives no age, because a halted chain would look new until that time has come.
-pub fn date_tip(freshness: &mut Freshness, made: Duration, now: Duration, tolerance: Duration) {
-    let ahead = made.saturating_sub(now);
-    if ahead > tolerance.max(CLOCK_SKEW) {
-        freshness.dated_ahead = Some(ahead);
-    } else {
-        freshness.age = Some(now.saturating_sub(made));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,7 +80,7 @@ mod tests {
         ] {
             let [made, now, tolerance] = [made, 1_000, tolerance].map(Duration::from_secs);
             let mut freshness = Freshness::default();
-            date_tip(&mut freshness, made, now, tolerance);
+            freshness.date_tip(made, now, tolerance);
             assert_eq!(freshness.age, age.map(Duration::from_secs));
         }
     }

@@ -123,11 +123,14 @@ macro_rules! id_of_32_bytes {
 id_of_32_bytes!(BlockId);
 id_of_32_bytes!(TxId);
 
-/// As [`TxId::from_text`], for the lists of blocks and mempools. Their ids are only compared, so their texts take no memory.
-pub fn listed_transaction(text: &str) -> Result<TxId, IdError> {
-    from_hex(text)
-        .map_or_else(|| texts::hash(text), Ok)
-        .map(TxId)
+impl TxId {
+    /// As [`TxId::from_text`], for the lists of blocks and mempools. Their ids are only compared, so their texts take no memory.
+    #[doc(hidden)]
+    pub fn listed(text: &str) -> Result<Self, IdError> {
+        from_hex(text)
+            .map_or_else(|| texts::hash(text), Ok)
+            .map(Self)
+    }
 }
 
 /// The id of one output of a transaction: a note id in hexadecimal digits, or `txid:index`.
@@ -192,7 +195,7 @@ mod tests {
         for (text, short) in [(base58, "4vJ9JU1b"), ("0xAB", "0xAB"), ("a/b+c=", "a/b+c=")] {
             let id = TxId::from_text(text).unwrap();
             assert_eq!((&*id.to_string(), &*id.short()), (text, short));
-            assert_eq!(listed_transaction(text), Ok(id));
+            assert_eq!(TxId::listed(text), Ok(id));
         }
         assert_ne!(TxId::from_text("Ab"), TxId::from_text("ab"));
         let digits = format!("0x{}", "AB".repeat(32));

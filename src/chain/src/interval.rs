@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use node_http::__private::on_a_new_connection;
+use node_http::on_a_new_connection;
 
 use crate::{BlockId, SourceError, optional};
 

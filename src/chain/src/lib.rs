@@ -61,40 +61,23 @@ pub mod sync;
 #[cfg(test)]
 mod testing;
 
-#[doc(hidden)]
-pub use crate::{
-    audit::LedgerViolation, error::optional, finals::FinalTransaction, position::NetworkIdentity,
+pub use audit::LedgerViolation;
+pub use error::{SourceError, SourceErrorKind, optional};
+pub use finals::FinalTransaction;
+pub use freshness::Freshness;
+pub use graph::{BlockRef, Entry, Graph};
+pub use id::{BlockId, IdError, OutputId, Owner, TxId, text_of};
+pub use inclusion::Inclusion;
+pub use interval::{BlockDate, BlockInterval};
+pub use ledger::{Gap, GapReason, LedgerConfig};
+pub use model::{Block, ChainIdentity, Head, Mode, NO_BLOCK, Output, Peers, Transaction};
+pub use node_http::Refusal;
+pub use observer::{
+    ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReplacedFinal,
+    ReportedWallets, StartAt, TransactionSearch,
 };
-pub use crate::{
-    error::{SourceError, SourceErrorKind},
-    freshness::Freshness,
-    graph::{BlockRef, Entry, Graph},
-    id::{BlockId, IdError, OutputId, Owner, TxId},
-    inclusion::Inclusion,
-    ledger::{Gap, GapReason, LedgerConfig},
-    model::{Block, ChainIdentity, Head, Mode, Output, Peers, Transaction},
-    observer::{
-        ChainEvent, ChainObserver, ChainObserverConfig, ChainState, Reorg, ReplacedFinal,
-        ReportedWallets, StartAt,
-    },
-    position::BlockPosition,
-    source::ChainSource,
-    view::{ChainView, NodeView, WalletUnknown},
-    wallet::{Submitted, Wallet},
-};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use node_http::__private::Refusal;
-
-    pub use crate::{
-        freshness::date_tip,
-        id::{listed_transaction, text_of},
-        interval::{BlockDate, BlockInterval},
-        logos::source::standing::with_block_time,
-        model::NO_BLOCK,
-        observer::TransactionSearch,
-        optional_call::OptionalCall,
-    };
-}
+pub use optional_call::OptionalCall;
+pub use position::{BlockPosition, NetworkIdentity};
+pub use source::ChainSource;
+pub use view::{ChainView, NodeView, WalletUnknown};
+pub use wallet::{Submitted, Wallet};

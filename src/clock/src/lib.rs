@@ -16,14 +16,8 @@ mod stalls;
 mod tests;
 mod timers;
 
-pub use deadline::{Deadline, Stalled, check_polling};
+pub use deadline::{Deadline, Stalled, check_holding, check_polling};
 pub use epoch::Epoch;
 pub use instant::Instant;
 pub use stalls::start_heartbeat;
 pub use timers::{Elapsed, sleep, sleep_until, timeout, timeout_at};
-
-/// For the other crates of Trellis; it may change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::deadline::check_holding;
-}

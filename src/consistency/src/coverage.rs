@@ -173,6 +173,13 @@ impl History {
             .or_else(|| self.gap_of_doubles().filter(|_| self.forbids_doubles))
     }
 
+    /// Stores that its [claim](History::set_claim) had no gap at `at_us`.
+    pub fn complete_claim(&mut self, at_us: u64) {
+        if let Some(claim) = &mut self.claim {
+            claim.completed_us = Some(at_us);
+        }
+    }
+
     /// A node that refuses may be a standby. But if several served all reads before the first fault, each must serve again after the last.
     fn gap_of_refusals(&self, healthy: &[&str]) -> Option<Gap> {
         let first_us = self.of_clients().map(|it| it.begin_us).min()?;
@@ -300,13 +307,6 @@ impl Judged<'_> {
     }
 }
 
-/// Stores that the [claim](History::set_claim) of `history` had no gap at `at_us`.
-pub fn complete_claim(history: &mut History, at_us: u64) {
-    if let Some(claim) = &mut history.claim {
-        claim.completed_us = Some(at_us);
-    }
-}
-
 fn changed_us(fault: &FaultSpan) -> u64 {
     fault.end_us.unwrap_or(fault.begin_us)
 }
@@ -427,7 +427,7 @@ mod tests {
         for (begin_us, end_us) in [(300, None), (300, Some(400)), (50, Some(300))] {
             let mut history = history(2, 1);
             history.set_claim(0, &["A"]);
-            complete_claim(&mut history, 300);
+            history.complete_claim(300);
             history.replace_faults(vec![FaultSpan::new("pause".to_owned(), begin_us, end_us)]);
             let stored = History::from_lines(history.lines()).unwrap();
             assert_eq!(stored.stored_gap(), None);

@@ -69,13 +69,15 @@ pub const CLIENT_KINDS: [ClientKind; 4] = [
     ClientKind::Queues,
 ];
 
-/// For messages: what clients of this `kind` do, and what they share.
-pub fn words_of(kind: ClientKind) -> (&'static str, &'static str) {
-    match kind {
-        ClientKind::Keys => ("use single keys", "keys"),
-        ClientKind::Transactions => ("run transactions", "lists"),
-        ClientKind::Logs => ("use logs", "logs"),
-        ClientKind::Queues => ("use queues", "queues"),
+impl ClientKind {
+    /// For messages: what clients of this kind do, and what they share.
+    pub fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Keys => ("use single keys", "keys"),
+            Self::Transactions => ("run transactions", "lists"),
+            Self::Logs => ("use logs", "logs"),
+            Self::Queues => ("use queues", "queues"),
+        }
     }
 }
 

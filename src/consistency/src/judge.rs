@@ -48,21 +48,6 @@ pub enum Found {
     Isolation(IsolationReport),
 }
 
-/// Judges `claim`. A violation or a loss is certain with any amount of `evidence`, so it comes before a gap.
-///
-/// The caller supplies the evidence or its gap, because a live claim takes it when the clients stop, and adds why reads have failed.
-pub fn judge<E, G>(history: &History, claim: Claim, evidence: Result<E, G>) -> Judgement<E, G> {
-    let mut found = claim.violations(history);
-    if claim.forbids_losses() || !found.is_empty() {
-        found.splice(..0, claim.losses(history));
-    }
-    if found.is_empty() {
-        evidence.map_or_else(Judgement::Gap, Judgement::Pass)
-    } else {
-        Judgement::Refuted(found)
-    }
-}
-
 impl Claim {
     /// The first violation of each kind that it forbids, without the account of losses.
     pub fn violations(self, history: &History) -> Vec<Found> {
@@ -82,11 +67,11 @@ impl Claim {
             }),
             // Queues have no claim of consistency, so both of their claims forbid invented messages.
             Self::NothingLost => only(history.queue_violations(), &|it| it != DoubledWrite),
-            Self::NothingDoubled => only(anomalies(history), &|it| {
+            Self::NothingDoubled => only(history.anomalies(), &|it| {
                 it == DoubledWrite || history.kind() == ClientKind::Queues
             }),
             Self::Without(anomaly) => {
-                let all = [anomalies(history), history.lost_writes()].concat();
+                let all = [history.anomalies(), history.lost_writes()].concat();
                 only(all, &|it| it == anomaly)
             }
             Self::Stored(isolation) => {
@@ -97,7 +82,7 @@ impl Claim {
                         Self::Isolated(isolation).violations(history)
                     }
                     ClientKind::Keys | ClientKind::Transactions => Vec::new(),
-                    ClientKind::Logs | ClientKind::Queues => only(anomalies(history), &|it| {
+                    ClientKind::Logs | ClientKind::Queues => only(history.anomalies(), &|it| {
                         it != LostWrite && (it != DoubledWrite || history.forbids_doubles)
                     }),
                 });
@@ -125,14 +110,31 @@ impl Claim {
     }
 }
 
-/// The first violation of each kind that the checker of its clients finds. Transactions are held to the strongest level.
-pub fn anomalies(history: &History) -> Vec<Violation> {
-    let strongest = Isolation::STRICTLY_SERIALIZABLE;
-    match history.kind() {
-        ClientKind::Keys => history.violations(),
-        ClientKind::Transactions => history.check_transactions(strongest).violations,
-        ClientKind::Logs => history.log_violations(),
-        ClientKind::Queues => history.queue_violations(),
+impl History {
+    /// The first violation of each kind that the checker of its clients finds. Transactions are held to the strongest level.
+    pub fn anomalies(&self) -> Vec<Violation> {
+        let strongest = Isolation::STRICTLY_SERIALIZABLE;
+        match self.kind() {
+            ClientKind::Keys => self.violations(),
+            ClientKind::Transactions => self.check_transactions(strongest).violations,
+            ClientKind::Logs => self.log_violations(),
+            ClientKind::Queues => self.queue_violations(),
+        }
+    }
+
+    /// Judges `claim`. A violation or a loss is certain with any amount of `evidence`, so it comes before a gap.
+    ///
+    /// The caller supplies the evidence or its gap, because a live claim takes it when the clients stop, and adds why reads have failed.
+    pub fn judge<E, G>(&self, claim: Claim, evidence: Result<E, G>) -> Judgement<E, G> {
+        let mut found = claim.violations(self);
+        if claim.forbids_losses() || !found.is_empty() {
+            found.splice(..0, claim.losses(self));
+        }
+        if found.is_empty() {
+            evidence.map_or_else(Judgement::Gap, Judgement::Pass)
+        } else {
+            Judgement::Refuted(found)
+        }
     }
 }
 

@@ -39,8 +39,9 @@ mod violation;
 
 pub use coverage::{Counts, Gap};
 pub use file::{FORMAT_VERSION, FormatError};
-pub use history::{ClientKind, History, OPERATIONS_MAX, Ticket};
+pub use history::{CLIENT_KINDS, ClientKind, History, OPERATIONS_MAX, Ticket};
 pub use jepsen::{InitialValue, import_edn};
+pub use judge::{Claim, Found, Judgement};
 pub use logs::Offset;
 pub use lost::Losses;
 pub use operation::{Action, FaultSpan, ListAction, Operation, Outcome};
@@ -48,12 +49,3 @@ pub use queues::Undelivered;
 pub use series::Interval;
 pub use transactions::{Isolation, IsolationReport};
 pub use violation::{Anomaly, Violation};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::coverage::complete_claim;
-    pub use crate::history::{CLIENT_KINDS, words_of};
-    pub use crate::judge::{Claim, Found, Judgement, anomalies, judge};
-    pub use crate::operation::as_of_crash;
-}

@@ -157,29 +157,6 @@ pub struct FaultSpan {
     pub excused: Option<Vec<String>>,
 }
 
-/// `operation` as its client would have recorded it if its node had crashed at `at_us`, which is after its begin.
-pub fn as_of_crash(operation: &Operation, at_us: u64) -> Operation {
-    if operation.end_us.is_some_and(|end_us| end_us <= at_us) {
-        return operation.clone();
-    }
-    let mut action = operation.action.clone();
-    match &mut action {
-        Action::Read { value } | Action::Dequeue { value } => *value = None,
-        Action::Send { offset, .. } => *offset = None,
-        Action::Poll { messages, .. } => messages.clear(),
-        Action::Transaction { ops } => {
-            for op in ops {
-                if let ListAction::Read { value, .. } = op {
-                    value.clear();
-                }
-            }
-        }
-        Action::Write { .. } | Action::Cas { .. } | Action::Delete | Action::Enqueue { .. } => {}
-    }
-    let begun = Operation::new(&operation.node, &operation.key, action, operation.begin_us);
-    begun.by(operation.client).ended(Outcome::Unknown, at_us)
-}
-
 impl Operation {
     /// An operation that has just begun, so its outcome is unknown.
     pub fn new(node: &str, key: &str, action: Action, begin_us: u64) -> Self {
@@ -241,6 +218,31 @@ impl Operation {
             "{client}{node}: {action}, {outcome}{}",
             by.unwrap_or_default()
         )
+    }
+
+    /// The operation as its client would have recorded it if its node had crashed at `at_us`, which is after its begin.
+    #[must_use]
+    pub fn as_of_crash(&self, at_us: u64) -> Self {
+        if self.end_us.is_some_and(|end_us| end_us <= at_us) {
+            return self.clone();
+        }
+        let mut action = self.action.clone();
+        match &mut action {
+            Action::Read { value } | Action::Dequeue { value } => *value = None,
+            Action::Send { offset, .. } => *offset = None,
+            Action::Poll { messages, .. } => messages.clear(),
+            Action::Transaction { ops } => {
+                for op in ops {
+                    if let ListAction::Read { value, .. } = op {
+                        value.clear();
+                    }
+                }
+            }
+            Action::Write { .. } | Action::Cas { .. } | Action::Delete | Action::Enqueue { .. } => {
+            }
+        }
+        let begun = Self::new(&self.node, &self.key, action, self.begin_us);
+        begun.by(self.client).ended(Outcome::Unknown, at_us)
     }
 
     /// Its key, or the first one of its transaction.

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::abridged;
+use readable::abridged;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 

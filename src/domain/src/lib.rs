@@ -28,7 +28,7 @@ pub use capability::{Capability, CapabilitySet};
 pub use context::ClusterContext;
 pub use endpoint::{Endpoint, EndpointError, HostPort};
 pub use evidence::{Evidence, NoEvidence};
-#[doc(hidden)]
+pub use impact::Impact;
 pub use invariant::{InvariantMonitor, Lapse, Sighting};
 pub use inventory::{InventoryError, NodeInventory, UnknownNode};
 pub use kind::{KindCounts, KindCountsError, NodeKinds};
@@ -45,9 +45,3 @@ pub use sources::{
     AttachSpec, ExternalNode, ManagedNode, ScenarioSources, ScenarioSpec, SourcesError, start_waves,
 };
 pub use verdict::VerdictKind;
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::impact::Impact;
-}

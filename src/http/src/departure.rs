@@ -41,18 +41,20 @@ impl Departure {
     }
 }
 
-/// Prepares a `request` that needs a client instead of `connections`, so that it also reports to their [`Departure`].
-pub fn for_client(connections: &Connections, request: &mut Request) {
-    let Some(departure) = &connections.departure else {
-        return;
-    };
-    let bytes = departure.body_of(request);
-    // `Full` drops empty bytes at once, so the closure holds them for as long as the body lives.
-    let body = Full::new(bytes.clone()).map_err(move |never| {
-        let _ = &bytes;
-        never
-    });
-    *request.body_mut() = Some(Body::wrap(body));
+impl Connections {
+    /// Prepares a `request` that needs a client instead of these connections, so that it also reports to their [`Departure`].
+    pub fn prepare_for_client(&self, request: &mut Request) {
+        let Some(departure) = &self.departure else {
+            return;
+        };
+        let bytes = departure.body_of(request);
+        // `Full` drops empty bytes at once, so the closure holds them for as long as the body lives.
+        let body = Full::new(bytes.clone()).map_err(move |never| {
+            let _ = &bytes;
+            never
+        });
+        *request.body_mut() = Some(Body::wrap(body));
+    }
 }
 
 pub(crate) fn content_of(request: &Request) -> &[u8] {

@@ -24,24 +24,15 @@ mod proxy;
 mod rate_limit;
 mod tls;
 
-pub use body::{BodyError, body};
-#[doc(hidden)]
-pub use client::followed_redirect;
-pub use client::{builder, client, unix_client, without_redirects};
-#[doc(hidden)]
+pub use body::{BodyError, body, body_for};
+pub use client::{
+    accept_gzip, builder, client, client_instead_of, followed_redirect, needs_new_connection,
+    on_a_new_connection, unix_client, verbatim_client, without_redirects,
+};
 pub use connections::{Connections, SendError};
+pub use departure::Departure;
 pub use error::HttpError;
+pub use events::{EventStream, Listener};
+pub use gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 pub use private_tls::{PrivateTls, TlsError};
 pub use rate_limit::RateLimit;
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::body::body_for;
-    pub use crate::client::{
-        accept_gzip, client_instead_of, needs_new_connection, on_a_new_connection, verbatim_client,
-    };
-    pub use crate::departure::{Departure, for_client};
-    pub use crate::events::{EventStream, Listener};
-    pub use crate::gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
-}

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use trellis_bootstrap::{Probe, Progress, in_one_line};
 use trellis_domain::{NodeHandle, NodeState, Ownership};
-use trellis_runtime::{__private::is_disrupted, Cluster};
+use trellis_runtime::Cluster;
 
 use crate::server::last_lines;
 
@@ -38,7 +38,7 @@ pub(crate) async fn report_changes(cluster: Cluster, progress: Arc<dyn Progress>
 
 fn describe_state(cluster: &Cluster, node: &NodeHandle) -> String {
     match (&node.state, &node.instance) {
-        (NodeState::Exited(status), _) if is_disrupted(cluster, node) => {
+        (NodeState::Exited(status), _) if cluster.is_disrupted(node) => {
             format!("{node} was {status}")
         }
         (NodeState::Exited(status), _) => format!("{node} ended by itself: {status}"),

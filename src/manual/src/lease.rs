@@ -8,10 +8,7 @@ use std::{
 
 use quick_async_trait::async_trait;
 use reqwest::Response;
-use trellis_bootstrap::{
-    __private::{Lease, Lender, Terms},
-    DynError, NetworkControl, in_one_line,
-};
+use trellis_bootstrap::{DynError, Lease, Lender, NetworkControl, Terms, in_one_line};
 use trellis_domain::{ClusterName, NodeName};
 use trellis_network::{Counters, NetworkError, NetworkState};
 

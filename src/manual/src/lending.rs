@@ -23,16 +23,10 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
-use trellis_bootstrap::{
-    __private::{LentNode, Terms},
-    DynError, NetworkControl, in_one_line, log_file,
-};
+use trellis_bootstrap::{DynError, LentNode, NetworkControl, Terms, in_one_line, log_file};
 use trellis_domain::{NodeName, NodeState, ReadinessPolicy};
 use trellis_network::{Counters, NetworkState};
-use trellis_runtime::{
-    __private::{Dependencies as _, all_clusters, all_nodes, network_to_lend},
-    Cluster, OperationError,
-};
+use trellis_runtime::{Cluster, OperationError};
 
 use crate::server::{ApiResult, Shared, Supervisor, refuse};
 
@@ -67,7 +61,7 @@ pub(crate) fn router() -> Router<Arc<Supervisor>> {
 }
 
 async fn has_network(State(supervisor): Shared) -> ApiResult<bool> {
-    Ok(Json(network_to_lend(&supervisor.cluster()?).is_some()))
+    Ok(Json(supervisor.cluster()?.network_to_lend().is_some()))
 }
 
 /// Responds with a line that has the terms, and keeps the response open.
@@ -114,7 +108,7 @@ async fn hold(
         return;
     };
     // A node that the user has stopped or paused stays so.
-    let mut wanted = all_nodes(&cluster);
+    let mut wanted = cluster.all_nodes();
     wanted.retain(|it| may_change && !matches!(it.state, NodeState::Stopped | NodeState::Paused));
     let wanted: Vec<NodeName> = wanted.iter().map(|it| it.name().clone()).collect();
     let terms = prepare(&cluster, &wanted, may_change, *sequence).await;
@@ -169,7 +163,7 @@ async fn prepare(
         }
     }
     let mut nodes = BTreeMap::new();
-    for part in all_clusters(cluster) {
+    for part in cluster.all_clusters() {
         part.read_log_files().await;
         let provisioning = part.app().provisioning();
         for node in part.running().iter().filter(|it| it.is_managed()) {
@@ -249,7 +243,7 @@ async fn ended(
 }
 
 fn network_of(supervisor: &Supervisor) -> Result<Arc<dyn NetworkControl>, (StatusCode, String)> {
-    let network = network_to_lend(&supervisor.cluster()?);
+    let network = supervisor.cluster()?.network_to_lend();
     network.ok_or_else(|| refuse("it was started without --network-faults"))
 }
 

@@ -20,13 +20,8 @@ pub use error::{ClientError, UpError};
 pub use messages::{
     Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
 };
+pub use paused::share;
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
 pub use supervisor::{UpOptions, UpRequest, up};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::{paused::share, spec::or_ready_within};
-}

@@ -5,9 +5,9 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use quick_async_trait::async_trait;
 use tokio::time::timeout;
 use trellis_bootstrap::{
-    __private::with_lender, Address, AttachError, AttachProvider, ClusterLayout, DiscoveredNode,
-    Discovery, DynError, Instance, LogTail, MissingNode, NodeAction, NodeOperations, Probe,
-    ProviderError, StopReport, in_one_line,
+    Address, AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, DynError,
+    Instance, LogTail, MissingNode, NodeAction, NodeOperations, Probe, ProviderError, StopReport,
+    in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 
@@ -156,7 +156,7 @@ impl AttachProvider for UpClusters {
             client: self.client.clone(),
             has_network: has_network.map_err(|error| inaccessible(cluster, error))?,
         };
-        Ok(Some(with_lender(layout, Arc::new(lender))))
+        Ok(Some(layout.with_lender(Arc::new(lender))))
     }
 
     async fn probe(&self, cluster: &str, node: &NodeName) -> Result<Probe, DynError> {

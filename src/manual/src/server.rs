@@ -16,10 +16,7 @@ use trellis_domain::{
     AppName, CapabilitySet, ClusterName, NodeHandle, NodeKinds, NodeName, NodeState, Ownership,
 };
 use trellis_report::nodes_table;
-use trellis_runtime::{
-    __private::{Dependencies as _, all_clusters, all_nodes},
-    Cluster, Fault as _, OperationError,
-};
+use trellis_runtime::{Cluster, Fault as _, OperationError};
 
 use crate::{
     Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
@@ -84,7 +81,8 @@ impl Supervisor {
         let cluster = self.cluster()?;
         let found = cluster.of_node(node);
         found.node(node).map_err(|mut unknown| {
-            unknown.known = all_nodes(&cluster)
+            unknown.known = cluster
+                .all_nodes()
                 .iter()
                 .map(|it| it.name().clone())
                 .collect();
@@ -107,7 +105,7 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
     let mut nodes = Vec::new();
     let mut table = String::new();
     if let Some(cluster) = &cluster {
-        table = nodes_table(&all_nodes(cluster));
+        table = nodes_table(&cluster.all_nodes());
         nodes = part(cluster).await.nodes;
     }
     Json(ClusterStatus {
@@ -125,7 +123,7 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
 async fn parts(State(supervisor): Shared) -> ApiResult<Vec<ClusterPart>> {
     let cluster = supervisor.cluster()?;
     let mut parts = Vec::new();
-    for cluster in all_clusters(&cluster) {
+    for cluster in cluster.all_clusters() {
         parts.push(part(cluster).await);
     }
     Ok(Json(parts))

@@ -324,12 +324,13 @@ impl UpSpec {
         spec.ready_within = self.ready_within.unwrap_or(spec.ready_within);
         Ok(spec)
     }
-}
 
-/// `spec` with the `ready_within` of its application, unless it has its own.
-pub fn or_ready_within(mut spec: UpSpec, within: Option<Duration>) -> UpSpec {
-    spec.ready_within = spec.ready_within.or(within);
-    spec
+    /// Takes the `ready_within` of its application, unless it has its own.
+    #[must_use]
+    pub fn or_ready_within(mut self, within: Option<Duration>) -> Self {
+        self.ready_within = self.ready_within.or(within);
+        self
+    }
 }
 
 #[cfg(test)]

@@ -18,8 +18,7 @@ use trellis_domain::{
 };
 use trellis_report::nodes_table;
 use trellis_runtime::{
-    __private::all_nodes, Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest,
-    SingleScenario,
+    Cluster, ClusterPlan, Dependency, Journal, OwnedCluster, Run, RunRequest, SingleScenario,
 };
 
 use crate::{
@@ -248,7 +247,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
     for unknown in cluster.unknown() {
         progress.note(&format!("unknown: {unknown}"));
     }
-    let table = nodes_table(&all_nodes(cluster));
+    let table = nodes_table(&cluster.all_nodes());
     progress.note(&format!("{} is up\n{table}", request.name));
     for cluster in owned.all() {
         let report = events::report_changes(cluster.clone(), Arc::clone(progress));
@@ -265,7 +264,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
 
 /// What the end of `cluster` does to its nodes.
 pub(crate) fn released(cluster: &Cluster) -> Released {
-    let nodes = all_nodes(cluster);
+    let nodes = cluster.all_nodes();
     let names = |ownership: Ownership| -> Vec<NodeName> {
         let nodes = nodes.iter().filter(|node| node.ownership == ownership);
         nodes.map(|node| node.name().clone()).collect()

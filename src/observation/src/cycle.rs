@@ -4,7 +4,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures::FutureExt;
-use readable::__private::panic_text;
+use readable::panic_text;
 use tokio::{
     select,
     time::{Instant, sleep},

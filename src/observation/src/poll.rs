@@ -3,7 +3,7 @@
 use std::{panic::AssertUnwindSafe, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
-use readable::__private::panic_text;
+use readable::panic_text;
 use thiserror::Error;
 use trellis_clock::timeout;
 

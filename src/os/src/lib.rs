@@ -15,6 +15,7 @@ mod watchdog;
 
 use std::{env, sync::LazyLock};
 
+pub use orphans::{adopt_orphans, children, reap};
 pub use socket_path::SocketPath;
 pub use tether::Tether;
 
@@ -40,14 +41,8 @@ pub fn kernel() -> String {
         .join(" ")
 }
 
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::orphans::{adopt_orphans, children, reap};
-
-    /// Whether a read of its terminal would stop this process, as it does behind `timeout`.
-    pub fn is_in_background() -> bool {
-        rustix::termios::tcgetpgrp(std::io::stdin())
-            .is_ok_and(|foreground| foreground != rustix::process::getpgrp())
-    }
+/// Whether a read of its terminal would stop this process, as it does behind `timeout`.
+pub fn is_in_background() -> bool {
+    rustix::termios::tcgetpgrp(std::io::stdin())
+        .is_ok_and(|foreground| foreground != rustix::process::getpgrp())
 }

@@ -18,7 +18,7 @@ fn token(number: usize) -> String {
 fn measure(cookies: usize) -> f64 {
     let begun = Instant::now();
     for number in 0..cookies {
-        readable::__private::conceal_named("session", &token(number));
+        readable::conceal_named("session", &token(number));
     }
     for number in 0..50 * cookies {
         let session = token(number % cookies);

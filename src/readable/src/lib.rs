@@ -15,21 +15,16 @@ mod text;
 mod time;
 mod workflow;
 
-pub use error::{in_one_line, with_causes};
+pub use error::{in_one_line, panic_text, with_causes};
+pub use lists::{abridged, counted, joined};
 pub use node_url::NodeUrl;
-pub use secrets::{conceal, mask, mask_json, masked};
+pub use secrets::{
+    conceal, mask, mask_json, masked, masked_own,
+    received::{
+        conceal_after, conceal_all_of, conceal_named, is_distinct, is_received, masked_source,
+        without_values,
+    },
+};
 pub use text::{json, line, text};
 pub use time::rounded;
 pub use workflow::{is_github_actions, without_workflow_commands};
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::error::panic_text;
-    pub use crate::lists::{abridged, counted, joined};
-    pub use crate::secrets::masked_own;
-    pub use crate::secrets::received::{
-        conceal_after, conceal_all_of, conceal_named, is_distinct, is_received, masked_source,
-        without_values,
-    };
-}

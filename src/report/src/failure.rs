@@ -2,7 +2,7 @@
 
 use std::{fmt, fs, io, path::PathBuf};
 
-use readable::__private::masked_own;
+use readable::masked_own;
 
 /// The maximum number of lines of an error; lines in the middle are left out.
 const ERROR_LINES_MAX: usize = 24;

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use readable::__private::abridged;
+use readable::abridged;
 use serde::{Deserialize, Serialize};
 
 use crate::OperationRecord;

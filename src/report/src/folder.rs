@@ -10,7 +10,7 @@ use std::{
     time::SystemTime,
 };
 
-use readable::__private::masked_own;
+use readable::masked_own;
 use thiserror::Error;
 
 /// The file that marks a run folder. A running run holds a lock on it.

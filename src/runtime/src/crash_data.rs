@@ -10,7 +10,7 @@ use std::{
 use trellis_bootstrap::{in_one_line, log_file};
 use trellis_domain::{NodeName, OwnedNode};
 
-use crate::{Cluster, dependencies::Dependencies as _};
+use crate::Cluster;
 
 const MIB: u64 = 1 << 20;
 /// The largest data folder that is copied, without the holes of its files.
@@ -37,19 +37,21 @@ pub(crate) struct CrashRecords {
     keeps_data: bool,
 }
 
-/// Makes `cluster` copy the data of a crashed node before its next start.
-pub fn keep_crash_data(cluster: &Cluster) {
-    cluster.crash_records().keeps_data = true;
-}
-
-/// The crashes in `cluster` so far, in their order.
-pub fn crash_records(cluster: &Cluster) -> Vec<CrashRecord> {
-    cluster.crash_records().all.clone()
-}
-
 impl Cluster {
+    /// Its crashes so far, in their order.
+    #[doc(hidden)]
+    pub fn crash_records(&self) -> Vec<CrashRecord> {
+        self.locked_crash_records().all.clone()
+    }
+
+    /// From now on, copies the data of a crashed node before its next start.
+    #[doc(hidden)]
+    pub fn keep_crash_data(&self) {
+        self.locked_crash_records().keeps_data = true;
+    }
+
     pub(crate) fn record_crash(&self, node: &NodeName, text: String) {
-        self.crash_records().all.push(CrashRecord {
+        self.locked_crash_records().all.push(CrashRecord {
             node: node.clone(),
             at_us: self.timeline().now_us(),
             text,
@@ -59,7 +61,7 @@ impl Cluster {
 
     /// Replaces all records by the crashes that have led to a saved state.
     pub(crate) fn replace_crashes(&self, node: &NodeName, texts: &[String]) {
-        self.crash_records().all.clear();
+        self.locked_crash_records().all.clear();
         for text in texts {
             self.record_crash(node, text.clone());
         }
@@ -67,7 +69,7 @@ impl Cluster {
     }
 
     pub(crate) fn set_crash_data(&self, data: Result<PathBuf, String>) {
-        if let Some(last) = self.crash_records().all.last_mut() {
+        if let Some(last) = self.locked_crash_records().all.last_mut() {
             last.data = Some(data);
         }
     }
@@ -80,7 +82,7 @@ impl Cluster {
     /// Call before a start of `node`.
     pub(crate) async fn copy_crash_data(&self, node: &NodeName) {
         let (indices, is_due) = {
-            let records = self.crash_records();
+            let records = self.locked_crash_records();
             let all = records.all.iter().enumerate();
             let own = all.filter(|(_, it)| it.node == *node);
             let indices: Vec<usize> = own.map(|(index, _)| index).collect();
@@ -95,7 +97,7 @@ impl Cluster {
         let copied = self.copy_data(node, target).await;
         let mut stale = Vec::new();
         {
-            let mut records = self.crash_records();
+            let mut records = self.locked_crash_records();
             records.all[indices[indices.len() - 1]].data = Some(copied);
             for index in indices.iter().rev().skip(COPIES_MAX) {
                 let reason = "it was replaced by that of a later crash".to_owned();
@@ -121,7 +123,7 @@ impl Cluster {
         copied.map(|()| target).map_err(|error| in_one_line(&error))
     }
 
-    fn crash_records(&self) -> MutexGuard<'_, CrashRecords> {
+    fn locked_crash_records(&self) -> MutexGuard<'_, CrashRecords> {
         let records = self.inner.crash_records.lock();
         records.unwrap_or_else(PoisonError::into_inner)
     }

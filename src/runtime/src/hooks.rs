@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError, Weak};
 
 use quick_async_trait::async_trait;
-use trellis_domain::{__private::Impact, NodeName, Operation};
+use trellis_domain::{Impact, NodeName, Operation};
 
 use crate::Cluster;
 

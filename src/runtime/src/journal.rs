@@ -74,14 +74,6 @@ struct State {
     finding: Option<Finding>,
 }
 
-/// The operations on `node`, each with the time of its last end. The latest comes last.
-pub fn operations_on(journal: &Journal, node: &str) -> Vec<(Operation, Duration)> {
-    let state = journal.0.state.borrow();
-    let mut all = state.operations.iter();
-    let found = all.find(|(name, _)| name.as_str() == node);
-    found.map(|(_, done)| done.clone()).unwrap_or_default()
-}
-
 impl Default for Journal {
     fn default() -> Self {
         Self::begin(None)
@@ -249,6 +241,15 @@ impl Journal {
         self.0.state.borrow().logs.clone()
     }
 
+    /// The operations on `node`, each with the time of its last end. The latest comes last.
+    #[doc(hidden)]
+    pub fn operations_on(&self, node: &str) -> Vec<(Operation, Duration)> {
+        let state = self.0.state.borrow();
+        let mut all = state.operations.iter();
+        let found = all.find(|(name, _)| name.as_str() == node);
+        found.map(|(_, done)| done.clone()).unwrap_or_default()
+    }
+
     /// Stores the summaries of the nodes' logs, for use after the cluster is released.
     pub(crate) fn keep_logs(&self, digests: BTreeMap<NodeName, LogDigest>) {
         self.0.state.send_modify(|state| state.logs.extend(digests));
@@ -281,9 +282,9 @@ mod tests {
         for operation in [Stop, DamageData].into_iter().chain(restarts) {
             journal.record_operation(operation, &node, Duration::ZERO, "done");
         }
-        let (done, _): (Vec<_>, Vec<_>) = operations_on(&journal, "A").into_iter().unzip();
+        let (done, _): (Vec<_>, Vec<_>) = journal.operations_on("A").into_iter().unzip();
         assert_eq!(done, [DamageData, Start, Stop]);
-        assert_eq!(operations_on(&journal, "B"), []);
+        assert_eq!(journal.operations_on("B"), []);
     }
 
     #[test]

@@ -10,10 +10,8 @@ use std::{
 
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
-    __private::{Lease, copy_new_lines},
-    Application, DynError, ExitReport, NetworkControl, Progress,
-    backend::node_log,
-    in_one_line, log_file,
+    Application, DynError, ExitReport, Lease, NetworkControl, Progress, backend::node_log,
+    copy_new_lines, in_one_line, log_file,
 };
 use trellis_clock::sleep;
 use trellis_domain::{NodeHandle, NodeName, NodeState, VerdictKind};
@@ -33,23 +31,23 @@ pub(crate) struct Kept {
     copied: Mutex<Option<BTreeMap<NodeName, u64>>>,
 }
 
-/// Whether Trellis has started `node`, in this process or in the one that has lent it to `cluster`.
-pub fn is_ours(cluster: &Cluster, node: &NodeHandle) -> bool {
-    node.is_managed()
-        || cluster
-            .inner
-            .kept
-            .iter()
-            .any(|it| it.nodes.contains(node.name()))
-}
+impl Cluster {
+    /// Whether Trellis has started `node`, in this process or in the one that has lent it to this cluster.
+    #[doc(hidden)]
+    pub fn is_ours(&self, node: &NodeHandle) -> bool {
+        node.is_managed()
+            || self
+                .inner
+                .kept
+                .iter()
+                .any(|it| it.nodes.contains(node.name()))
+    }
 
-/// The links of `cluster` for a scenario of another process; `None` if it has none.
-pub fn network_to_lend(cluster: &Cluster) -> Option<Arc<dyn NetworkControl>> {
-    cluster
-        .inner
-        .links
-        .as_ref()
-        .map(|it| Arc::clone(&it.control))
+    /// Its links, for a scenario of another process; `None` if it has none.
+    #[doc(hidden)]
+    pub fn network_to_lend(&self) -> Option<Arc<dyn NetworkControl>> {
+        self.inner.links.as_ref().map(|it| Arc::clone(&it.control))
+    }
 }
 
 impl Kept {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_bootstrap::{__private::with_refused_calls, ExitReport, NodeControl};
+use trellis_bootstrap::{ExitReport, NodeControl, with_refused_calls};
 use trellis_domain::{NodeHandle, NodeInventory, NodeName, NodeState};
 
 use crate::{Cluster, recording::NodeRecord};

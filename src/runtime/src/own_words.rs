@@ -1,7 +1,7 @@
 //! What a node has said about its own failure. It tells two bugs apart that end a node in the same way.
 
 use serde_json::Value;
-use trellis_bootstrap::{__private::error_line, backend::node_log};
+use trellis_bootstrap::{backend::node_log, error_line};
 use trellis_report::ClusterEvent;
 
 /// The most words of a time and a process id at the beginning of a line.

@@ -7,7 +7,6 @@ use trellis_domain::{NodeHandle, Permit, VerdictKind};
 use crate::{
     Cluster, FaultKind, OperationError,
     excuses::{Excuses, Symptom},
-    kept::is_ours,
 };
 
 impl Cluster {
@@ -97,7 +96,7 @@ impl Cluster {
     /// Fails the scenario if a check of the application does not hold for a `node` that has recovered, unless a fault excuses that.
     async fn confirm_checks(&self, node: &NodeHandle) {
         let provisioning = self.app().provisioning();
-        let Some(provisioning) = provisioning.filter(|_| is_ours(self, node)) else {
+        let Some(provisioning) = provisioning.filter(|_| self.is_ours(node)) else {
             return;
         };
         let begun_us = self.timeline().now_us();

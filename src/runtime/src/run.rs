@@ -23,7 +23,7 @@ use trellis_report::{
     RunFolder, RunFolderError, write_messages, write_page,
 };
 
-pub use clusters::{ClusterPlan, Dependency, OwnedCluster, dependency_as, on_lease};
+pub use clusters::{ClusterPlan, Dependency, OwnedCluster};
 pub use single::SingleScenario;
 
 /// The arguments of a [`Run`].

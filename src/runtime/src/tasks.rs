@@ -135,7 +135,7 @@ impl Tasks {
 
 /// The message of a panic that was caught.
 pub fn panic_message(panic: &(dyn Any + Send)) -> String {
-    readable::__private::panic_text(panic).to_owned()
+    readable::panic_text(panic).to_owned()
 }
 
 #[cfg(test)]

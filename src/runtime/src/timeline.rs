@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration, time::Instant};
 use tokio::sync::watch;
 use trellis_bootstrap::SharedInventory;
 use trellis_clock::Epoch;
-use trellis_domain::{__private::Impact, NodeName, Operation};
+use trellis_domain::{Impact, NodeName, Operation};
 use trellis_network::NetworkFault;
 use trellis_report::{Fact, Finding};
 

@@ -69,7 +69,7 @@ impl Deployment {
             app,
             folder.path(),
         );
-        let stated = trellis_sessions::__private::ready_within_of(&scenario.app);
+        let stated = scenario.app.ready_within();
         plan.spec.ready_within = stated.unwrap_or(plan.spec.ready_within);
         plan.dependencies = dependencies;
         plan.kinds.clone_from(&scenario.kinds);

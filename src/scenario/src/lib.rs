@@ -59,7 +59,7 @@ pub use expectations::{
 };
 pub use faults::{
     FaultKind, Faults, Kills, NetworkFaults, Pauses, RandomFaults, RecordedRound, Restarts,
-    Schedule,
+    Schedule, Scope,
 };
 pub use file::ScenarioFile;
 pub use latency::{Latencies, RequestSummary};
@@ -77,27 +77,10 @@ pub use trellis_runtime::{
     PowerLoss,
 };
 pub use trellis_sessions::{Needs, ScenarioApp, StepError, StepResult, Waiter, chain, kv};
+pub use undeclared_faults::UndeclaredFaults;
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
     Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, NothingDoubled, Reads, Requests,
-    Shows, Transfers, Writes, keep_mining,
+    Shows, Transfers, Writes, aim::Aim, keep_mining, thread::keep_load_on_this_thread,
 };
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::{
-        faults::Scope,
-        observations::{checkpoint_for, without_keys},
-        undeclared_faults::UndeclaredFaults,
-        values::values_of_node,
-        workloads::{
-            aim::Aim,
-            requests::{
-                counts_of, failure_without_success, naming_transactions, stopped_by, with_prepared,
-            },
-            thread::keep_load_on_this_thread,
-        },
-    };
-}

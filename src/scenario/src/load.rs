@@ -6,8 +6,8 @@ use futures::FutureExt as _;
 use tokio::task::JoinSet;
 use trellis_clock::{sleep, timeout};
 use trellis_domain::ReadinessPolicy;
-use trellis_runtime::__private::Excuses;
-use trellis_sessions::__private::{error_of_panic, not_ready};
+use trellis_runtime::Excuses;
+use trellis_sessions::error_of_panic;
 
 use crate::{
     Context, Expectation, Observations, Plan, StepError, StepResult, Workload,
@@ -132,7 +132,10 @@ impl Load {
         let cluster = &context.cluster;
         let settled = cluster.await_ready(ReadinessPolicy::AllReady, SETTLE_WITHIN);
         if let Err(error) = settled.await {
-            failures.push(Failure::new("nodes after the workloads", not_ready(error)));
+            failures.push(Failure::new(
+                "nodes after the workloads",
+                StepError::not_ready(error),
+            ));
         }
         let mut expectations: Vec<_> = self.expectations.iter().collect();
         expectations.sort_by_key(|expectation| expectation.is_evaluated_last());

@@ -2,9 +2,9 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use trellis_apps::{__private::Awaited, FileApp};
-use trellis_runtime::{__private::Excuses, Cluster};
-use trellis_sessions::__private::{fail_in_background, settle, settle_finality};
+use trellis_apps::{Awaited, FileApp};
+use trellis_runtime::{Cluster, Excuses};
+use trellis_sessions::fail_in_background;
 use trellis_settings::RunSettings;
 
 use crate::{
@@ -37,15 +37,16 @@ impl Observable {
             ..Self::default()
         }
     }
-}
 
-/// `parts` for a user that has no steps about keys. The replicas of a file without a leader are observed by reads of `[client]`, which would show nothing.
-pub fn without_keys(mut parts: Observable) -> Observable {
-    let file = parts.file.as_ref().map(FileApp::file);
-    if file.is_some_and(|it| it.has_client() && !it.has_leader()) {
-        parts.kv = None;
+    /// The same parts for a user that has no steps about keys. The replicas of a file without a leader are observed by reads of `[client]`, which would show nothing.
+    #[must_use]
+    pub fn without_keys(mut self) -> Self {
+        let file = self.file.as_ref().map(FileApp::file);
+        if file.is_some_and(|it| it.has_client() && !it.has_leader()) {
+            self.kv = None;
+        }
+        self
     }
-    parts
 }
 
 /// The handles of everything that watches one cluster. Cheap to clone; clones share the observers.
@@ -70,24 +71,6 @@ pub enum Upcoming {
     LastingFault,
     /// All nodes go down for good.
     Shutdown,
-}
-
-/// A [checkpoint](Observations::checkpoint) before a step that concerns only the `awaited` nodes.
-pub async fn checkpoint_for(observations: &Observations, upcoming: Upcoming, awaited: &Awaited) {
-    let values = &observations.values;
-    let awaited = match (upcoming, awaited) {
-        (Upcoming::Action, _) => awaited,
-        // Without a majority, the other nodes may never answer again.
-        (Upcoming::LastingFault, Awaited::Nodes(victims))
-            if values.cluster().running().len() > victims.len() + values.size() / 2 =>
-        {
-            awaited
-        }
-        _ => &Awaited::All,
-    };
-    observations
-        .settle(upcoming, upcoming == Upcoming::Shutdown, awaited)
-        .await;
 }
 
 impl Observations {
@@ -183,11 +166,11 @@ impl Observations {
         };
         let others = Box::pin(async {
             if let Some(kv) = self.kv.as_ref().filter(|_| settles) {
-                settle(kv).await;
+                kv.settle().await;
             }
             match &self.chain {
                 Some(chain) if is_last => chain.finish_finality().await,
-                Some(chain) => settle_finality(chain).await,
+                Some(chain) => chain.settle_finality().await,
                 None => {}
             }
             self.values.check_invariants(settles, awaited).await;
@@ -216,5 +199,23 @@ impl Observations {
             chain.finish_finality().await;
         }
         self.monitoring.note_dashboard()
+    }
+
+    /// A [checkpoint](Observations::checkpoint) before a step that concerns only the `awaited` nodes.
+    #[doc(hidden)]
+    pub async fn checkpoint_for(&self, upcoming: Upcoming, awaited: &Awaited) {
+        let values = &self.values;
+        let awaited = match (upcoming, awaited) {
+            (Upcoming::Action, _) => awaited,
+            // Without a majority, the other nodes may never answer again.
+            (Upcoming::LastingFault, Awaited::Nodes(victims))
+                if values.cluster().running().len() > victims.len() + values.size() / 2 =>
+            {
+                awaited
+            }
+            _ => &Awaited::All,
+        };
+        self.settle(upcoming, upcoming == Upcoming::Shutdown, awaited)
+            .await;
     }
 }

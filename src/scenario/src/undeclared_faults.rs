@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
-use trellis_apps::__private::Awaited;
+use trellis_apps::Awaited;
 use trellis_clock::Instant;
-use trellis_domain::{__private::Impact, NodeName, Operation};
+use trellis_domain::{Impact, NodeName, Operation};
 use trellis_runtime::OperationHook;
 
 use crate::{Observations, Upcoming};

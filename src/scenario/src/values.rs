@@ -9,13 +9,12 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use quick_async_trait::async_trait;
 use trellis_apps::{
-    __private::{Awaited, look_before_action, needed_app},
-    AppFile, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables, WatchHost,
-    Watcher, nodes_variable,
+    AppFile, Awaited, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables,
+    WatchHost, Watcher, nodes_variable,
 };
 use trellis_clock::timeout;
-use trellis_domain::{__private::Impact, KindName, NodeName, Operation};
-use trellis_runtime::{__private::Dependencies as _, Cluster, OperationHook};
+use trellis_domain::{Impact, KindName, NodeName, Operation};
+use trellis_runtime::{Cluster, OperationHook};
 
 use crate::{StepError, StepResult};
 
@@ -32,16 +31,6 @@ pub struct NodeValues {
     needed: Arc<[Self]>,
 }
 
-/// The values of the cluster that has the node `name`, which may be that of a dependency.
-pub fn values_of_node<'a>(values: &'a NodeValues, name: &NodeName) -> &'a NodeValues {
-    let id = values.cluster.of_node(name).id();
-    values
-        .needed
-        .iter()
-        .find(|it| it.cluster.id() == id)
-        .unwrap_or(values)
-}
-
 /// The invariants of a cluster, each with the name of its step or expectation.
 struct Invariants {
     watcher: Watcher,
@@ -53,7 +42,7 @@ impl Invariants {
         let guards = self.guards().clone();
         let checks = guards
             .iter()
-            .map(|(_, guard)| look_before_action(guard, awaited));
+            .map(|(_, guard)| guard.look_before_action(awaited));
         let _ = timeout(within, join_all(checks)).await;
     }
 
@@ -99,7 +88,7 @@ impl NodeValues {
         cluster.add_hook(hook);
         let needed = cluster.dependencies().iter().map(|needed| {
             let inventory = needed.inventory().snapshot();
-            let described = inventory.nodes().find_map(|node| needed_app(&app, node));
+            let described = inventory.nodes().find_map(|node| app.needed_app(node));
             let without_file = || FileApp::without_file(needed.app().name().clone());
             Self::new(described.unwrap_or_else(without_file), needed)
         });
@@ -182,6 +171,16 @@ impl NodeValues {
     /// The number of nodes, stopped ones included.
     pub fn size(&self) -> usize {
         self.cluster.inventory().snapshot().len()
+    }
+
+    /// The values of the cluster that has the node `name`, which may be that of a dependency.
+    #[doc(hidden)]
+    pub fn of_node(&self, name: &NodeName) -> &Self {
+        let id = self.cluster.of_node(name).id();
+        self.needed
+            .iter()
+            .find(|it| it.cluster.id() == id)
+            .unwrap_or(self)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use readable::__private::{abridged, counted};
+use readable::{abridged, counted};
 
 use crate::{
     Arguments, SearchError, points,

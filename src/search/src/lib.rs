@@ -24,9 +24,9 @@ mod verdict;
 
 use std::{path::PathBuf, time::Instant};
 
-use readable::__private::counted;
+use readable::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_sessions::__private::Trial;
+use trellis_sessions::Trial;
 use trellis_settings::RunSettings;
 
 pub use self::{arguments::Arguments, error::SearchError};

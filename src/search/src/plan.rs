@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, path::Path};
 
-use trellis_sessions::__private::Trial;
+use trellis_sessions::Trial;
 use trellis_steps::{PlannedScenario, PlannedStep};
 
 use crate::{

@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::counted;
+use readable::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_steps::keeps_trials;
 

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::joined;
+use readable::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
 use trellis_scenario::FaultKind;
 use trellis_steps::{PlannedStep, RandomFaults, StepRole};

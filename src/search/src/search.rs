@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use readable::__private::counted;
+use readable::counted;
 
 use self::attempt::{Attempt, attempt, faults_of};
 use crate::{

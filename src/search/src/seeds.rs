@@ -4,10 +4,10 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use readable::__private::counted;
+use readable::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_scenario::Schedule;
-use trellis_sessions::__private::Reach;
+use trellis_sessions::Reach;
 
 use crate::{
     Arguments, SearchError,

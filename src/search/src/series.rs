@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::counted;
+use readable::counted;
 
 use crate::{
     Arguments, Ending, SearchError, Surroundings,

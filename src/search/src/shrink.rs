@@ -11,9 +11,9 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
-use readable::__private::counted;
+use readable::counted;
 use tokio_util::sync::CancellationToken;
-use trellis_sessions::__private::Trial as Phase;
+use trellis_sessions::Trial as Phase;
 
 use crate::{
     Arguments, SearchError,

@@ -10,10 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use readable::__private::counted;
+use readable::counted;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use trellis_bootstrap::CallCount;
-use trellis_sessions::__private::Reach;
+use trellis_sessions::Reach;
 
 use crate::{
     SearchError,

@@ -18,8 +18,8 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio_util::sync::CancellationToken;
-use trellis_os::__private::{children, reap};
-use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE, Trial};
+use trellis_os::{children, reap};
+use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 
 use self::workers::Workers;
 pub(crate) use self::workers::{Job, JobEnd};

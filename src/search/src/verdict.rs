@@ -6,12 +6,9 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
-use trellis_runtime::{
-    __private::{BLIND_SPOT, own_words},
-    FileCalls, Listing,
-};
+use trellis_runtime::{BLIND_SPOT, FileCalls, Listing, own_words};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
-use trellis_sessions::__private::{LASTING_ERROR, LIKELY_LOSS, Reach};
+use trellis_sessions::{LASTING_ERROR, LIKELY_LOSS, Reach};
 use trellis_steps::{
     FAILED_INNER_STEP, FAILED_START, FORGOTTEN_FAILURE, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
 };

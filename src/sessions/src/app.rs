@@ -8,13 +8,10 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{
-    __private::{needed_kind, stated_ready_within},
-    AppFile, FileApp,
-};
+use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{Application, Deployer};
 use trellis_domain::{AppName, KindName, NodeName};
-use trellis_runtime::{__private::dependency_as, Dependency};
+use trellis_runtime::Dependency;
 
 use crate::{
     Program, StepResult,
@@ -120,7 +117,11 @@ impl ScenarioApp {
 
     /// An application in Rust that replaces a needed file has no kinds.
     fn kind_of_needed(&self, name: &str, needed: &Self) -> Option<&KindName> {
-        needed_kind(self.file.as_ref()?.file(), name).filter(|_| needed.file.is_some())
+        self.file
+            .as_ref()?
+            .file()
+            .needed_kind(name)
+            .filter(|_| needed.file.is_some())
     }
 
     /// The same for the nodes of each kind of its file.
@@ -150,29 +151,28 @@ impl ScenarioApp {
                 None => Arc::clone(&app.application),
             };
             let dependency = Dependency::new(name.clone(), application, app.dependencies()?);
-            Ok(dependency_as(
-                dependency,
-                self.kind_of_needed(name, app).cloned(),
-                ready_within_of(app),
-            ))
+            Ok(dependency
+                .with_kind_and_wait(self.kind_of_needed(name, app).cloned(), app.ready_within()))
         };
         self.needed.iter().flatten().map(dependency).collect()
     }
-}
 
-/// The time that the file of `app` gives its nodes to become ready.
-pub fn ready_within_of(app: &ScenarioApp) -> Option<Duration> {
-    stated_ready_within(app.file.as_ref()?.file())
-}
-
-/// The nodes that `app` needs, directly or not, each with its application.
-pub fn needed_nodes(app: &ScenarioApp) -> Vec<(NodeName, &ScenarioApp)> {
-    let mut nodes = Vec::new();
-    for (name, needed) in app.needed.iter().flatten() {
-        nodes.extend(needed_nodes(needed));
-        nodes.extend(name.to_uppercase().parse().map(|node| (node, needed)));
+    /// The nodes that it needs, directly or not, each with its application.
+    #[doc(hidden)]
+    pub fn needed_nodes(&self) -> Vec<(NodeName, &Self)> {
+        let mut nodes = Vec::new();
+        for (name, needed) in self.needed.iter().flatten() {
+            nodes.extend(needed.needed_nodes());
+            nodes.extend(name.to_uppercase().parse().map(|node| (node, needed)));
+        }
+        nodes
     }
-    nodes
+
+    /// The time that its file gives its nodes to become ready.
+    #[doc(hidden)]
+    pub fn ready_within(&self) -> Option<Duration> {
+        self.file.as_ref()?.file().stated_ready_within()
+    }
 }
 
 /// The programs of `file` and `more` that `deployer` needs and this machine lacks.

@@ -85,6 +85,15 @@ impl StepError {
     pub fn within(self, context: impl fmt::Display) -> Self {
         self.with_text(format!("{context}: {}", self.text))
     }
+
+    /// The error of a wait for the readiness of a cluster that runs already, and so has a working probe.
+    #[doc(hidden)]
+    pub fn not_ready(error: BootstrapError) -> Self {
+        match error {
+            BootstrapError::NotReady { .. } => Self::from(error).with_kind(VerdictKind::Violation),
+            _ => error.into(),
+        }
+    }
 }
 
 impl<E: Error + 'static> From<E> for StepError {
@@ -93,14 +102,6 @@ impl<E: Error + 'static> From<E> for StepError {
             text: readable::with_causes(&error, "\n  because: "),
             kind: causes::kind_of(&error),
         }
-    }
-}
-
-/// The error of a wait for the readiness of a cluster that runs already, and so has a working probe.
-pub fn not_ready(error: BootstrapError) -> StepError {
-    match error {
-        BootstrapError::NotReady { .. } => StepError::from(error).with_kind(VerdictKind::Violation),
-        _ => error.into(),
     }
 }
 
@@ -149,7 +150,7 @@ impl Drop for StepError {
 
 /// The error of a step function whose `panic` this thread has just caught.
 pub fn error_of_panic(panic: &(dyn Any + Send)) -> StepError {
-    let text = readable::__private::panic_text(panic);
+    let text = readable::panic_text(panic);
     match UNWOUND.take() {
         Some((unwound, kind)) if text == unwound => StepError::of(kind, unwound),
         _ => StepError::new(text),

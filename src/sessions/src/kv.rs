@@ -38,12 +38,7 @@ pub use voters::MemberChange;
 pub use writer::WriteCounts;
 
 /// Histories of clients, and their checkers.
-pub mod consistency {
-    pub use trellis_consistency::*;
-
-    #[allow(hidden_glob_reexports)]
-    mod __private {}
-}
+pub use trellis_consistency as consistency;
 
 /// A panic fails its scenario anyway, and the report still needs the value.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

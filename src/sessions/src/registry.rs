@@ -8,7 +8,7 @@ use std::{
 };
 
 use thiserror::Error;
-use trellis_apps::{__private::with_phrases_of, FileApp};
+use trellis_apps::FileApp;
 use trellis_settings::{TomlError, suggest};
 
 use crate::{ScenarioApp, StepResult};
@@ -65,13 +65,6 @@ struct Entry {
     load: Load,
     /// The application for which it stands in.
     rehearses: Option<&'static str>,
-}
-
-/// Gives the application `rehearsal` the phrases of whichever application is called `original`.
-pub fn let_rehearse(apps: &mut AppRegistry, rehearsal: &str, original: &'static str) {
-    for entry in apps.entries.iter_mut().filter(|it| it.name == rehearsal) {
-        entry.rehearses = Some(original);
-    }
 }
 
 impl AppRegistry {
@@ -188,13 +181,21 @@ impl AppRegistry {
         Ok(app)
     }
 
+    /// Gives the application `rehearsal` the phrases of whichever application is called `original`.
+    #[doc(hidden)]
+    pub fn let_rehearse(&mut self, rehearsal: &str, original: &'static str) {
+        for entry in self.entries.iter_mut().filter(|it| it.name == rehearsal) {
+            entry.rehearses = Some(original);
+        }
+    }
+
     fn open(&self, entry: &Entry) -> Result<ScenarioApp, TomlError> {
         let mut app = (entry.load)()?;
         let mut entries = self.entries.iter();
         if let Some(original) = entries.find(|it| entry.rehearses == Some(&it.name))
             && let Some((own, other)) = app.file.as_ref().zip((original.load)()?.file)
         {
-            app = FileApp::new(with_phrases_of(own.file(), other.file())).into();
+            app = FileApp::new(own.file().with_phrases_of(other.file())).into();
         }
         self.resolve(app)
     }

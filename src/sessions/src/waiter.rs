@@ -146,23 +146,26 @@ impl Waiter {
     }
 }
 
-/// The error of a wait on an observer. `is_complete` says whether a snapshot could have shown the goal.
-pub fn failed_wait<S>(
-    error: &WaitError<S>,
-    describe: impl FnOnce(&S) -> String,
-    is_complete: impl FnOnce(&S) -> bool,
-) -> StepError {
-    let text = error.describe_with(describe);
-    if error.reason != WaitReason::Timeout {
-        return StepError::environment(text);
-    }
-    match error
-        .last
-        .as_ref()
-        .filter(|_| error.last_age <= Some(error.waited))
-    {
-        Some(last) => StepError::of(VerdictKind::of_unmet(is_complete(&last.snapshot)), text),
-        None => StepError::inconclusive(format!("{text}; no poll ended in that time")),
+impl StepError {
+    /// The error of a wait on an observer. `is_complete` says whether a snapshot could have shown the goal.
+    #[doc(hidden)]
+    pub fn of_wait<S>(
+        error: &WaitError<S>,
+        describe: impl FnOnce(&S) -> String,
+        is_complete: impl FnOnce(&S) -> bool,
+    ) -> Self {
+        let text = error.describe_with(describe);
+        if error.reason != WaitReason::Timeout {
+            return Self::environment(text);
+        }
+        match error
+            .last
+            .as_ref()
+            .filter(|_| error.last_age <= Some(error.waited))
+        {
+            Some(last) => Self::of(VerdictKind::of_unmet(is_complete(&last.snapshot)), text),
+            None => Self::inconclusive(format!("{text}; no poll ended in that time")),
+        }
     }
 }
 

@@ -63,18 +63,9 @@ mod tracer;
 pub use container::ContainerRole;
 pub use error::SupervisorError;
 pub use model::{
-    CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs, Undone,
-    UndoneFile, UnsyncedRanges,
+    BlindSpots, CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs,
+    Undone, UndoneFile, UnsyncedRanges,
 };
 pub use platform::check;
+pub use states::{Moment, Recorded, Recording, Restored, State, States};
 pub use supervisor::Supervisor;
-
-/// For the other crates of Trellis. It can change in any release.
-#[doc(hidden)]
-pub mod __private {
-    pub use crate::{
-        model::BlindSpots,
-        states::{Moment, Recorded, Recording, Restored, State, States},
-        supervisor::blind_spots,
-    };
-}

@@ -159,6 +159,12 @@ impl Supervisor {
         self.ask("confirm a resume", &Request::IsResumed(pid))
     }
 
+    /// What it could not follow.
+    #[doc(hidden)]
+    pub fn blind_spots(&self) -> Result<BlindSpots, SupervisorError> {
+        self.ask("report what it could not follow", &Request::BlindSpots)
+    }
+
     fn new(
         socket: UnixStream,
         process: Option<Child>,
@@ -179,11 +185,6 @@ impl Supervisor {
         let mut connection = connection.unwrap_or_else(PoisonError::into_inner);
         connection.exchange(request).during(action)?
     }
-}
-
-/// What `supervisor` could not follow.
-pub fn blind_spots(supervisor: &Supervisor) -> Result<BlindSpots, SupervisorError> {
-    supervisor.ask("report what it could not follow", &Request::BlindSpots)
 }
 
 impl Connection {

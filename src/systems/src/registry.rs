@@ -1,13 +1,8 @@
 //! The registry of the shipped applications and bindings.
 
-use trellis_apps::{
-    __private::{ChainProgram, as_shipped},
-    AppFile, FileApp,
-};
+use trellis_apps::{AppFile, ChainProgram, FileApp};
 use trellis_bootstrap::Application as _;
-use trellis_sessions::{
-    __private::let_rehearse, AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult,
-};
+use trellis_sessions::{AppRegistry, AppSource::Shipped, ScenarioApp, StepError, StepResult};
 
 use crate::{bitcoin, devchain, logos, openraft, starter, stub};
 
@@ -35,7 +30,7 @@ pub fn applications() -> AppRegistry {
     add_file(&mut apps, "litecoin", bitcoin::LITECOIN);
     apps.add_with(Shipped, "logos", logos::from_environment);
     apps.add_with(Shipped, logos::REHEARSAL, || Ok(logos::shipped_rehearsal()));
-    let_rehearse(&mut apps, logos::REHEARSAL, "logos");
+    apps.let_rehearse(logos::REHEARSAL, "logos");
     apps.add_with(Shipped, "openraft-kv", || Ok(openraft::shipped()));
     add_file(&mut apps, "ethereum", starter::ETHEREUM);
     add_file(&mut apps, "cometbft", starter::COMETBFT);
@@ -48,7 +43,7 @@ pub fn applications() -> AppRegistry {
 
 fn add_file(apps: &mut AppRegistry, name: &'static str, text: &'static str) {
     apps.add_with(Shipped, name, move || {
-        Ok(FileApp::new(as_shipped(AppFile::parse(name.as_ref(), text)?)).into())
+        Ok(FileApp::new(AppFile::parse(name.as_ref(), text)?.into_shipped()).into())
     });
 }
 

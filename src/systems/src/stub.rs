@@ -25,7 +25,7 @@ use axum::{
 use serde::Deserialize;
 use serde_json::json;
 use tokio::{net::TcpListener, sync::watch};
-use trellis_apps::{__private::RECEIVED_HEADERS, AppFile, FileApp};
+use trellis_apps::{AppFile, FileApp, RECEIVED_HEADERS};
 use trellis_bootstrap::DynError;
 use trellis_clock::{sleep, timeout};
 use trellis_sessions::ScenarioApp;

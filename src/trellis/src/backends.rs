@@ -41,7 +41,7 @@ pub fn harness(features: impl Into<PathBuf>) -> Harness {
     let mut harness = Harness::new(features)
         .applications(crate::applications())
         .attach_providers(attach_providers)
-        .share_paused(trellis_manual::__private::share);
+        .share_paused(trellis_manual::share);
     for (name, make) in DEPLOYERS {
         harness = harness.deployer(name, make);
     }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use cucumber::gherkin::{Step, StepType};
-use readable::__private::joined;
+use readable::joined;
 use regex::Regex;
 use trellis_apps::{AppFile, WrittenPhrase};
 

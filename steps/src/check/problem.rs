@@ -8,7 +8,7 @@ use std::{
 };
 
 use miette::{Diagnostic, LabeledSpan, NamedSource, SourceCode, SourceSpan};
-use readable::__private::abridged;
+use readable::abridged;
 use thiserror::Error;
 use trellis_gherkin::{ParseError, ParseErrorKind};
 use trellis_settings::render;

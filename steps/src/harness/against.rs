@@ -1,6 +1,6 @@
 //! Finds the cluster of `--against`, so that the check can compare the scenarios with it.
 
-use trellis_bootstrap::{__private::lender_of, in_one_line};
+use trellis_bootstrap::in_one_line;
 use trellis_settings::Settings;
 
 use super::{Harness, HarnessError, options::HarnessOptions};
@@ -40,7 +40,7 @@ impl Harness {
         if !options.is_app_given {
             options.run.app = Some(layout.app.to_string());
         }
-        if options.allow_changes && lender_of(&layout).is_none() {
+        if options.allow_changes && layout.lender().is_none() {
             return Err(unusable());
         }
         let may_change = options.allow_changes;

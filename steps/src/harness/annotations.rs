@@ -3,7 +3,7 @@
 use std::{env, path::Path};
 
 use miette::Diagnostic as _;
-use readable::__private::masked_own;
+use readable::masked_own;
 use trellis_report::FailureReport;
 
 use super::screen::Screen;

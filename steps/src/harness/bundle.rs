@@ -13,10 +13,10 @@ use std::{
     sync::LazyLock,
 };
 
-use readable::{__private::joined, __private::masked_own};
+use readable::{joined, masked_own};
 use regex::Regex;
 use trellis_report::{Fact, FailureReport};
-use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE, Trial};
+use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 use trellis_settings::Dialect;
 
 pub(super) use self::circumstances::Circumstances;

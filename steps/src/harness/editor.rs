@@ -6,7 +6,7 @@ use std::{
 };
 
 use cucumber::codegen::inventory;
-use readable::__private::joined;
+use readable::joined;
 use trellis_apps::AppFile;
 
 use super::{Harness, glue::regular_expression, options::HarnessOptions, screen::Screen};

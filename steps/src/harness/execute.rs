@@ -7,16 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use readable::__private::counted;
+use readable::counted;
 use serde_json::json;
-use trellis_apps::__private::{has_release, is_serverless, promises_of};
+use trellis_apps::AppFile;
 use trellis_domain::AppName;
 use trellis_scenario::Publishing;
-use trellis_sessions::{
-    __private::{CLIENT_KINDS, Trial, words_of},
-    StepError,
-    kv::KvFeature,
-};
+use trellis_sessions::{CLIENT_KINDS, StepError, Trial, kv::KvFeature};
 use trellis_settings::Settings;
 
 use super::{
@@ -156,10 +152,10 @@ impl Harness {
                 "nodes": plan.nodes,
                 "has_leader": has(KvFeature::Leader),
                 "has_deletes": has(KvFeature::Deletes),
-                "is_serverless": file.as_deref().is_some_and(is_serverless),
-                "has_release": file.as_deref().is_some_and(has_release),
-                "clients": clients.map(|kind| words_of(kind).1).collect::<Vec<_>>(),
-                "promises": file.as_deref().and_then(promises_of),
+                "is_serverless": file.as_deref().is_some_and(AppFile::is_serverless),
+                "has_release": file.as_deref().is_some_and(AppFile::has_release),
+                "clients": clients.map(|kind| kind.words().1).collect::<Vec<_>>(),
+                "promises": file.as_deref().and_then(AppFile::promises),
                 "application": app.map_or("", |app| app.name().as_str()),
                 "files": app.map_or(&[][..], SuiteApp::sources),
             }));

@@ -13,7 +13,7 @@ use std::{
 use trellis_domain::VerdictKind;
 use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
-use trellis_sessions::__private::Trial;
+use trellis_sessions::Trial;
 
 use super::{
     board::Board,

@@ -12,7 +12,7 @@ use regex::RegexSet;
 use trellis_bootstrap::{backend::node_log, log_file};
 use trellis_domain::NodeName;
 use trellis_report::LogLine;
-use trellis_runtime::__private::{Dependencies as _, all_nodes};
+use trellis_runtime::Cluster;
 
 use crate::world::{Extension, TrellisWorld};
 
@@ -63,7 +63,7 @@ pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
 ///
 /// An error from before the fault is not shown: most are messages of the start, which only mislead.
 pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
-    let nodes = world.cluster().map(all_nodes).unwrap_or_default();
+    let nodes = world.cluster().map(Cluster::all_nodes).unwrap_or_default();
     let affected = new.values().filter(|it| !it.is_empty()).count();
     let room = (LINES_MAX / affected.max(1)).clamp(1, LINES_OF_NODE_MAX);
     let mut alarms = Vec::new();
@@ -115,7 +115,8 @@ fn logs(world: &TrellisWorld) -> Vec<(NodeName, PathBuf)> {
             log_file(cluster.of_node(node).logs_folder(), node),
         )
     };
-    all_nodes(cluster)
+    cluster
+        .all_nodes()
         .iter()
         .map(|node| log(node.name()))
         .collect()

@@ -18,7 +18,7 @@ use clap::{
     parser::ValueSource,
 };
 use regex::Regex;
-use trellis_os::__private::is_in_background;
+use trellis_os::is_in_background;
 use trellis_settings::{ColorChoice, RunSettings, Settings, TomlError, ignore_empty_variables};
 
 use self::filters::{TAGS_VARIABLE, Written};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use readable::__private::counted;
+use readable::counted;
 use regex::Regex;
 
 use super::{HarnessError, screen::Screen};

@@ -9,7 +9,7 @@ use cucumber::{
     step,
 };
 use futures::FutureExt as _;
-use readable::__private::panic_text;
+use readable::panic_text;
 use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};

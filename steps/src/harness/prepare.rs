@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, atomic::AtomicU64},
 };
 
-use readable::__private::counted;
+use readable::counted;
 use tokio::sync::Semaphore;
 use trellis_bootstrap::{AttachProvider, Deployer};
 use trellis_report::Event;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Instant};
 
 use cucumber::{Runner, gherkin::Feature, runner, step::Collection};
 use futures::{FutureExt as _, StreamExt as _, stream};
-use readable::__private::panic_text;
+use readable::panic_text;
 use regex::Regex;
 use tokio::time::timeout_at;
 use trellis_sessions::{StepError, StepResult};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use console::{Term, truncate_str};
-use readable::__private::masked_own;
+use readable::masked_own;
 use trellis_report::fit_tables;
 
 /// The rows and columns of the terminal, if the output is one.

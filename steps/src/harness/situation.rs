@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use readable::__private::abridged;
+use readable::abridged;
 use trellis_domain::NodeName;
 use trellis_report::{ClusterEvent, FaultFact, Finding};
-use trellis_runtime::{__private::all_nodes, FaultKind};
+use trellis_runtime::FaultKind;
 use trellis_sessions::kv::{KvFeature, ReplicaView};
 
 use crate::world::TrellisWorld;
@@ -49,7 +49,7 @@ impl Situation {
         let timeline = timeline.view();
         let faults = timeline.open().filter(|it| it.kind != FaultKind::Join);
         let kv = world.kv().ok().filter(|it| it.has(KvFeature::Leader));
-        let nodes = all_nodes(world.cluster().ok()?).into_iter().map(|node| {
+        let nodes = world.cluster().ok()?.all_nodes().into_iter().map(|node| {
             let kind = node.kind.as_ref().map(|kind| format!("({kind}) "));
             (
                 node.name().clone(),

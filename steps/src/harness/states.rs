@@ -17,11 +17,11 @@ use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::UnixStream,
 };
-use trellis_bootstrap::__private::{Recorded, Recording};
+use trellis_bootstrap::{Recorded, Recording};
 use trellis_clock::sleep;
 use trellis_domain::VerdictKind;
 use trellis_report::Fact;
-use trellis_runtime::__private::{BLIND_SPOT, CrashStates};
+use trellis_runtime::{BLIND_SPOT, CrashStates};
 use trellis_sessions::{StepError, StepResult};
 
 use self::{

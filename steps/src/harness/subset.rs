@@ -6,7 +6,7 @@ use std::{
     str::FromStr,
 };
 
-use readable::__private::masked_own;
+use readable::masked_own;
 use trellis_report::EarlierRuns;
 
 use super::{HarnessError, screen::Screen};

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use readable::__private::counted;
+use readable::counted;
 use serde_json::{Value, json};
 use trellis_bootstrap::{LedgerError, RunLedger, in_one_line, known_runs};
 

@@ -12,12 +12,12 @@ use cucumber::{
     event::{self, Cucumber, Hook, HookType, RetryableScenario, StepError},
     gherkin::Step,
 };
-use readable::__private::panic_text;
+use readable::panic_text;
 use trellis_domain::VerdictKind;
 use trellis_report::{
     Event, Fact, FailedStep, FailureReport, FinishedStep, Reason, Status, Totals,
 };
-use trellis_sessions::__private::Trial;
+use trellis_sessions::Trial;
 
 use super::{
     hooks::{AttemptKey, Context},

@@ -10,7 +10,7 @@ use std::{
 use console::{Style, measure_text_width, pad_str};
 use cucumber::{gherkin::Step, step};
 use futures::{FutureExt as _, future::LocalBoxFuture};
-use readable::{__private::masked_own, masked};
+use readable::{masked, masked_own};
 use trellis_bootstrap::Progress;
 use trellis_report::{ClusterEvent, Fact};
 use trellis_sessions::StepResult;

@@ -1,7 +1,7 @@
 //! Tables: rows of a step's data table by the names of its columns.
 
 use cucumber::gherkin::Step;
-use readable::__private::joined;
+use readable::joined;
 
 use super::invisible_in;
 

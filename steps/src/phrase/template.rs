@@ -1,6 +1,6 @@
 //! The texts of a step that insert recorded values, and what becomes of a name that no step has recorded.
 
-use trellis_apps::__private::{Form, SEQUENCE, Tag, Text, check_functions};
+use trellis_apps::{Form, SEQUENCE, Tag, Text, check_functions};
 
 use super::invisible_in;
 

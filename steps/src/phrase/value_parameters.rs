@@ -5,10 +5,7 @@
 use std::{convert::Infallible, fmt, ops::Deref, str::FromStr, sync::OnceLock};
 
 use cucumber::Parameter;
-use trellis_apps::{
-    __private::{Text, denies},
-    Condition, Quantifier, ValueRef,
-};
+use trellis_apps::{Condition, Quantifier, Text, ValueRef};
 use trellis_domain::KindName;
 
 use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, parameter, unescape};
@@ -194,7 +191,7 @@ impl ConditionText {
     }
 
     pub(crate) fn template(&self) -> Result<Template, String> {
-        let denies = denies(&self.sample()?);
+        let denies = self.sample()?.denies();
         Ok(Template::of_condition(self.0.clone(), denies))
     }
 

@@ -9,7 +9,7 @@ use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,
 };
-use trellis_runtime::{__private::Dependencies as _, Cluster, OperationError};
+use trellis_runtime::{Cluster, OperationError};
 use trellis_sessions::{Needs, Probes, StepError, StepResult};
 
 pub(crate) use self::several::kill_nodes;

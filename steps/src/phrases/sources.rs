@@ -8,7 +8,7 @@ use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
 };
-use trellis_sessions::{__private::not_ready, Probes, StepError, StepResult};
+use trellis_sessions::{Probes, StepError, StepResult};
 
 use super::lifecycle::expect_state;
 use crate::{
@@ -162,7 +162,10 @@ async fn some_ready(world: &mut TrellisWorld, count: Count, within: Within) -> V
 
 async fn await_ready(world: &TrellisWorld, policy: ReadinessPolicy, within: Within) -> StepResult {
     let ready = world.cluster()?.await_ready(policy, *within);
-    world.interruptible(ready).await?.map_err(not_ready)
+    world
+        .interruptible(ready)
+        .await?
+        .map_err(StepError::not_ready)
 }
 
 /// Treats a managed node as owned, although another source also lists it as borrowed.

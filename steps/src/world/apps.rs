@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use trellis_sessions::{__private::needed_nodes, AppRegistry, AppSource, FindError};
+use trellis_sessions::{AppRegistry, AppSource, FindError};
 
 use super::app::SuiteApp;
 
@@ -84,7 +84,8 @@ impl SuiteApps {
 fn note_if_needed(default: &SuiteApp, others: &[SuiteApp]) -> Option<String> {
     let name = default.name();
     let needs_it = |app: &&SuiteApp| {
-        needed_nodes(&app.inner)
+        app.inner
+            .needed_nodes()
             .iter()
             .any(|(_, needed)| needed.name() == name)
     };

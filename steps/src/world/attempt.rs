@@ -11,7 +11,7 @@ use trellis_bootstrap::{Progress, RunLedger, Silent};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_runtime::Journal;
-use trellis_scenario::__private::UndeclaredFaults;
+use trellis_scenario::UndeclaredFaults;
 
 use super::{Marks, ScenarioPlan, Windows, serial::SerialGuard, snapshots::Snapshots};
 

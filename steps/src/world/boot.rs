@@ -4,15 +4,9 @@ use std::sync::Arc;
 
 use trellis_bootstrap::{BootstrapError, FaultSupport};
 use trellis_domain::NodeName;
-use trellis_runtime::{
-    __private::{keep_crash_data, on_lease},
-    ClusterPlan,
-};
-use trellis_scenario::{__private::without_keys, Observable};
-use trellis_sessions::{
-    __private::{Trial, ready_within_of},
-    StepError, StepResult,
-};
+use trellis_runtime::{Cluster, ClusterPlan};
+use trellis_scenario::Observable;
+use trellis_sessions::{StepError, StepResult, Trial};
 
 use super::{TrellisWorld, nodes::describe_nodes, roles::Holders};
 
@@ -70,7 +64,7 @@ impl TrellisWorld {
         let ports = app.ports();
         let is_planned = !self.attempt.plan.steps.is_empty();
         if !self.attempt.plan.uses_keys && is_planned && ports.is_empty() {
-            parts = without_keys(parts);
+            parts = parts.without_keys();
         }
         for port in &ports {
             if let Some(configured) = port.application(self).await? {
@@ -78,7 +72,7 @@ impl TrellisWorld {
             }
         }
         let mut spec = self.draft.spec(application.name().clone(), names.clone())?;
-        let stated = self.draft.ready_within.or(ready_within_of(&app.inner));
+        let stated = self.draft.ready_within.or(app.inner.ready_within());
         spec.ready_within = stated.unwrap_or(spec.ready_within);
 
         let id = format!("{}-{}", self.attempt.ledger.run(), self.suite.next_number());
@@ -87,7 +81,7 @@ impl TrellisWorld {
         plan.kinds.clone_from(&self.draft.kinds);
         plan.data = data;
         if self.attempt.plan.against.is_some() {
-            on_lease(&mut plan, self.attempt.plan.may_change);
+            plan.on_lease(self.attempt.plan.may_change);
         }
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.attempt.plan.operations);
@@ -104,7 +98,7 @@ impl TrellisWorld {
         let owned = tokio::spawn(boot).await?.map_err(with_advice)?;
         // Most trials of a search pass, and the copies would slow them down.
         if Trial::current().is_none_or(|it| it == Trial::Patient) {
-            owned.all().for_each(keep_crash_data);
+            owned.all().for_each(Cluster::keep_crash_data);
         }
         parts.wallets = std::mem::take(&mut self.draft.wallets);
         self.add_session(Holders::default());

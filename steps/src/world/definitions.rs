@@ -15,7 +15,7 @@ use cucumber::{
 };
 use futures::FutureExt as _;
 use regex::Regex;
-use trellis_sessions::{__private::error_of_panic, StepResult};
+use trellis_sessions::{StepResult, error_of_panic};
 
 use super::{Shipped, TrellisWorld};
 use crate::phrase::{

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use trellis_domain::NodeName;
-use trellis_runtime::{__private::Dependencies as _, Cluster};
-use trellis_scenario::{__private::values_of_node, NodeValues};
+use trellis_runtime::Cluster;
+use trellis_scenario::NodeValues;
 use trellis_sessions::StepResult;
 
 use super::{Definition, TrellisWorld};
@@ -45,7 +45,7 @@ impl TrellisWorld {
     pub(super) fn focused_values(&self) -> StepResult<&NodeValues> {
         let values = self.observations()?.values();
         let focus = self.attempt.steps.focus.upgrade();
-        Ok(focus.map_or(values, |name| values_of_node(values, &name)))
+        Ok(focus.map_or(values, |name| values.of_node(&name)))
     }
 
     /// The values of the cluster that has `nodes`.
@@ -53,7 +53,7 @@ impl TrellisWorld {
         let values = self.observations()?.values();
         let node = nodes.node();
         let name = node.as_ref().and_then(|node| self.name_of(node));
-        Ok(name.map_or(values, |name| values_of_node(values, name)))
+        Ok(name.map_or(values, |name| values.of_node(name)))
     }
 
     /// Like [`TrellisWorld::resolve`]. It also returns the cluster of the node, which may be that of a dependency.

@@ -3,19 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use trellis_apps::__private::Awaited;
+use trellis_apps::Awaited;
 use trellis_clock::Instant;
 use trellis_domain::{Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
-use trellis_scenario::{
-    __private::{UndeclaredFaults, checkpoint_for},
-    Upcoming,
-};
-use trellis_sessions::{
-    __private::{background_failure, spread_probe},
-    StepError, StepResult,
-};
+use trellis_scenario::{UndeclaredFaults, Upcoming};
+use trellis_sessions::{StepError, StepResult, background_failure};
 
 use super::{
     Marks, TrellisWorld,
@@ -236,7 +230,7 @@ impl TrellisWorld {
         let plan = &self.attempt.plan;
         let settled = Box::pin(async {
             if let Some((kv, absence)) = observations.kv().zip(plan.probes.get(&key)) {
-                spread_probe(kv, *absence == Absence::OfDeletedKeys).await;
+                kv.spread_probe(*absence == Absence::OfDeletedKeys).await;
             }
             let upcoming = plan.lasting_faults.get(&key).copied();
             let names: Vec<_> = targets.iter().filter_map(NodeRef::name).cloned().collect();
@@ -247,7 +241,9 @@ impl TrellisWorld {
             } else {
                 Awaited::Nodes(names)
             };
-            checkpoint_for(observations, upcoming.unwrap_or(Upcoming::Action), &awaited).await;
+            observations
+                .checkpoint_for(upcoming.unwrap_or(Upcoming::Action), &awaited)
+                .await;
         });
         self.interruptible(settled).await
     }

@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
-use trellis_apps::{
-    __private::{Awaited, Mark},
-    Claim, Comparison, LogMarks, Quantifier,
-};
+use trellis_apps::{Awaited, Claim, Comparison, LogMarks, Mark, Quantifier};
 use trellis_sessions::StepResult;
 
 use super::TrellisWorld;

@@ -5,14 +5,11 @@ use std::{
     sync::Arc,
 };
 
-use readable::__private::joined;
+use readable::joined;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{
-        CookieJar, Form, SEQUENCE, Text, condition_with_values, has_untyped_in_filter,
-        json_with_values, with_fitting_digits, with_resolved_link,
-    },
-    Condition, ValueRef, data,
+    Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, has_untyped_in_filter,
+    json_with_values, with_fitting_digits, with_resolved_link,
 };
 use trellis_sessions::{StepError, StepResult};
 
@@ -72,7 +69,7 @@ pub(crate) fn condition_of(
     let text = world
         .extension_mut::<ValueState>()
         .with_placeholders(written, false)?;
-    let condition = condition_with_values(&text).map_err(StepError::mistake)?;
+    let condition = Condition::with_values(&text).map_err(StepError::mistake)?;
     if has_untyped_in_filter(&text) {
         world.report(&format!(
             "note: the digits of a cell, a header or a cookie are a string in the filter of {condition}, except beside `==` or `<`; for a number, add `| int` inside its double braces, or give the column the type int"
@@ -231,7 +228,7 @@ mod tests {
             ("/a = \"{{ node.name }}\"", "/a = \"{{ node.name }}\""),
         ] {
             let filled = state.with_placeholders(&text.into(), false).unwrap();
-            let condition = condition_with_values(&filled).unwrap();
+            let condition = Condition::with_values(&filled).unwrap();
             assert_eq!(condition.to_string(), expected);
         }
         let error = state.fill(&"{{ ip }}".into()).unwrap_err().to_string();

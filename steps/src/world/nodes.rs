@@ -1,11 +1,8 @@
 //! Lists of the nodes of a cluster, for steps and reports.
 
-use trellis_apps::{__private::merged_marks, LogMarks};
+use trellis_apps::LogMarks;
 use trellis_domain::{NodeName, NodeState};
-use trellis_runtime::{
-    __private::{Dependencies as _, all_nodes, is_ours},
-    Cluster,
-};
+use trellis_runtime::Cluster;
 use trellis_sessions::StepResult;
 
 use super::TrellisWorld;
@@ -14,7 +11,7 @@ impl TrellisWorld {
     /// The present end of each log, also of those of dependencies.
     pub(crate) fn log_marks(&self) -> LogMarks {
         let clusters = self.running().into_iter().flat_map(|it| it.owned.all());
-        merged_marks(
+        LogMarks::merged(
             clusters.map(|cluster| {
                 LogMarks::now(cluster.logs_folder(), &managed_nodes(cluster, |_| true))
             }),
@@ -46,7 +43,7 @@ pub(crate) fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -
     let inventory = cluster.inventory().snapshot();
     let managed = inventory
         .nodes()
-        .filter(|node| is_ours(cluster, node) && wanted(&node.state));
+        .filter(|node| cluster.is_ours(node) && wanted(&node.state));
     managed.map(|node| node.name().clone()).collect()
 }
 
@@ -70,7 +67,7 @@ impl TrellisWorld {
     pub(crate) fn describe_all_nodes(&self) -> Option<String> {
         let cluster = self.cluster().ok()?;
         Some(with_gaps(
-            trellis_report::nodes_table(&all_nodes(cluster)),
+            trellis_report::nodes_table(&cluster.all_nodes()),
             cluster,
         ))
     }

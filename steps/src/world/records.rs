@@ -10,9 +10,9 @@ use tokio::sync::oneshot;
 use trellis_chain::{BlockRef, Owner, SourceError, Transaction, TxId};
 use trellis_domain::NodeName;
 use trellis_sessions::{
-    __private::{Reception, Sought, fail_in_background},
-    StepError, StepResult,
+    Reception, Sought, StepError, StepResult,
     chain::{BuiltTransaction, ChainSession},
+    fail_in_background,
 };
 
 use crate::{

@@ -9,7 +9,6 @@ use std::{
 use trellis_apps::{Claim, Quantifier};
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName};
-use trellis_runtime::__private::Dependencies as _;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepError, StepResult};
 

@@ -14,7 +14,7 @@ use quick_async_trait::async_trait;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::json;
 use tokio::{sync::Notify, time::sleep};
-use trellis_apps::{__private::Transport, RequestError};
+use trellis_apps::{RequestError, Transport};
 use trellis_bootstrap::{
     AbandonedRun, ArtifactFile, ClusterRequest, Deployer, ExitReport, FaultSupport, Instance,
     LogTail, NodeCommand, NodeControl, NodeOperations, NodePort, Placement, PortSpec,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use serde_json::{Value, json};
 use trellis_sessions::{
-    __private::{Claim, Judgement, judge},
+    Claim, Judgement,
     kv::consistency::{History, Isolation},
 };
 
@@ -32,7 +32,7 @@ impl Stored {
         let history = History::from_lines(text.lines()).unwrap();
         let claimed = history.claimed_isolation();
         let claim = Claim::Stored(claimed.unwrap_or(Isolation::SERIALIZABLE));
-        let verdict = match judge(&history, claim, history.stored_gap().map_or(Ok(()), Err)) {
+        let verdict = match history.judge(claim, history.stored_gap().map_or(Ok(()), Err)) {
             Judgement::Refuted(_) => Verdict::Violation,
             Judgement::Gap(_) => Verdict::Inconclusive,
             Judgement::Pass(()) => Verdict::Pass,

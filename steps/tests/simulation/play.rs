@@ -11,9 +11,9 @@ use std::{
 };
 
 use tokio::time::{Instant, advance, sleep, timeout};
-use trellis_apps::{__private::with_transport, AppFile, FileApp};
+use trellis_apps::{AppFile, FileApp};
 use trellis_domain::VerdictKind;
-use trellis_scenario::__private::keep_load_on_this_thread;
+use trellis_scenario::keep_load_on_this_thread;
 use trellis_steps::{Harness, StepError, StepResult, SuiteApp};
 
 use crate::{
@@ -172,7 +172,7 @@ impl Scenario {
         fs::write(features.join("world.feature"), &self.feature)?;
         let file = AppFile::parse(Path::new("store.toml"), &self.app);
         let file = file.map_err(|error| StepError::mistake(error.render(false)))?;
-        let app = with_transport(FileApp::new(file), backend.transport());
+        let app = FileApp::new(file).with_transport(backend.transport());
         let harness = Harness::new(features).app(SuiteApp::described(app));
         Ok(harness.deployer("simulation", move |_| Arc::new(backend.clone())))
     }

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, fmt, ops::Range, sync::LazyLock};
 
 use minijinja::value::Serde;
-use readable::{
-    __private::{conceal_after, is_received},
-    masked,
-};
+use readable::{conceal_after, is_received, masked};
 use regex::{Captures, Regex};
 use serde_json::Value;
 

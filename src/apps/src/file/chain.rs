@@ -145,20 +145,22 @@ impl ChainTable {
             .filter_map(Request::port)
     }
 
+    /// Whether it has `mempool`.
+    #[doc(hidden)]
+    pub fn has_mempool(&self) -> bool {
+        self.mempool.is_some()
+    }
+
+    /// Whether `mine` uses `owner`.
+    #[doc(hidden)]
+    pub fn mines_for_owner(&self) -> bool {
+        self.mines_for_owner
+    }
+
     pub(crate) fn final_request(&self) -> Option<&Request> {
         match &self.finalized {
             Some(Finalized::Request(request)) => Some(request),
             _ => None,
         }
     }
-}
-
-/// Whether `mine` uses `owner`.
-pub fn mines_for_owner(table: &ChainTable) -> bool {
-    table.mines_for_owner
-}
-
-/// Whether `table` has `mempool`.
-pub fn has_mempool(table: &ChainTable) -> bool {
-    table.mempool.is_some()
 }

@@ -54,7 +54,7 @@ impl AppFile {
             }
         }
         let is_unchanged =
-            |kind: &Option<KindName>| kind.as_ref() == Some(to) || runs_alike(file(kind), new);
+            |kind: &Option<KindName>| kind.as_ref() == Some(to) || file(kind).runs_like(new);
         if from.is_empty() || !from.iter().all(is_unchanged) {
             return Ok(());
         }
@@ -79,6 +79,14 @@ impl AppFile {
     pub fn role_condition(&self, role: &str, node: &NodeName) -> Option<Condition> {
         let template = self.with_kinds().find_map(|(_, it)| it.roles.get(role))?;
         leader_condition(node.as_str(), template)
+    }
+
+    /// Whether a node of this kind would be the same as one of the `other`.
+    #[doc(hidden)]
+    pub fn runs_like(&self, other: &Self) -> bool {
+        self.program == other.program
+            && self.image == other.image
+            && self.written.is_same(&other.written)
     }
 
     /// Passes a `program` or `image` that a caller has replaced on to the kinds that inherit it.
@@ -119,11 +127,6 @@ impl AppFile {
         let variants = files.filter_map(|(kind, file)| Some((kind.cloned(), find(file)?)));
         Request::of_variants(name, variants.collect())
     }
-}
-
-/// Whether a node would be the same with either of two kinds.
-pub fn runs_alike(one: &AppFile, other: &AppFile) -> bool {
-    one.program == other.program && one.image == other.image && one.written.is_same(&other.written)
 }
 
 /// The condition of a template that can use `node.name`.

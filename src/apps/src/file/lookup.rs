@@ -10,39 +10,11 @@ use std::{
 use trellis_bootstrap::Transport;
 use trellis_settings::suggest;
 
-use super::{AppFile, SECRET_OUTPUT_REFUSED, stated_answer_within, vocabulary::Scope};
+use super::{AppFile, SECRET_OUTPUT_REFUSED, vocabulary::Scope};
 use crate::{
     data::{self, template, value::ValueRef},
     request::{METRICS, Request},
 };
-
-/// The content of the file at `path`, which is relative to the application file, for a request.
-///
-/// # Errors
-/// A file that cannot be read, or is too large.
-pub fn read_beside(app: &AppFile, path: &str) -> Result<Vec<u8>, String> {
-    read_body(&app.folder.join(path))
-}
-
-/// Refuses a file that [`read_beside`] would refuse.
-///
-/// # Errors
-/// A file that is missing or too large, unless `init`, `setup` or a node may still write it.
-pub fn check_beside(app: &AppFile, path: &str) -> Result<(), String> {
-    let may_write = |(_, file): (_, &AppFile)| {
-        !file.init.is_empty() || !file.setup.is_empty() || file.written.hands_over(path)
-    };
-    if app.with_kinds().any(may_write) {
-        return Ok(());
-    }
-    check_body(&app.folder.join(path))
-}
-
-/// The file that the entry `path` of `[files]` copies, if it is written with `from`. It is relative to the application file.
-pub fn copied_from(app: &AppFile, path: &str) -> Option<PathBuf> {
-    let entry = app.written.fields.get("files")?.get(path)?;
-    Some(entry.get("from")?.as_str()?.into())
-}
 
 pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {
     check_body(path)?;
@@ -120,7 +92,7 @@ impl AppFile {
         if text.contains(' ') {
             let mut request = Request::parse(text)?;
             // A short limit is meant for probes, and must not cut off the request of a step.
-            request.answer_within = stated_answer_within(self).filter(|it| *it > STEP_WITHIN);
+            request.answer_within = self.stated_answer_within().filter(|it| *it > STEP_WITHIN);
             return Ok(request);
         }
         let name = format!("the request {text:?}");
@@ -181,6 +153,37 @@ impl AppFile {
             _ => Ok(()),
         }
     }
+
+    /// Refuses a file that [`AppFile::read_beside`] would refuse.
+    ///
+    /// # Errors
+    /// A file that is missing or too large, unless `init`, `setup` or a node may still write it.
+    #[doc(hidden)]
+    pub fn check_beside(&self, path: &str) -> Result<(), String> {
+        let may_write = |(_, file): (_, &Self)| {
+            !file.init.is_empty() || !file.setup.is_empty() || file.written.hands_over(path)
+        };
+        if self.with_kinds().any(may_write) {
+            return Ok(());
+        }
+        check_body(&self.folder.join(path))
+    }
+
+    /// The file that the entry `path` of `[files]` copies, if it is written with `from`. It is relative to the application file.
+    #[doc(hidden)]
+    pub fn copied_from(&self, path: &str) -> Option<PathBuf> {
+        let entry = self.written.fields.get("files")?.get(path)?;
+        Some(entry.get("from")?.as_str()?.into())
+    }
+
+    /// The content of the file at `path`, which is relative to the application file, for a request.
+    ///
+    /// # Errors
+    /// A file that cannot be read, or is too large.
+    #[doc(hidden)]
+    pub fn read_beside(&self, path: &str) -> Result<Vec<u8>, String> {
+        read_body(&self.folder.join(path))
+    }
 }
 
 #[cfg(test)]
@@ -201,7 +204,7 @@ mod tests {
         ] {
             let text = format!("image = 'none'\n{fields}");
             let app = AppFile::parse(Path::new("shop.toml"), &text).unwrap();
-            let checked = check_beside(&app, "out/report.csv");
+            let checked = app.check_beside("out/report.csv");
             assert_eq!(checked.is_ok(), may_write, "{fields}: {checked:?}");
         }
     }

@@ -49,23 +49,29 @@ pub struct WrittenPhrase {
     pub is_shipped: bool,
 }
 
-/// `file` as a part of Trellis.
-pub fn as_shipped(mut file: AppFile) -> AppFile {
-    for phrase in &mut file.phrases {
-        phrase.is_shipped = true;
+impl AppFile {
+    /// The same file as a part of Trellis.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_shipped(mut self) -> Self {
+        for phrase in &mut self.phrases {
+            phrase.is_shipped = true;
+        }
+        self
     }
-    file
-}
 
-/// `file` with the phrases of `other`, and with the named requests and watches that those may use.
-pub fn with_phrases_of(file: &AppFile, other: &AppFile) -> AppFile {
-    let mut file = file.clone();
-    file.phrases.clone_from(&other.phrases);
-    file.requests.extend(other.requests.clone());
-    file.watch
-        .retain(|(name, _)| other.watch.iter().all(|(own, _)| own != name));
-    file.watch.splice(..0, other.watch.clone());
-    file
+    /// A copy with the phrases of `other`, and with the named requests and watches that those may use.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_phrases_of(&self, other: &Self) -> Self {
+        let mut file = self.clone();
+        file.phrases.clone_from(&other.phrases);
+        file.requests.extend(other.requests.clone());
+        file.watch
+            .retain(|(name, _)| other.watch.iter().all(|(own, _)| own != name));
+        file.watch.splice(..0, other.watch.clone());
+        file
+    }
 }
 
 impl WrittenPhrase {

@@ -50,7 +50,10 @@ impl Promises {
     }
 }
 
-/// The table of `file`.
-pub fn promises_of(file: &AppFile) -> Option<&Promises> {
-    file.promises.as_ref()
+impl AppFile {
+    /// Its table `[promises]`.
+    #[doc(hidden)]
+    pub fn promises(&self) -> Option<&Promises> {
+        self.promises.as_ref()
+    }
 }

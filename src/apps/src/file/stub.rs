@@ -22,9 +22,12 @@ pub(super) fn text_of(file: &Path) -> Result<String, TomlError> {
     read_text(file)
 }
 
-/// Whether the nodes of `file` are stubs.
-pub fn is_stub(file: &AppFile) -> bool {
-    file.binding().is_some_and(|it| it.name() == STUB)
+impl AppFile {
+    /// Whether its nodes are stubs.
+    #[doc(hidden)]
+    pub fn is_stub(&self) -> bool {
+        self.binding().is_some_and(|it| it.name() == STUB)
+    }
 }
 
 /// Replaces the `headers` of a stub's report with those that it reports, so that steps read and mask them like any others.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use minijinja::Value;
-use trellis_bootstrap::{__private::shared_folder, Address, NodePlan, PeerPlan};
+use trellis_bootstrap::{Address, NodePlan, PeerPlan, shared_folder};
 use trellis_domain::{Endpoint, HostPort, KindName, NodeHandle};
 
 use crate::{data::template::Variables, file::tls};

@@ -20,8 +20,8 @@ use quick_async_trait::async_trait;
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{
-    __private::shared_folder, Application, ArtifactFile, DynError, LogAlarms, NodeCommand,
-    NodePlan, PeerPlan, PortAccess, PortSpec, Probe, Provisioning, SelfDescription,
+    Application, ArtifactFile, DynError, LogAlarms, NodeCommand, NodePlan, PeerPlan, PortAccess,
+    PortSpec, Probe, Provisioning, SelfDescription, shared_folder,
 };
 use trellis_domain::{
     AppName, Capability, CapabilitySet, KindName, NetworkIdentity, NodeHandle, NodeName, PeerId,
@@ -81,7 +81,7 @@ impl FileApp {
         Self {
             cluster: ClusterState::new(&file, Vec::new()),
             file,
-            http: Opaque::new(node_http::__private::verbatim_client()),
+            http: Opaque::new(node_http::verbatim_client()),
             transport: None,
             logs: None,
             access: PortAccess::Proxy,
@@ -129,6 +129,50 @@ impl FileApp {
         let mut client = NodeClient::new(&self.file, cluster, &self.http, node);
         client.transport.clone_from(&self.transport);
         client
+    }
+
+    /// The application of `node`, which this one needs, if a file describes it.
+    #[doc(hidden)]
+    pub fn needed_app(&self, node: &NodeHandle) -> Option<Self> {
+        let cluster = node.context.get::<ClusterState>()?;
+        Some(Self {
+            file: cluster.file.clone(),
+            logs: None,
+            values: Variables::new(),
+            cluster,
+            ..self.clone()
+        })
+    }
+
+    /// Renders a file that is the same for all nodes of `kind` in `cluster`.
+    ///
+    /// # Errors
+    /// There is no such file, or it depends on the node.
+    #[doc(hidden)]
+    pub fn shared_file(
+        &self,
+        kind: Option<&KindName>,
+        path: &str,
+        cluster: &str,
+    ) -> Result<String, DynError> {
+        let file = self.file.of_kind(kind);
+        let mut variables = file.variables(None, &self.values);
+        variables.insert("cluster".to_owned(), Value::from(cluster));
+        match file.files.get(path) {
+            Some(Content::Template(text)) => rendered(text, &variables),
+            Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
+            None => Err(format!("the application {} has no such file", self.file.name).into()),
+        }
+    }
+
+    /// Sends all its HTTP requests through `transport`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_transport(self, transport: Transport) -> Self {
+        Self {
+            transport: Some(transport),
+            ..self
+        }
     }
 
     /// The file of the kind of a managed node.
@@ -208,46 +252,6 @@ impl FileApp {
             other => Ok(Some(json_text(&other?))),
         }
     }
-}
-
-/// Renders a file that is the same for all nodes of `kind` in `cluster`.
-///
-/// # Errors
-/// There is no such file, or it depends on the node.
-pub fn shared_file_of_kind(
-    app: &FileApp,
-    kind: Option<&KindName>,
-    path: &str,
-    cluster: &str,
-) -> Result<String, DynError> {
-    let file = app.file.of_kind(kind);
-    let mut variables = file.variables(None, &app.values);
-    variables.insert("cluster".to_owned(), Value::from(cluster));
-    match file.files.get(path) {
-        Some(Content::Template(text)) => rendered(text, &variables),
-        Some(Content::Bytes(bytes, _)) => Ok(String::from_utf8(bytes.clone())?),
-        None => Err(format!("the application {} has no such file", app.file.name).into()),
-    }
-}
-
-/// `app` with all its HTTP requests sent through `transport`.
-pub fn with_transport(app: FileApp, transport: Transport) -> FileApp {
-    FileApp {
-        transport: Some(transport),
-        ..app
-    }
-}
-
-/// The application of `node`, which `app` needs, if a file describes it.
-pub fn needed_app(app: &FileApp, node: &NodeHandle) -> Option<FileApp> {
-    let cluster = node.context.get::<ClusterState>()?;
-    Some(FileApp {
-        file: cluster.file.clone(),
-        logs: None,
-        values: Variables::new(),
-        cluster,
-        ..app.clone()
-    })
 }
 
 /// The template variable `nodes` for commands, with the addresses that the harness uses.

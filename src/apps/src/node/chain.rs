@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use node_http::__private::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
+use node_http::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 use regex::{Captures, Regex};
 use reqwest::Url;
 use serde_json::Value;
@@ -241,6 +241,63 @@ impl ChainClient {
         self.number(self.table.epoch.as_ref()).await
     }
 
+    /// The block with this id; `None` if the node does not know it.
+    pub async fn block(&self, id: &str) -> Asked<Option<ChainBlock>> {
+        let operands = [("id", id.into())];
+        let _permit = self.block_permits.acquire().await;
+        let block = ChainBlock::read(self.ask(&self.table.block, &operands).await?)?;
+        if self.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
+            return Err(ChainError::Unexpected(
+            "with a chain driver, it must give `transactions`, each with its `id`, `inputs` and `outputs`".to_owned(),
+        ));
+        }
+        Ok(block)
+    }
+
+    /// The ids of the pending transactions; `None` without a request for them.
+    #[doc(hidden)]
+    pub async fn mempool(&self) -> Asked<Option<Vec<String>>> {
+        let Some(request) = &self.table.mempool else {
+            return Ok(None);
+        };
+        let result = self.ask(request, &[]).await?;
+        let ids = serde::Deserialize::deserialize(&result).map(Some);
+        ids.map_err(|_| values::unexpected("a list of ids", &result))
+    }
+
+    /// Makes one of the [`mining_calls`](Self::mining_calls), with a reward for `owner`, and returns the beginning of its answer.
+    #[doc(hidden)]
+    pub async fn mine_for(&self, count: u32, owner: &str) -> Asked<String> {
+        let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
+        let request = self.table.mine.as_ref().ok_or_else(absent)?;
+        let operands = [("count", count.into()), ("owner", owner.into())];
+        let received = self.send(request, &operands, MINE_EACH * count).await?;
+        let answer = shown(&received);
+        confirmed(request, received).await?;
+        Ok(answer)
+    }
+
+    /// The `count` of each call that it takes to mine `blocks` blocks.
+    #[doc(hidden)]
+    pub fn mining_calls(&self, blocks: u32) -> RepeatN<u32> {
+        if self.table.mines_many {
+            repeat_n(blocks, usize::from(blocks > 0))
+        } else {
+            repeat_n(1, blocks as usize)
+        }
+    }
+
+    /// Sends a signed transaction, and returns the result if that is a text.
+    #[doc(hidden)]
+    pub async fn submit(&self, transaction: &str) -> Asked<Option<String>> {
+        let absent = || ChainError::Unexpected("the [chain] table has no `submit`".to_owned());
+        let request = self.table.submit.as_ref().ok_or_else(absent)?;
+        let operands = [("transaction", transaction.into())];
+        let received = self.send(request, &operands, Duration::ZERO).await?;
+        let result = confirmed(request, received).await?;
+        Ok(result.as_str().map(str::to_owned))
+    }
+
     async fn number(&self, request: Option<&Request>) -> Asked<Option<u64>> {
         let Some(request) = request else {
             return Ok(None);
@@ -402,60 +459,9 @@ fn as_text(value: Value) -> String {
     }
 }
 
-/// The block with this id; `None` if the node does not know it.
-pub async fn block(client: &ChainClient, id: &str) -> Asked<Option<ChainBlock>> {
-    let operands = [("id", id.into())];
-    let _permit = client.block_permits.acquire().await;
-    let block = ChainBlock::read(client.ask(&client.table.block, &operands).await?)?;
-    if client.table.submit.is_some() && block.as_ref().is_some_and(|it| it.transfers.is_none()) {
-        return Err(ChainError::Unexpected(
-            "with a chain driver, it must give `transactions`, each with its `id`, `inputs` and `outputs`".to_owned(),
-        ));
+impl ChainBlock {
+    /// The inputs and outputs of its transactions, if the filter gives them.
+    pub fn transfers(&self) -> Option<&[transfers::ChainTransfer]> {
+        self.transfers.as_deref()
     }
-    Ok(block)
-}
-
-/// The ids of the pending transactions; `None` without a request for them.
-pub async fn mempool(client: &ChainClient) -> Asked<Option<Vec<String>>> {
-    let Some(request) = &client.table.mempool else {
-        return Ok(None);
-    };
-    let result = client.ask(request, &[]).await?;
-    let ids = serde::Deserialize::deserialize(&result).map(Some);
-    ids.map_err(|_| values::unexpected("a list of ids", &result))
-}
-
-/// Sends a signed transaction, and returns the result if that is a text.
-pub async fn submit(client: &ChainClient, transaction: &str) -> Asked<Option<String>> {
-    let absent = || ChainError::Unexpected("the [chain] table has no `submit`".to_owned());
-    let request = client.table.submit.as_ref().ok_or_else(absent)?;
-    let operands = [("transaction", transaction.into())];
-    let received = client.send(request, &operands, Duration::ZERO).await?;
-    let result = confirmed(request, received).await?;
-    Ok(result.as_str().map(str::to_owned))
-}
-
-/// The `count` of each call that it takes to mine `blocks` blocks.
-pub fn mining_calls(client: &ChainClient, blocks: u32) -> RepeatN<u32> {
-    if client.table.mines_many {
-        repeat_n(blocks, usize::from(blocks > 0))
-    } else {
-        repeat_n(1, blocks as usize)
-    }
-}
-
-/// Makes one of those calls, with a reward for `owner`, and returns the beginning of its answer.
-pub async fn mine_for(client: &ChainClient, count: u32, owner: &str) -> Asked<String> {
-    let absent = || ChainError::Unexpected("the [chain] table has no `mine`".to_owned());
-    let request = client.table.mine.as_ref().ok_or_else(absent)?;
-    let operands = [("count", count.into()), ("owner", owner.into())];
-    let received = client.send(request, &operands, MINE_EACH * count).await?;
-    let answer = shown(&received);
-    confirmed(request, received).await?;
-    Ok(answer)
-}
-
-/// The inputs and outputs of the transactions in `block`, if the filter gives them.
-pub fn transfers_of(block: &ChainBlock) -> Option<&[transfers::ChainTransfer]> {
-    block.transfers.as_deref()
 }

@@ -30,7 +30,7 @@ pub(super) use crate::request::guess::Purpose;
 pub use exchange::Transport;
 use exchange::{Resend, Route};
 pub(super) use redirect::Unfollowed;
-pub use repeated::{RepeatedRequest, Unread, failure_of_load, read_with_value};
+pub use repeated::{RepeatedRequest, Unread};
 
 use crate::{
     data::{
@@ -80,15 +80,6 @@ fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<
     };
     let spelling = &client.cluster.reader.spelling;
     spelling.doubt(&request.key(), &value, "the request")
-}
-
-/// The same for load, which only asks whether the filter gives a value other than `false` or `null`.
-pub fn misspelling_of_load(client: &NodeClient, request: &Request) -> Option<String> {
-    let filter = client.own(request).ok().and_then(|it| it.filter.as_ref());
-    if filter.is_some_and(|it| it.keys.are_only_collected) {
-        return None;
-    }
-    misspelling(client, request, "")
 }
 
 impl NodeClient {
@@ -173,6 +164,16 @@ impl NodeClient {
     ) -> Result<Answer, RequestError> {
         self.send_for(Purpose::Step, request, variables, within)
             .await
+    }
+
+    /// A key that the filter of `request` may have misspelt, for load, which only asks whether the filter gives a value other than `false` or `null`.
+    #[doc(hidden)]
+    pub fn misspelling_of_load(&self, request: &Request) -> Option<String> {
+        let filter = self.own(request).ok().and_then(|it| it.filter.as_ref());
+        if filter.is_some_and(|it| it.keys.are_only_collected) {
+            return None;
+        }
+        misspelling(self, request, "")
     }
 
     pub(super) async fn send_for(

@@ -3,11 +3,6 @@
 use super::client::NodeClient;
 use crate::{file::AppFile, request::Request};
 
-/// Whether the kind of the node of `client` has `request` and its port.
-pub fn takes_request(client: &NodeClient, request: &Request) -> bool {
-    request.for_kind(client.node().kind.as_ref()).is_ok() && !client.lacks_port_of(request)
-}
-
 impl AppFile {
     /// The names of its ports and of those of its kinds.
     pub fn port_names(&self) -> impl Iterator<Item = &str> {
@@ -17,6 +12,12 @@ impl AppFile {
 }
 
 impl NodeClient {
+    /// Whether the kind of its node has `request` and its port.
+    #[doc(hidden)]
+    pub fn takes_request(&self, request: &Request) -> bool {
+        request.for_kind(self.node().kind.as_ref()).is_ok() && !self.lacks_port_of(request)
+    }
+
     /// Whether `request` needs a port that only other kinds have.
     ///
     /// A port that no kind has is a mistake, and so is one that a borrowed node should have. Both are reported when the request is sent.

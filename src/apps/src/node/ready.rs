@@ -104,7 +104,7 @@ impl Ready {
                 let text = &template::rendered(text, variables)?;
                 let logs = logs.ok_or("cannot read the log of the node")?;
                 let log = log_file(logs, node.name());
-                let hint = trellis_bootstrap::__private::unread_reason(&log);
+                let hint = trellis_bootstrap::unread_reason(&log);
                 let hint = hint.as_deref().unwrap_or("a program that buffers its output must flush it, and a log file must be named in `logs`");
                 (
                     log_scan::has_since_start(&log, text)?,

@@ -13,10 +13,14 @@ use trellis_domain::KindName;
 
 use self::implied::is_telling;
 use crate::{
-    data::text::unordered,
-    data::{json, template::Variables, text::as_text, value::ValueRef},
+    data::{
+        json,
+        template::Variables,
+        text::{as_text, unordered},
+        value::ValueRef,
+    },
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
-    node::client::{NodeClient, judge::is_unknown},
+    node::client::NodeClient,
     request::{Request, answer::Answer, error::RequestError, reader::is_shown},
 };
 
@@ -101,7 +105,7 @@ impl NodeClient {
         // A response with the role is a status, even if it reports a trouble in place of the leader.
         if let Some(role) = &role
             && let Some(Ok(answer)) = answers.get_mut(&self.file.request_for(&role.value)?.key())
-            && is_unknown(self, answer)
+            && self.is_unknown(answer)
             && role.value.find(&answer.value).is_some()
         {
             answer.is_success = is_shown(&role.value, answer);

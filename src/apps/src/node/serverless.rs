@@ -19,7 +19,7 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::UnixStream,
 };
-use trellis_bootstrap::{__private::SERVERLESS, DynError, NodeCommand, NodePlan};
+use trellis_bootstrap::{DynError, NodeCommand, NodePlan, SERVERLESS};
 use trellis_clock::timeout;
 use trellis_os::SocketPath;
 

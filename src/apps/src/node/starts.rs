@@ -26,9 +26,12 @@ const CHECKS_HOLD_WITHIN: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 const RELEASE_CHARS_MAX: usize = 200;
 
-/// Whether `file` says how to ask for the version of its system.
-pub fn has_release(file: &AppFile) -> bool {
-    file.release.is_some()
+impl AppFile {
+    /// Whether it says how to ask for the version of its system.
+    #[doc(hidden)]
+    pub fn has_release(&self) -> bool {
+        self.release.is_some()
+    }
 }
 
 /// What `release` has given for `node`.

@@ -78,6 +78,49 @@ impl Condition {
         self.test(found).err().map(|why| why.to_string())
     }
 
+    /// What a message adds if `found` does not meet it.
+    pub fn advice_for(&self, found: Option<&Value>) -> &'static str {
+        match (&self.test, found) {
+            (Test::Contains(_, text), Some(object @ Value::Object(_)))
+                if json_text(object).contains(text) =>
+            {
+                "\nin an object, `containing` looks for a whole key; to search the text, write `the answer contains`"
+            }
+            _ => "",
+        }
+    }
+
+    /// Whether it holds for all values but one.
+    pub fn denies(&self) -> bool {
+        matches!(self.test, Test::Differs(_))
+    }
+
+    /// The condition in `text`, with the values for which its placeholders stand.
+    ///
+    /// # Errors
+    /// An invalid condition.
+    pub fn with_values(text: &str) -> Result<Self, String> {
+        let mut condition: Self = data::fill_condition(&with_fitting_digits(text)).parse()?;
+        condition.text = data::fill_condition(&without_quotes_for_digits(text));
+        // No written literal is both a number and a string.
+        if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
+            &mut condition.test
+            && let Some(untyped) = data::untyped_operand(text)
+        {
+            *operand = json::parse_json(&untyped)?;
+        }
+        Ok(condition)
+    }
+
+    /// The condition that `value` exists, whatever it is.
+    pub fn existence_of(value: ValueRef) -> Self {
+        Self {
+            text: value.to_string(),
+            test: Test::Exists,
+            value,
+        }
+    }
+
     /// Whether it compares the value, instead of testing that it exists.
     pub(crate) fn compares(&self) -> bool {
         !matches!(self.test, Test::Exists)
@@ -119,49 +162,6 @@ impl Condition {
             Test::Contains(value, written) => contains(found, value, written),
             Test::Matches(regex) => Ok(regex.is_match(&text_of(found))),
         }
-    }
-}
-
-/// The condition that `value` exists, whatever it is.
-pub fn existence_of(value: ValueRef) -> Condition {
-    Condition {
-        text: value.to_string(),
-        test: Test::Exists,
-        value,
-    }
-}
-
-/// The condition in `text`, with the values for which its placeholders stand.
-///
-/// # Errors
-/// An invalid condition.
-pub fn condition_with_values(text: &str) -> Result<Condition, String> {
-    let mut condition: Condition = data::fill_condition(&with_fitting_digits(text)).parse()?;
-    condition.text = data::fill_condition(&without_quotes_for_digits(text));
-    // No written literal is both a number and a string.
-    if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
-        &mut condition.test
-        && let Some(untyped) = data::untyped_operand(text)
-    {
-        *operand = json::parse_json(&untyped)?;
-    }
-    Ok(condition)
-}
-
-/// Whether `condition` holds for all values but one.
-pub fn denies(condition: &Condition) -> bool {
-    matches!(condition.test, Test::Differs(_))
-}
-
-/// What a message adds if `found` does not meet `condition`.
-pub fn advice_for(condition: &Condition, found: Option<&Value>) -> &'static str {
-    match (&condition.test, found) {
-        (Test::Contains(_, text), Some(object @ Value::Object(_)))
-            if json_text(object).contains(text) =>
-        {
-            "\nin an object, `containing` looks for a whole key; to search the text, write `the answer contains`"
-        }
-        _ => "",
     }
 }
 

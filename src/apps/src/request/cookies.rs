@@ -10,7 +10,7 @@ use std::{
 };
 
 use cookie_store::{CookieStore, RawCookie};
-use readable::__private::{conceal_after, conceal_named, is_distinct, without_values};
+use readable::{conceal_after, conceal_named, is_distinct, without_values};
 use regex::Regex;
 use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
 use serde_json::Value;

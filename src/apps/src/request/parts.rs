@@ -22,91 +22,97 @@ use crate::data::{
 
 const CONTENT_TYPE: &str = "content-type";
 
-/// The recorded values that a request of a file needs.
-pub fn recalled_by(request: &Request) -> BTreeSet<String> {
-    let templates = request.forms().flat_map(Request::templates);
-    templates.flat_map(recorded::names_in).collect()
-}
-
-/// The names in double braces in its filter. Those that are not recorded stay text, since a filter may look for a template that was not rendered.
-pub fn named_in_filter(request: &Request) -> BTreeSet<String> {
-    let filters = request.forms().filter_map(|it| it.filter.as_ref());
-    let texts: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
-    let names = texts.iter().flat_map(Text::tags).flat_map(|tag| &tag.names);
-    names
-        .filter(|name| !recorded::is_built_in(name))
-        .cloned()
-        .collect()
-}
-
-/// A request of a file with those of the `recorded` values that it uses.
-///
-/// # Errors
-/// An expression that cannot be computed.
-pub fn with_recorded(
-    request: Request,
-    recorded: &BTreeMap<String, Value>,
-) -> Result<Request, String> {
-    let needed = &recalled_by(&request) | &named_in_filter(&request);
-    let mut used = recorded.clone();
-    used.retain(|name, _| needed.contains(name));
-    let insert = |text: &str, is_template| Text::from(text).with_placeholders(&used, is_template);
-    request.try_changed(|form| {
-        let mut result = Ok(());
-        *form = form.with_templates(|text| match insert(text, true) {
-            Ok(filled) => *text = filled,
-            Err(problem) => result = Err(problem),
-        });
-        if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
-            let code = data::fill_json(&insert(filter.code(), false)?);
-            form.filter = Some(Arc::new(Filter::new(&code)?));
-        }
-        form.text = data::fill_text(&insert(&form.text, true)?);
-        result
-    })
-}
-
-/// `request` with the cookies of `jar`, which also gets those of its responses.
-pub fn with_cookies(request: Request, jar: &Arc<CookieJar>) -> Request {
-    request.changed(|it| it.cookies = Some(Arc::clone(jar)))
-}
-
-/// `request` with a form as its body.
-///
-/// # Errors
-/// A command, or a call of JSON-RPC.
-pub fn with_form(request: Request, fields: Vec<(String, Field)>) -> Result<Request, String> {
-    let form = Arc::new(Payload::Form(fields));
-    request.try_changed(|it| match &mut it.kind {
-        RequestKind::Http { headers, body, .. } if it.rpc.is_none() => {
-            headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
-            *body = None;
-            it.payload = Some(Arc::clone(&form));
-            Ok(())
-        }
-        _ => Err(format!(
-            "`{}` takes no form; write a doc string instead of the table",
-            it.text
-        )),
-    })
-}
-
-/// `request` with this `Content-Type`, unless it has that header.
-pub fn with_media_type(request: Request, media_type: &str) -> Request {
-    request.changed(|it| {
-        let RequestKind::Http { headers, .. } = &mut it.kind else {
-            return;
-        };
-        if !headers
-            .keys()
-            .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))
-        {
-            headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
-        }
-    })
-}
-
 impl Request {
+    /// The names in double braces in its filter. Those that are not recorded stay text, since a filter may look for a template that was not rendered.
+    #[doc(hidden)]
+    pub fn named_in_filter(&self) -> BTreeSet<String> {
+        let filters = self.forms().filter_map(|it| it.filter.as_ref());
+        let texts: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
+        let names = texts.iter().flat_map(Text::tags).flat_map(|tag| &tag.names);
+        names
+            .filter(|name| !recorded::is_built_in(name))
+            .cloned()
+            .collect()
+    }
+
+    /// The recorded values that a request of a file needs.
+    #[doc(hidden)]
+    pub fn recalled(&self) -> BTreeSet<String> {
+        let templates = self.forms().flat_map(Self::templates);
+        templates.flat_map(recorded::names_in).collect()
+    }
+
+    /// Sends the cookies of `jar`, which also gets those of its responses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cookies(self, jar: &Arc<CookieJar>) -> Self {
+        self.changed(|it| it.cookies = Some(Arc::clone(jar)))
+    }
+
+    /// Sets a form as its body.
+    ///
+    /// # Errors
+    /// A command, or a call of JSON-RPC.
+    #[doc(hidden)]
+    pub fn with_form(self, fields: Vec<(String, Field)>) -> Result<Self, String> {
+        let form = Arc::new(Payload::Form(fields));
+        self.try_changed(|it| match &mut it.kind {
+            RequestKind::Http { headers, body, .. } if it.rpc.is_none() => {
+                headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
+                *body = None;
+                it.payload = Some(Arc::clone(&form));
+                Ok(())
+            }
+            _ => Err(format!(
+                "`{}` takes no form; write a doc string instead of the table",
+                it.text
+            )),
+        })
+    }
+
+    /// Sets the `Content-Type`, unless it has that header.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_media_type(self, media_type: &str) -> Self {
+        self.changed(|it| {
+            let RequestKind::Http { headers, .. } = &mut it.kind else {
+                return;
+            };
+            if !headers
+                .keys()
+                .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))
+            {
+                headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
+            }
+        })
+    }
+
+    /// A request of a file with those of the `recorded` values that it uses.
+    ///
+    /// # Errors
+    /// An expression that cannot be computed.
+    #[doc(hidden)]
+    pub fn with_recorded(self, recorded: &BTreeMap<String, Value>) -> Result<Self, String> {
+        let needed = &self.recalled() | &self.named_in_filter();
+        let mut used = recorded.clone();
+        used.retain(|name, _| needed.contains(name));
+        let insert =
+            |text: &str, is_template| Text::from(text).with_placeholders(&used, is_template);
+        self.try_changed(|form| {
+            let mut result = Ok(());
+            *form = form.with_templates(|text| match insert(text, true) {
+                Ok(filled) => *text = filled,
+                Err(problem) => result = Err(problem),
+            });
+            if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
+                let code = data::fill_json(&insert(filter.code(), false)?);
+                form.filter = Some(Arc::new(Filter::new(&code)?));
+            }
+            form.text = data::fill_text(&insert(&form.text, true)?);
+            result
+        })
+    }
+
     /// The same request, followed by the filter of `value` if that has one.
     pub(crate) fn narrowed_to(self, value: &ValueRef) -> Result<Self, String> {
         let Some(code) = value.filter() else {

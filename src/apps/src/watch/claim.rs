@@ -290,32 +290,32 @@ impl Claim {
             .read(&self.readings[0], view.nodes.get(node)?)
             .ok()?
     }
-}
 
-/// The claim that the responses of `nodes` to `request` meet `condition`, and the place where such a response is kept.
-pub fn claim_of_responses(
-    nodes: Quantifier,
-    request: Request,
-    variables: Variables,
-    condition: Condition,
-    cluster: usize,
-) -> (Claim, Arc<Expectation>) {
-    let text = format!("{nodes} to answer {} with {condition}", request.text());
-    let expectation = Arc::new(Expectation::new(Some(condition), &nodes));
-    let mut claim = Claim::answers(nodes, request, variables, None, cluster);
-    claim.text = text;
-    claim.readings[0].expect(Arc::clone(&expectation));
-    (claim, expectation)
-}
+    /// Makes a claim of [`Claim::answers`] keep its last responses, and returns where.
+    pub fn keep_responses(&mut self) -> Arc<Expectation> {
+        let reading = &mut self.readings[0];
+        reading.expectation.clone().unwrap_or_else(|| {
+            let expectation = Arc::new(Expectation::new(None, &Quantifier::Every));
+            reading.expect(Arc::clone(&expectation));
+            expectation
+        })
+    }
 
-/// Makes a claim of [`Claim::answers`] keep its last responses, and returns where.
-pub fn keep_responses(claim: &mut Claim) -> Arc<Expectation> {
-    let reading = &mut claim.readings[0];
-    reading.expectation.clone().unwrap_or_else(|| {
-        let expectation = Arc::new(Expectation::new(None, &Quantifier::Every));
-        reading.expect(Arc::clone(&expectation));
-        expectation
-    })
+    /// The claim that the responses of `nodes` to `request` meet `condition`, and the place where such a response is kept.
+    pub fn of_responses(
+        nodes: Quantifier,
+        request: Request,
+        variables: Variables,
+        condition: Condition,
+        cluster: usize,
+    ) -> (Self, Arc<Expectation>) {
+        let text = format!("{nodes} to answer {} with {condition}", request.text());
+        let expectation = Arc::new(Expectation::new(Some(condition), &nodes));
+        let mut claim = Self::answers(nodes, request, variables, None, cluster);
+        claim.text = text;
+        claim.readings[0].expect(Arc::clone(&expectation));
+        (claim, expectation)
+    }
 }
 
 /// The claim as a goal, for "waited 10s for ..".

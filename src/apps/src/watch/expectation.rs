@@ -23,8 +23,6 @@ use crate::{
     node::client::{
         NodeClient,
         call::{Call, Ending},
-        judge::{is_unknown, looks_like_error},
-        misspelling_of_load,
         response::{Response, Section},
     },
     request::{
@@ -211,7 +209,7 @@ impl Expectation {
         if !answer.is_success || request.expected != Some(answer.status) {
             return self.failed(response);
         }
-        if let Some(doubt) = misspelling_of_load(client, request) {
+        if let Some(doubt) = client.misspelling_of_load(request) {
             return unknown(doubt);
         }
         let seen = format!(
@@ -268,7 +266,7 @@ impl Expectation {
             readable::text(&body),
             answer.advice()
         );
-        let is_guess = is_unknown(client, answer) || answer.is_success && self.condition.is_some();
+        let is_guess = client.is_unknown(answer) || answer.is_success && self.condition.is_some();
         if is_guess || self.needs_denials {
             return unknown(seen);
         }
@@ -300,11 +298,11 @@ fn counts(condition: &Condition, found: Option<&serde_json::Value>, response: &R
     if answer.is_success {
         let is_suspect = request.expected.is_none()
             && answer.is_served_text()
-            && looks_like_error(client, answer);
+            && client.looks_like_error(answer);
         return !is_suspect || found.is_some_and(|it| condition.finds_text_in(it));
     }
     let is_shown = |(found, field)| {
-        is_set(found) || is_unknown(client, answer) || tells_of_error(field, response)
+        is_set(found) || client.is_unknown(answer) || tells_of_error(field, response)
     };
     found.zip(top_field(condition)).is_some_and(is_shown)
 }

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tokio::sync::{mpsc, oneshot, watch};
-use trellis_clock::{__private::check_holding, Deadline, Instant, Stalled, check_polling, timeout};
+use trellis_clock::{Deadline, Instant, Stalled, check_holding, check_polling, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 
 use super::{
@@ -80,6 +80,11 @@ impl Guard {
         self.checkpoint_after(duration).await?
     }
 
+    /// Lets it see the nodes before an action changes them. Its owner reports a breach.
+    pub async fn look_before_action(&self, awaited: &Awaited) {
+        self.checkpoint(awaited.clone()).await;
+    }
+
     /// The outer error is a failure of the invariant; the inner one is a lack of evidence so far.
     async fn checkpoint_after(&self, duration: Duration) -> Result<Result<Evidence, Unmet>, Unmet> {
         let deadline = Deadline::after(duration);
@@ -144,11 +149,6 @@ impl fmt::Display for Guard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.text)
     }
-}
-
-/// Lets `guard` see the nodes before an action changes them. Its owner reports a breach.
-pub async fn look_before_action(guard: &Guard, awaited: &Awaited) {
-    guard.checkpoint(awaited.clone()).await;
 }
 
 /// The reply of the monitor, or `None` if it ends first.

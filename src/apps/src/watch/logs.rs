@@ -36,11 +36,11 @@ impl LogMarks {
         });
         Self(ends.collect())
     }
-}
 
-/// The marks of several clusters together. For a name that two of them have, the later one counts.
-pub fn merged_marks(marks: impl Iterator<Item = LogMarks>) -> LogMarks {
-    LogMarks(marks.flat_map(|it| it.0).collect())
+    /// The marks of several clusters together. For a name that two of them have, the later one counts.
+    pub fn merged(marks: impl Iterator<Item = Self>) -> Self {
+        Self(marks.flat_map(|it| it.0).collect())
+    }
 }
 
 /// An incremental search in the logs of nodes, without their colour codes and without the markers of the harness.
@@ -197,22 +197,22 @@ impl LogSearch {
             .iter()
             .filter_map(|(node, scan)| Some((node, scan.line()?)))
     }
-}
 
-/// Reads the logs for `duration`, or until more than `count` nodes have logged the text.
-pub async fn watch_count(
-    search: &mut LogSearch,
-    count: usize,
-    duration: Duration,
-    nodes: impl Fn() -> Vec<NodeName>,
-) {
-    let begun = Instant::now();
-    while begun.elapsed() < duration {
-        search.evaluate(&nodes()).await;
-        if search.lines().count() > count {
-            return;
+    /// Reads the logs for `duration`, or until more than `count` nodes have logged the text.
+    pub async fn watch_count(
+        &mut self,
+        count: usize,
+        duration: Duration,
+        nodes: impl Fn() -> Vec<NodeName>,
+    ) {
+        let begun = Instant::now();
+        while begun.elapsed() < duration {
+            self.evaluate(&nodes()).await;
+            if self.lines().count() > count {
+                return;
+            }
+            sleep(READ_EVERY).await;
         }
-        sleep(READ_EVERY).await;
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::{task::JoinHandle, time::sleep};
 use trellis_domain::{Endpoint, NodeInventory, NodeSighting, NodeState, Origin};
 
 use super::*;
-use crate::{node::application::with_transport, request::Request, watch::claim::tests::name};
+use crate::{request::Request, watch::claim::tests::name};
 
 const MINUTE: Duration = Duration::from_mins(1);
 /// In place of a status: no answer.
@@ -87,10 +87,7 @@ fn app(statuses: &[fn(usize) -> u16], requests: Arc<[AtomicUsize]>) -> FileApp {
         );
         sleep(delay).map(|()| Ok(response)).boxed()
     };
-    with_transport(
-        FileApp::without_file("app".parse().unwrap()),
-        Arc::new(transport),
-    )
+    FileApp::without_file("app".parse().unwrap()).with_transport(Arc::new(transport))
 }
 
 /// `nodes` answer with status 200.

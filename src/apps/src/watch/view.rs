@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
-use readable::__private::joined;
+use readable::joined;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 

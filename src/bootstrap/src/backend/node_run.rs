@@ -346,6 +346,22 @@ impl NodeRun {
         .await
     }
 
+    /// Records, before [`NodeRun::finish`], that the backend was already removing the node when its end was requested.
+    pub async fn forget_end_request(&self) {
+        *self.end_request.lock().await = None;
+    }
+
+    /// Whether the end of the node was requested since its last start.
+    pub async fn is_end_requested(&self) -> bool {
+        self.end_request.lock().await.is_some()
+    }
+
+    /// Records that the engine or cluster of the node has terminated it for `reason`. Returns the end for [`NodeRun::finish`].
+    pub fn record_disruption(&self, reason: &str) -> RunEnd {
+        self.is_disrupted.store(true, Ordering::Relaxed);
+        RunEnd::because(format!("terminated from outside: {reason}"))
+    }
+
     async fn until<T>(&self, select: impl Fn(&Phase) -> Option<T>) -> T {
         let mut phase = self.phase.subscribe();
         let found = phase.wait_for(|phase| select(phase).is_some()).await;
@@ -366,20 +382,4 @@ impl NodeRun {
     fn log_failure(&self, error: &io::Error) -> DynError {
         format!("{}: {}", self.log.path().display(), in_one_line(error)).into()
     }
-}
-
-/// Whether the end of the node was requested since its last start.
-pub async fn is_end_requested(run: &NodeRun) -> bool {
-    run.end_request.lock().await.is_some()
-}
-
-/// Records, before [`NodeRun::finish`], that the backend was already removing the node when its end was requested.
-pub async fn forget_end_request(run: &NodeRun) {
-    *run.end_request.lock().await = None;
-}
-
-/// Records that the engine or cluster of the node has terminated it for `reason`. Returns the end for [`NodeRun::finish`].
-pub fn record_disruption(run: &NodeRun, reason: &str) -> RunEnd {
-    run.is_disrupted.store(true, Ordering::Relaxed);
-    RunEnd::because(format!("terminated from outside: {reason}"))
 }

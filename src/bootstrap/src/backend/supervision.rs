@@ -2,7 +2,7 @@
 
 use std::{fmt::Write as _, ops::Range, path::PathBuf, sync::Arc};
 
-use readable::__private::abridged;
+use readable::abridged;
 use trellis_domain::Operation;
 use trellis_supervisor::{Loss, Scope, Supervisor, SupervisorError, Syncs, Undone};
 

@@ -161,7 +161,7 @@ pub enum RegisterError {
 impl RegisterError {
     /// The error for a node that is not among the `known` ones.
     pub fn unknown<'a>(identifier: &str, known: impl IntoIterator<Item = &'a String>) -> Self {
-        let known = readable::__private::abridged(known, ", ", NAMED_MAX);
+        let known = readable::abridged(known, ", ", NAMED_MAX);
         Self::Unknown {
             identifier: identifier.to_owned(),
             known: if known.is_empty() {

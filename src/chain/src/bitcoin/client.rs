@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use node_http::__private::{QUEUE_FULL, QUEUE_FULL_PAUSE};
+use node_http::{QUEUE_FULL, QUEUE_FULL_PAUSE};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
 use trellis_clock::{Instant, sleep};

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use node_http::__private::{Gateway, Refusal, client_instead_of};
+use node_http::{Gateway, Refusal, client_instead_of};
 use opaque::Opaque;
 use readable::NodeUrl;
 use reqwest::{Client, Response, header::CONTENT_TYPE};

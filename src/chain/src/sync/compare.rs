@@ -1,6 +1,6 @@
 //! Compares the chains of two nodes by block ids, and finds the block after which they differ.
 
-use node_http::__private::on_a_new_connection;
+use node_http::on_a_new_connection;
 
 use super::heads::{ATTEMPTS_IF_UNEVEN, sample};
 use crate::{

@@ -1,6 +1,6 @@
 //! Tells from the heads of an address whether unequal nodes answer there, as behind a balancer.
 
-use node_http::__private::on_a_new_connection;
+use node_http::on_a_new_connection;
 
 use crate::{BlockId, BlockPosition, BlockRef, ChainSource, SourceError};
 

@@ -2,7 +2,7 @@
 
 use super::{
     Claim::{self, ConsistentLogs, Isolated, Linearizable, NothingDoubled, NothingLost, Without},
-    Judgement, judge,
+    Judgement,
 };
 use crate::{
     Action,
@@ -20,7 +20,7 @@ fn check(parse: fn(&str) -> History, rows: &[(&str, Claim, &[Anomaly])]) {
         let stored = History::from_lines(live.lines()).unwrap();
         for history in [live, stored] {
             for evidence in [Ok("counts"), Err("gap")] {
-                let (anomalies, kept) = match judge(&history, *claim, evidence) {
+                let (anomalies, kept) = match history.judge(*claim, evidence) {
                     Judgement::Refuted(found) => {
                         (found.iter().map(|it| it.first().anomaly).collect(), None)
                     }

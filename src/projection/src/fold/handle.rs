@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::panic_text;
+use readable::panic_text;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot, watch};
 
 use super::{

@@ -22,7 +22,6 @@ use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use quick_async_trait::async_trait;
 use tokio::{fs::File, io::AsyncWriteExt as _};
 use trellis_bootstrap::{
-    __private::{forget_end_request, is_end_requested, record_disruption},
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -188,7 +187,7 @@ impl Container {
         }
         let mut end = match seen {
             Ok(seen) => self.end_with_cause(seen).await,
-            Err(reason) => record_disruption(&self.run, &reason),
+            Err(reason) => self.run.record_disruption(&reason),
         };
         if let Some(advice) = self.advice_on_success.get()
             && end == RunEnd::of_code(0)
@@ -199,15 +198,14 @@ impl Container {
     }
 
     async fn end_with_cause(&self, seen: ContainerInspectResponse) -> RunEnd {
-        let is_requested = is_end_requested(&self.run).await;
+        let is_requested = self.run.is_end_requested().await;
         let own_stops = is_requested.then(|| self.stops.load(Ordering::Relaxed));
         if let Some(signal) = foreign_signal(&self.docker, &self.name, &seen, own_stops).await {
             // A node that is shutting down may fail a claim, and so begin the teardown.
-            forget_end_request(&self.run).await;
-            return record_disruption(
-                &self.run,
-                &format!("another client of Docker sent signal {signal} to its container"),
-            );
+            self.run.forget_end_request().await;
+            return self.run.record_disruption(&format!(
+                "another client of Docker sent signal {signal} to its container"
+            ));
         }
         end_of(seen.state.unwrap_or_default())
     }

@@ -27,7 +27,6 @@ use tokio::{
 };
 use tracing::warn;
 use trellis_bootstrap::{
-    __private::{forget_end_request, record_disruption},
     DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
@@ -204,9 +203,9 @@ impl NodePod {
             // An eviction may fail a claim, and so begin the teardown, before the watch reports it.
             let is_evicted = !self.current().is_deleted;
             if is_evicted {
-                forget_end_request(&self.run).await;
+                self.run.forget_end_request().await;
             }
-            return record_disruption(&self.run, &end.status);
+            return self.run.record_disruption(&end.status);
         };
         let reason = events::with_warnings(&reason, &self.events(), &[pod]).await;
         // It must not start later.

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use readable::__private::joined;
+use readable::joined;
 use trellis_bootstrap::{Damage, DynError, FilePattern};
 
 use crate::files::{At as _, FileError, remove_contents};

@@ -9,7 +9,7 @@ use std::{
 
 use quick_async_trait::async_trait;
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::__private::{FileSource, FoundFile, Search, Selection};
+use trellis_bootstrap::{FileSource, FoundFile, Search, Selection};
 
 use crate::{folder::NodeFolder, node::Node};
 

@@ -17,11 +17,9 @@ use std::{
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
-    __private::LogFiles,
-    DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
-    PortSpec, ProviderError, Shutdown,
-    backend::supervision::Supervision,
-    backend::{exit_status::describe, node_log},
+    DynError, ExitReport, ForeignListener, Instance, LogFiles, LogTail, NodeCommand, NodePort,
+    Placement, PortSpec, ProviderError, Shutdown,
+    backend::{exit_status::describe, node_log, supervision::Supervision},
     in_one_line,
 };
 use trellis_domain::{EndpointName, NodeName};
@@ -122,9 +120,7 @@ impl Node {
         supervision: Option<Supervision>,
     ) -> Result<(), DynError> {
         self.folder.create()?;
-        std::fs::create_dir_all(trellis_bootstrap::__private::shared_folder(
-            &self.folder.data(),
-        ))?;
+        std::fs::create_dir_all(trellis_bootstrap::shared_folder(&self.folder.data()))?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
         self.state().sandbox = own.transpose()?.map(Arc::new);
         let supervisor = supervision.map(|it| Supervisor::start(it.scope(self.folder.data())));

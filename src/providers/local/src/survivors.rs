@@ -7,7 +7,7 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal};
-use trellis_os::__private::reap;
+use trellis_os::reap;
 
 use crate::{
     label::Label,

@@ -5,10 +5,7 @@
 
 use std::borrow::Cow;
 
-use readable::{
-    __private::{masked_own, masked_source},
-    mask, mask_json, masked,
-};
+use readable::{mask, mask_json, masked, masked_own, masked_source};
 use trellis_domain::Evidence;
 
 use super::{ClusterEvent, Event, Exchange, FinishedStep, Reason};

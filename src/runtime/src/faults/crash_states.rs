@@ -1,16 +1,14 @@
 //! The saved crash states of the only node of a cluster. Restoring one takes the place of a crash.
 
 use trellis_bootstrap::{
-    __private::{Moment, Recorded, Recording, Restored, State, States},
-    DynError, Supervisor,
-    backend::supervision,
-    in_one_line,
+    DynError, Moment, Recorded, Recording, Restored, State, States, Supervisor,
+    backend::supervision, in_one_line,
 };
 use trellis_domain::{NodeName, OwnedNode};
 use trellis_report::ClusterEvent;
 
 use super::{crash_point::place_of, power::CAUSE};
-use crate::{Cluster, Crash, OperationError, dependencies::Dependencies as _};
+use crate::{Cluster, Crash, OperationError};
 
 /// The node of a cluster, with the states that its supervisor has saved.
 pub struct CrashStates {

@@ -1,12 +1,9 @@
 //! The file calls that the supervisor of a node has seen, and other requests to it.
 
-use readable::__private::abridged;
+use readable::abridged;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::{
-    __private::{refused_calls, unseen_calls},
-    CallCount, DynError, NodeAction, Supervisor,
-};
+use trellis_bootstrap::{CallCount, DynError, NodeAction, Supervisor, refused_calls, unseen_calls};
 use trellis_domain::{NodeName, Operation};
 use trellis_report::Fact;
 

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::joined;
+use readable::joined;
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, watch};
 use trellis_clock::{Instant, sleep};

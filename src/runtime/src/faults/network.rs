@@ -8,7 +8,7 @@ use trellis_domain::{EndpointName, NodeName, Operation};
 use trellis_network::{Counters, InvalidFault, NetworkFault};
 
 use super::{Links, links::ended};
-use crate::{Cluster, Fault, OperationError, dependencies::Dependencies as _, kept::is_ours};
+use crate::{Cluster, Fault, OperationError};
 
 #[async_trait]
 impl Fault for NetworkFault {
@@ -27,7 +27,7 @@ impl Fault for NetworkFault {
             }
         }
         let nodes = cluster.inventory().snapshot();
-        let managed = nodes.nodes().filter(|node| is_ours(cluster, node));
+        let managed = nodes.nodes().filter(|node| cluster.is_ours(node));
         self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
         self.port()
             .map_or(Ok(()), |port| cluster.check_port(port))?;
@@ -95,7 +95,9 @@ impl Cluster {
         nodes
     }
 
-    pub(crate) async fn count_packets(&self) -> Result<Counters, OperationError> {
+    /// The packets on each link of the network that it shares with its dependencies, so far.
+    #[doc(hidden)]
+    pub async fn link_counters(&self) -> Result<Counters, OperationError> {
         Ok(self.links()?.control.counters().await?)
     }
 

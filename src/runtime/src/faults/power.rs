@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::{join_all, try_join_all};
 use quick_async_trait::async_trait;
-use trellis_bootstrap::{__private::incomplete_files, Loss, backend::supervision};
+use trellis_bootstrap::{Loss, backend::supervision, incomplete_files};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
 

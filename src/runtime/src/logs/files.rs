@@ -1,14 +1,11 @@
 //! The log files that nodes write by themselves. Alarms in a file that is unnamed or unread are unknown, which is no pass.
 
 use futures::future::join_all;
-use trellis_bootstrap::{
-    __private::{naming_advice, unnamed_logs, unread_reason},
-    log_file,
-};
+use trellis_bootstrap::{log_file, naming_advice, unnamed_logs, unread_reason};
 use trellis_domain::{NodeName, VerdictKind};
 
 use super::{KEPT_BYTES, NodeLogs, contains_any, cut_middle, reader::LogReader};
-use crate::{Cluster, Journal, kept::is_ours, recording::NodeRecord};
+use crate::{Cluster, Journal, recording::NodeRecord};
 
 impl Cluster {
     /// Waits until the logs of the managed nodes have all that those have written to their own log files so far.
@@ -44,7 +41,7 @@ impl Cluster {
 
     fn managed_names(&self) -> Vec<NodeName> {
         let inventory = self.inventory().snapshot();
-        let managed = inventory.nodes().filter(|node| is_ours(self, node));
+        let managed = inventory.nodes().filter(|node| self.is_ours(node));
         managed.map(|node| node.name().clone()).collect()
     }
 }

@@ -10,8 +10,7 @@ use std::{
 };
 
 use trellis_bootstrap::{
-    __private::{LOST_FILE, UNFINISHED},
-    LogAlarms,
+    LOST_FILE, LogAlarms, UNFINISHED,
     backend::node_log::{self, Marker},
 };
 use trellis_report::{EventLog, LogExcerpt};

@@ -4,9 +4,8 @@ use std::{path::Path, sync::Arc};
 
 use quick_async_trait::async_trait;
 use trellis_bootstrap::{
-    __private::{Lease, lender_of},
     Application, ArtifactFile, AttachError, AttachProvider, BootstrapError, ClusterLayout,
-    DynError, NodePlan, PeerPlan, PortAccess, Probe, SelfDescription, assign_kind,
+    DynError, Lease, NodePlan, PeerPlan, PortAccess, Probe, SelfDescription, assign_kind,
     delegate_application,
 };
 use trellis_domain::{
@@ -76,7 +75,7 @@ impl Run {
         let Some(owner) = self.owner_of(plan).await? else {
             return Ok(None);
         };
-        let Some(lender) = lender_of(&owner.layout) else {
+        let Some(lender) = owner.layout.lender() else {
             return Ok(None);
         };
         let lent = self

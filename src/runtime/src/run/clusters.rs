@@ -8,8 +8,8 @@ use std::{
 
 use futures::{FutureExt as _, future::BoxFuture};
 use trellis_bootstrap::{
-    __private::Lease, Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer,
-    FaultSupport, PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
+    Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport, Lease,
+    PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
 };
 use trellis_domain::{
     KindName, ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec,
@@ -28,19 +28,6 @@ pub struct Dependency {
     dependencies: Vec<Self>,
 }
 
-/// `dependency`, with a node of this kind, which may take this time to become ready.
-pub fn dependency_as(
-    dependency: Dependency,
-    kind: Option<KindName>,
-    ready_within: Option<Duration>,
-) -> Dependency {
-    Dependency {
-        kind,
-        ready_within,
-        ..dependency
-    }
-}
-
 impl Dependency {
     /// The dependency `name`, with its own dependencies. Its node has that name in capitals.
     pub fn new(name: String, app: Arc<dyn Application>, dependencies: Vec<Self>) -> Self {
@@ -57,6 +44,20 @@ impl Dependency {
     pub fn nodes(&self) -> Vec<NodeName> {
         let others = self.dependencies.iter().flat_map(Self::nodes);
         others.chain(self.name.to_uppercase().parse()).collect()
+    }
+
+    /// Sets the kind of its node, and the time that the node may take to become ready.
+    #[must_use]
+    pub fn with_kind_and_wait(
+        self,
+        kind: Option<KindName>,
+        ready_within: Option<Duration>,
+    ) -> Self {
+        Self {
+            kind,
+            ready_within,
+            ..self
+        }
     }
 }
 
@@ -101,11 +102,6 @@ pub struct ClusterPlan {
     pub progress: Option<Arc<dyn Progress>>,
 }
 
-/// Lets `plan` take its attached cluster on a lease, if the owner offers one.
-pub fn on_lease(plan: &mut ClusterPlan, may_change: bool) {
-    plan.may_change = Some(may_change);
-}
-
 impl ClusterPlan {
     /// A cluster without dependencies, with its logs in `nodes` below `folder`.
     pub fn new(id: String, spec: ScenarioSpec, app: Arc<dyn Application>, folder: &Path) -> Self {
@@ -129,6 +125,11 @@ impl ClusterPlan {
             ledger: None,
             progress: None,
         }
+    }
+
+    /// Takes its attached cluster on a lease, if the owner offers one.
+    pub fn on_lease(&mut self, may_change: bool) {
+        self.may_change = Some(may_change);
     }
 
     fn of_dependency(

@@ -92,23 +92,6 @@ pub struct FaultPeriod {
     is_announced: bool,
 }
 
-/// The faults of `view`, without the joins of nodes, and without the time that such a node takes for its first start.
-pub fn faults_apart_from_joins(view: &TimelineView) -> Vec<&FaultPeriod> {
-    let mut joining = Vec::new();
-    let is_fault = |fault: &&FaultPeriod| match fault.kind {
-        FaultKind::Join => {
-            joining.push(fault.nodes.clone());
-            false
-        }
-        FaultKind::Downtime => {
-            let is_first = joining.extract_if(.., |it| *it == fault.nodes).count() > 0;
-            !is_first || fault.cause.is_some()
-        }
-        _ => true,
-    };
-    view.faults.iter().filter(is_fault).collect()
-}
-
 impl TimelineView {
     /// The members of the cluster itself, in the order in which they joined.
     pub fn members(&self) -> impl Iterator<Item = &Member> {
@@ -300,6 +283,23 @@ impl TimelineView {
     /// A number that grows with each change.
     pub fn version(&self) -> u64 {
         self.version
+    }
+
+    /// The faults without the joins of nodes, and without the time that such a node takes for its first start.
+    pub fn faults_apart_from_joins(&self) -> Vec<&FaultPeriod> {
+        let mut joining = Vec::new();
+        let is_fault = |fault: &&FaultPeriod| match fault.kind {
+            FaultKind::Join => {
+                joining.push(fault.nodes.clone());
+                false
+            }
+            FaultKind::Downtime => {
+                let is_first = joining.extract_if(.., |it| *it == fault.nodes).count() > 0;
+                !is_first || fault.cause.is_some()
+            }
+            _ => true,
+        };
+        self.faults.iter().filter(is_fault).collect()
     }
 
     pub(super) fn find(

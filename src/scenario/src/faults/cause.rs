@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use trellis_runtime::{__private::require_all, Cluster, Fault, OperationError};
+use trellis_runtime::{Cluster, Fault, OperationError, require_all};
 
 use crate::{Context, StepResult, undeclared_faults::without_checkpoints};
 

@@ -1,6 +1,6 @@
 //! The clients that a plan has, and those that its expectations need.
 
-use trellis_sessions::__private::CLIENT_KINDS;
+use trellis_sessions::CLIENT_KINDS;
 
 use crate::kv::{ClientKind, ReplicatedKv};
 

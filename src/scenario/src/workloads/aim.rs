@@ -6,10 +6,10 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use trellis_apps::{__private::takes_request, NodeClient, Quantifier, Request};
+use trellis_apps::{NodeClient, Quantifier, Request};
 use trellis_domain::{KindName, NodeName};
 
-use crate::{NodeValues, values::values_of_node};
+use crate::NodeValues;
 
 /// The nodes that load is meant for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Aim {
     /// The values of the cluster that has its nodes.
     pub(super) fn among<'a>(&self, values: &'a NodeValues) -> &'a NodeValues {
         match self {
-            Self::Node(name) => values_of_node(values, name),
+            Self::Node(name) => values.of_node(name),
             Self::All | Self::Kind(_) => values,
         }
     }
@@ -75,7 +75,7 @@ impl Selector {
                     Aim::Kind(kind) => node.kind.as_ref() == Some(kind),
                     Aim::Node(name) => node.name() == name,
                 };
-                if is_meant && takes_request(client, request) {
+                if is_meant && client.takes_request(request) {
                     matched.insert(node.name().clone());
                 }
                 matched.contains(node.name())

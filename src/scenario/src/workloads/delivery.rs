@@ -20,8 +20,8 @@ use tokio_util::{
 };
 use trellis_clock::{sleep, timeout, timeout_at};
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_runtime::{__private::Excuses, Timeline};
-use trellis_sessions::__private::lack_of_success;
+use trellis_runtime::{Excuses, Timeline};
+use trellis_sessions::lack_of_success;
 
 use crate::{
     Context, Latencies, StepError, StepResult, checkpoint::Checkpoint, latency::micros,

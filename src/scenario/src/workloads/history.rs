@@ -3,7 +3,6 @@
 use std::{fmt, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_sessions::__private::words_of;
 
 use crate::{
     Context, Expectation, Plan, StepResult, Workload,
@@ -64,7 +63,7 @@ impl Clients {
 
 impl fmt::Display for Clients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (_, shared) = words_of(self.kind);
+        let (_, shared) = self.kind.words();
         write!(f, "{} clients on {} {shared}", self.count, self.keys)
     }
 }

@@ -4,12 +4,12 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use futures::FutureExt as _;
 use quick_async_trait::async_trait;
-use readable::__private::joined;
+use readable::joined;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_sessions::__private::Absent;
+use trellis_sessions::Absent;
 use trellis_settings::Limit;
 
 use super::{

@@ -3,11 +3,8 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use trellis_apps::{__private::read_with_value, Answer, RequestError, Unread, ValueRef};
-use trellis_sessions::{
-    __private::{follow_sent, transaction_in},
-    chain::ChainSession,
-};
+use trellis_apps::{Answer, RequestError, Unread, ValueRef};
+use trellis_sessions::{chain::ChainSession, transaction_in};
 
 /// How a load names the transactions that it sends.
 pub(super) struct Naming {
@@ -23,7 +20,7 @@ impl Naming {
         let found = found.ok_or_else(|| format!("answered without {value}: {answer}"))?;
         let (id, _) =
             transaction_in(found).map_err(|why| format!("answered, but {value} {why}"))?;
-        follow_sent(&self.chain, id);
+        self.chain.follow_sent(id);
         Ok(())
     }
 }
@@ -37,7 +34,7 @@ pub(super) async fn read(
     let Some(naming) = naming else {
         return Ok((unread.read(within).await?, None));
     };
-    let (answer, found) = Box::pin(read_with_value(unread, &naming.value, within)).await?;
+    let (answer, found) = Box::pin(unread.read_with_value(&naming.value, within)).await?;
     let followed = answer
         .is_success
         .then(|| naming.follow(&answer, found.as_ref()));

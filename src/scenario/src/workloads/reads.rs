@@ -10,7 +10,6 @@ use futures::{FutureExt as _, future::join_all};
 use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use trellis_clock::timeout;
-use trellis_sessions::__private::too_few_successes;
 
 use super::delivery::Delivery;
 use crate::{
@@ -72,7 +71,7 @@ impl Workload for Reads {
             let confirmed = delivery
                 .confirm(context, delivery.after_failures(), read)
                 .await;
-            confirmed.map_err(|error| too_few_successes(kv, ended, error.to_string()))?;
+            confirmed.map_err(|error| kv.too_few_successes(ended, error.to_string()))?;
             // A stale read is no failure to try again.
             for key in keys.into_inner().unwrap_or_else(PoisonError::into_inner) {
                 kv.check_linearizable(Some(&key))?;
@@ -82,11 +81,7 @@ impl Workload for Reads {
             return Ok(());
         };
         let cause = last_error.unwrap_or_else(|| "a write was not acknowledged".to_owned());
-        Err(too_few_successes(
-            kv,
-            began,
-            format!("{problem}; last seen: {cause}"),
-        ))
+        Err(kv.too_few_successes(began, format!("{problem}; last seen: {cause}")))
     }
 }
 

@@ -12,13 +12,10 @@ use futures::{FutureExt as _, future::select_ok};
 use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{
-    __private::{check_functions, misspelling_of_load, took_error_for_data},
-    AppFile, NodeClient, RepeatedRequest, Request, ValueRef,
-};
+use trellis_apps::{AppFile, NodeClient, RepeatedRequest, Request, ValueRef, check_functions};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
-use trellis_runtime::__private::{Excuses, Symptom};
+use trellis_runtime::{Excuses, Symptom};
 use trellis_settings::Limit;
 
 use super::{
@@ -62,34 +59,6 @@ pub struct Requests {
     /// Stops it before the other workloads.
     stop: Option<CancellationToken>,
     counts: Arc<Counts>,
-}
-
-/// `requests` that end when `stop` is cancelled, which must also happen when their context is stopped.
-pub fn stopped_by(mut requests: Requests, stop: CancellationToken) -> Requests {
-    requests.stop = Some(stop);
-    requests
-}
-
-/// How many of `requests` were sent, how many of those have succeeded, and how many no node could take.
-pub fn counts_of(requests: &Requests) -> [u64; 3] {
-    requests.counts.get()
-}
-
-/// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
-pub fn failure_without_success(requests: &Requests, text: String) -> StepError {
-    requests.excused(StepError::of(requests.blame().kind(), text))
-}
-
-/// `requests` with a request that a step has built, which may have cookies, a form and recorded values.
-pub fn with_prepared(mut requests: Requests, request: Request) -> Requests {
-    requests.prepared = Some(Arc::new(request));
-    requests
-}
-
-/// `requests` whose responses have the id of a transaction at `value`.
-pub fn naming_transactions(mut requests: Requests, value: ValueRef) -> Requests {
-    requests.transaction = Some(value);
-    requests
 }
 
 impl Requests {
@@ -157,6 +126,42 @@ impl Requests {
         }
         let sent = self.send(context, Mode::Background).await;
         sent.map_err(|error| self.excused(error))
+    }
+
+    /// How many requests were sent, how many of those have succeeded, and how many no node could take.
+    #[doc(hidden)]
+    pub fn counts(&self) -> [u64; 3] {
+        self.counts.get()
+    }
+
+    /// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
+    #[doc(hidden)]
+    pub fn failure_without_success(&self, text: String) -> StepError {
+        self.excused(StepError::of(self.blame().kind(), text))
+    }
+
+    /// Says that the responses have the id of a transaction at `value`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn naming_transactions(mut self, value: ValueRef) -> Self {
+        self.transaction = Some(value);
+        self
+    }
+
+    /// Ends the requests when `stop` is cancelled, which must also happen when their context is stopped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stopped_by(mut self, stop: CancellationToken) -> Self {
+        self.stop = Some(stop);
+        self
+    }
+
+    /// Sends a request that a step has built, which may have cookies, a form and recorded values.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_prepared(mut self, request: Request) -> Self {
+        self.prepared = Some(Arc::new(request));
+        self
     }
 
     /// Load that has never worked blames no node if a fault was there before it.
@@ -251,10 +256,10 @@ impl Requests {
             never = assist(context, values, targets, &find_targets) => match never {},
             ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended?,
         };
-        if let Some(doubt) = misspelling_of_load(&any_client, &request) {
+        if let Some(doubt) = any_client.misspelling_of_load(&request) {
             return Err(StepError::inconclusive(doubt));
         }
-        self.report(context, judged?, took_error_for_data(&any_client, &request));
+        self.report(context, judged?, any_client.took_error_for_data(&request));
         let confirmed = delivery
             .confirm(context, recovery(stopped_us), attempt)
             .await;

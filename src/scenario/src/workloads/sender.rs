@@ -16,7 +16,7 @@ use tokio_util::{
     sync::CancellationToken,
     task::{TaskTracker, task_tracker::TaskTrackerToken},
 };
-use trellis_apps::{__private::failure_of_load, RepeatedRequest, RequestError};
+use trellis_apps::{RepeatedRequest, RequestError};
 use trellis_domain::{NodeName, VerdictKind};
 
 use super::{
@@ -434,7 +434,7 @@ pub(super) async fn probe(
             Ok(())
         }
         Ok((answer, _)) => {
-            let text = failure_of_load(&request, &answer);
+            let text = request.failure(&answer);
             if request.is_ambiguous(&answer) {
                 delivery.note_unknown(node.name(), begun, text.clone());
             }
@@ -480,7 +480,7 @@ async fn send(
             entry.complete(Ok(()));
             return Ok((request, due));
         }
-        Ok((answer, _)) => failure_of_load(&request, &answer),
+        Ok((answer, _)) => request.failure(&answer),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
             return Err(skip(entry, "it stalled until a request timed out"));
         }

@@ -11,7 +11,7 @@ use std::{
 use futures::FutureExt as _;
 use quick_async_trait::async_trait;
 use tokio::time::{Instant, timeout_at};
-use trellis_sessions::__private::Absent;
+use trellis_sessions::Absent;
 use trellis_settings::Limit;
 
 use super::{

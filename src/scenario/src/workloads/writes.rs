@@ -5,7 +5,6 @@ use std::fmt;
 use futures::future::join_all;
 use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::Instant};
-use trellis_sessions::__private::too_few_successes;
 use trellis_settings::Limit;
 
 use super::delivery::Delivery;
@@ -65,25 +64,20 @@ impl Workload for Writes {
             "{self}: {acknowledged} acknowledged, {failed} failed"
         ));
         if acknowledged == 0 {
-            return Err(too_few_successes(
-                kv,
-                began,
-                format!("no write was acknowledged; {failed} failed"),
-            ));
+            return Err(
+                kv.too_few_successes(began, format!("no write was acknowledged; {failed} failed"))
+            );
         }
         if !delivery.is_met(Share::HALF) {
-            return Err(too_few_successes(
-                kv,
-                began,
+            return Err(kv.too_few_successes(began,
                 format!(
                     "writes failed for more than half of the time, and no fault explains it; {acknowledged} were acknowledged, {failed} failed"
-                ),
-            ));
+                ),));
         }
         let recovery = delivery.after_failures();
         let ended = trellis_clock::Instant::now();
         let confirmed = delivery.confirm(context, recovery, write).await;
-        confirmed.map_err(|error| too_few_successes(kv, ended, error.to_string()))
+        confirmed.map_err(|error| kv.too_few_successes(ended, error.to_string()))
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use readable::__private::counted;
+use readable::counted;
 use serde::Serialize;
 use trellis_bootstrap::FileCall;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use readable::__private::abridged;
+use readable::abridged;
 use trellis_bootstrap::{FileCall, FilePattern};
 
 use super::{paths::Folder, plan::Crash};

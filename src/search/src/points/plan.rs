@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_bootstrap::{__private::Recording, CrashPoint, FileCall};
+use trellis_bootstrap::{CrashPoint, FileCall, Recording};
 use trellis_scenario::FaultKind;
 use trellis_steps::Script;
 

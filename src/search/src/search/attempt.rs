@@ -2,7 +2,7 @@
 
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
-use trellis_sessions::__private::Trial as Phase;
+use trellis_sessions::Trial as Phase;
 use trellis_steps::keeps_trials;
 
 use super::Planned;

@@ -11,7 +11,7 @@ use tokio::{
     net::UnixStream,
 };
 use tokio_util::sync::CancellationToken;
-use trellis_sessions::__private::Trial;
+use trellis_sessions::Trial;
 use trellis_steps::{Answer, Offer, Order, Script};
 
 use super::{Ended, Running, Temporary, Trials};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView, Reorg};
+use trellis_chain::{ChainView, NO_BLOCK, NodeView, Reorg};
 
 /// The heads of all nodes, one line for each.
 pub fn describe_chain(view: &ChainView) -> String {

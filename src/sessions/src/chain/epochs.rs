@@ -8,7 +8,7 @@ use trellis_domain::{Evidence, NodeName, NodeState};
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 
 use super::ChainSession;
-use crate::{Needs, StepError, StepResult, tally::Tally, waiter::failed_wait};
+use crate::{Needs, StepError, StepResult, tally::Tally};
 
 /// The number of nodes that are polled concurrently.
 const CONCURRENT_MAX: usize = 16;
@@ -120,7 +120,7 @@ impl ChainClock<'_> {
             .watched(needs, &goal, within, seen, wait)
             .await?;
         waited.map_err(|error| {
-            failed_wait(&error, describe, |times| self.answers(times).is_some())
+            StepError::of_wait(&error, describe, |times| self.answers(times).is_some())
         })?;
         let asked = self.asked();
         let mut evidence = tally.evidence(asked.iter().map(|node| (node.as_str(), true)))?;

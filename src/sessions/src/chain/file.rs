@@ -9,14 +9,10 @@ mod source;
 use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_apps::{
-    __private::{ChainProgram, GENESIS_VALUE, has_mempool, mines_for_owner},
-    ChainTable, FileApp,
-};
+use trellis_apps::{ChainProgram, ChainTable, FileApp, GENESIS_VALUE};
 use trellis_bootstrap::Application;
 use trellis_chain::{
-    __private::NO_BLOCK,
-    ChainObserverConfig, ChainSource, Head, Owner,
+    ChainObserverConfig, ChainSource, Head, NO_BLOCK, Owner,
     http::{HttpAuth, HttpConfig},
 };
 use trellis_domain::{Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeSighting, Origin};
@@ -229,7 +225,7 @@ impl ChainApp for FileChain {
             }
             ChainFeature::Peers => return entry(self.table.has_peers(), "peers"),
             ChainFeature::Mining => return entry(self.table.has_mine(), "mine"),
-            ChainFeature::Mempool => return entry(has_mempool(&self.table), "mempool"),
+            ChainFeature::Mempool => return entry(self.table.has_mempool(), "mempool"),
             ChainFeature::NodeFunding => "payments that a node funds",
             ChainFeature::GasPrices => "gas prices",
             ChainFeature::Dialing | ChainFeature::RefusingPeers => "changes of peers",
@@ -298,7 +294,7 @@ impl ChainDeployment for FileChain {
         blocks: u32,
         owner: &Owner,
     ) -> StepResult<Option<String>> {
-        let pays_owner = mines_for_owner(&self.table);
+        let pays_owner = self.table.mines_for_owner();
         if !pays_owner
             && self
                 .accounts

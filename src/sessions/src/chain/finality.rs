@@ -8,11 +8,8 @@ use std::{
 
 use quick_async_trait::async_trait;
 use trellis_chain::ChainView;
-use trellis_domain::{__private::Impact, NodeHandle, NodeName, Operation, VerdictKind};
-use trellis_runtime::{
-    __private::{Excuses, operations_on},
-    Journal, OperationHook,
-};
+use trellis_domain::{Impact, NodeHandle, NodeName, Operation, VerdictKind};
+use trellis_runtime::{Excuses, Journal, OperationHook};
 
 use super::{ChainSession, ledger::LedgerGuard};
 use crate::{
@@ -98,7 +95,7 @@ impl ChainSession {
     pub async fn finish_finality(&self) {
         let cluster = self.cluster();
         let checked = async {
-            Box::pin(settle_finality(self)).await;
+            Box::pin(self.settle_finality()).await;
             self.check_finality().await
         };
         // After an interruption, the scenario has no result.
@@ -153,39 +150,40 @@ impl ChainSession {
         }
         unchecked
     }
-}
 
-/// Waits until each node has shown that it still has its final block. Those that do not count in the end, unless they show it by then.
-pub async fn settle_finality(chain: &ChainSession) {
-    let cluster = chain.cluster();
-    let failover = Excuses(&cluster.timeline().view()).failover();
-    let within = chain.silence_max().max(failover);
-    let asked = chain.answerable_nodes();
-    let last = chain.chain().latest();
-    if asked.is_empty() || !last.is_some_and(|it| it.snapshot.has_final_blocks()) {
-        return;
-    }
-    let mut open = asked.clone();
-    let is_checked = |view: &ChainView| {
-        chain.finality().check(view);
-        let answerable = chain.answerable_nodes();
-        open.retain(|it| answerable.contains(it) && view.hides_final_block(it.as_str()));
-        open.is_empty()
-    };
-    let goal = "each node to show that it still has its final block";
-    let waited = chain.wait_for(Needs::Nothing, goal, within, is_checked);
-    let waited = waited.await;
-    let mut hidden = chain.finality().hidden();
-    hidden.retain(|node, _| !asked.contains(node));
-    let (Err(mut error), None) = (waited, background_failure(cluster.journal())) else {
-        return;
-    };
-    if error.kind() == Some(VerdictKind::Violation) {
-        error = error.with_kind(VerdictKind::Inconclusive);
-    }
-    for node in open {
-        let context = format!("cannot tell whether {node} has replaced a final block");
-        hidden.insert(node, error.clone().within(context));
+    /// Waits until each node has shown that it still has its final block. Those that do not count in the end, unless they show it by then.
+    #[doc(hidden)]
+    pub async fn settle_finality(&self) {
+        let cluster = self.cluster();
+        let failover = Excuses(&cluster.timeline().view()).failover();
+        let within = self.silence_max().max(failover);
+        let asked = self.answerable_nodes();
+        let last = self.chain().latest();
+        if asked.is_empty() || !last.is_some_and(|it| it.snapshot.has_final_blocks()) {
+            return;
+        }
+        let mut open = asked.clone();
+        let is_checked = |view: &ChainView| {
+            self.finality().check(view);
+            let answerable = self.answerable_nodes();
+            open.retain(|it| answerable.contains(it) && view.hides_final_block(it.as_str()));
+            open.is_empty()
+        };
+        let goal = "each node to show that it still has its final block";
+        let waited = self.wait_for(Needs::Nothing, goal, within, is_checked);
+        let waited = waited.await;
+        let mut hidden = self.finality().hidden();
+        hidden.retain(|node, _| !asked.contains(node));
+        let (Err(mut error), None) = (waited, background_failure(cluster.journal())) else {
+            return;
+        };
+        if error.kind() == Some(VerdictKind::Violation) {
+            error = error.with_kind(VerdictKind::Inconclusive);
+        }
+        for node in open {
+            let context = format!("cannot tell whether {node} has replaced a final block");
+            hidden.insert(node, error.clone().within(context));
+        }
     }
 }
 
@@ -195,6 +193,6 @@ fn unchecked_note(node: &str, when: &str) -> String {
 
 /// When the data of `node` were last restored from a snapshot.
 pub(super) fn last_restore(journal: &Journal, node: &str) -> Option<Duration> {
-    let mut done = operations_on(journal, node).into_iter();
+    let mut done = journal.operations_on(node).into_iter();
     done.find_map(|(operation, at)| (operation == Operation::RestoreData).then_some(at))
 }

@@ -6,14 +6,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_chain::{
-    __private::TransactionSearch, BlockRef, ChainView, FinalTransaction, Mode, NodeView,
-};
+use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView, TransactionSearch};
 use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
-use trellis_runtime::{
-    __private::{faults_apart_from_joins, operations_on},
-    Journal,
-};
+use trellis_runtime::Journal;
 
 use super::{ChainSession, Witnesses, driver::Absent};
 use crate::{Needs, StepError, StepResult, error::fail_in_background};
@@ -121,7 +116,7 @@ impl ChainSession {
     /// A missing transaction; as for [`ChainSession::confirm`]; or no final transaction before a fault, or in a block from after the last one.
     pub async fn confirm_finals_everywhere(&self, within: Duration) -> StepResult<Evidence> {
         let timeline = self.cluster().timeline().view();
-        let faults = faults_apart_from_joins(&timeline);
+        let faults = timeline.faults_apart_from_joins();
         let changed_us = faults.iter().map(|it| it.changed_us()).max().unwrap_or(0);
         let guard = &self.finality().ledger;
         let mut problem = None::<String>;
@@ -239,7 +234,7 @@ impl ChainSession {
         let running = self.cluster().running().into_iter();
         let managed = running.filter(NodeHandle::is_managed);
         let is_intact = |node: &String| {
-            let mut done = operations_on(self.cluster().journal(), node).into_iter();
+            let mut done = self.cluster().journal().operations_on(node).into_iter();
             !done.any(|(it, _)| matches!(it, Operation::RestoreData | Operation::DamageData))
         };
         let names = managed.map(|it| it.name().to_string());

@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::join_all;
 use serde_json::Value;
-use trellis_chain::{
-    __private::{TransactionSearch, text_of},
-    BlockId, ChainView, Inclusion, NodeView, TxId,
-};
+use trellis_chain::{BlockId, ChainView, Inclusion, NodeView, TransactionSearch, TxId, text_of};
 use trellis_clock::Instant;
 
 use super::{ChainSession, driver::confirm_signing};
@@ -54,9 +51,12 @@ pub fn transaction_in(value: &Value) -> Result<(TxId, &str), String> {
     }
 }
 
-/// Lets the checks of final transactions cover one that a load has just sent.
-pub fn follow_sent(chain: &ChainSession, id: TxId) {
-    chain.search().add_sent(id);
+impl ChainSession {
+    /// Lets the checks of final transactions cover one that a load has just sent.
+    #[doc(hidden)]
+    pub fn follow_sent(&self, id: TxId) {
+        self.search().add_sent(id);
+    }
 }
 
 /// One transaction on the observed chain.

@@ -8,8 +8,8 @@ use std::{
 
 use opaque::Opaque;
 use trellis_chain::{
-    __private::TransactionSearch, ChainEvent, ChainObserver, ChainSource, ChainView, NodeView,
-    Owner, Reorg, Submitted,
+    ChainEvent, ChainObserver, ChainSource, ChainView, NodeView, Owner, Reorg, Submitted,
+    TransactionSearch,
 };
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_observation::{Cursor, ObservationConfig, ObservationHandle};

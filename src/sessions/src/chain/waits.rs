@@ -8,7 +8,7 @@ use trellis_domain::VerdictKind;
 use trellis_observation::{WaitError, WaitReason};
 
 use super::{ChainSession, WalletView, Witnesses, describe_chain, describe_reorg};
-use crate::{Needs, StepError, StepResult, waiter::failed_wait};
+use crate::{Needs, StepError, StepResult};
 
 /// In one poll, a head may just be too new. After this many in a row, Trellis is too slow.
 const BEHIND_MIN: usize = 3;
@@ -184,7 +184,7 @@ impl ChainSession {
             }
             (Err(error), _) => {
                 let describe = |view: &_| describe_chain(&self.with_unpolled(view));
-                failed_wait(&error, describe, is_complete)
+                StepError::of_wait(&error, describe, is_complete)
             }
         };
         Err(error)

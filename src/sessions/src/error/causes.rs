@@ -2,7 +2,7 @@
 
 use std::{error::Error, iter};
 
-use trellis_apps::{__private::ChainDriverError, RequestError, Unmet};
+use trellis_apps::{ChainDriverError, RequestError, Unmet};
 use trellis_bootstrap::{BootstrapError, LedgerError, PatchError, ProviderError};
 use trellis_chain::{ChainView, IdError, SourceError, SourceErrorKind};
 use trellis_clock::Stalled;

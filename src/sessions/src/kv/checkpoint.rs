@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use trellis_clock::timeout;
 use trellis_consistency::Gap;
 use trellis_domain::NodeName;
-use trellis_runtime::{__private::Excuses, FaultPeriod};
+use trellis_runtime::{Excuses, FaultPeriod};
 
 use super::{KvSession, locked};
 use crate::{StepError, StepResult};
@@ -20,20 +20,21 @@ pub(super) struct Unsettled {
     silent: BTreeSet<NodeName>,
 }
 
-/// Waits for what the end of the scenario would ask of the writer and the clients.
-pub async fn settle(kv: &KvSession) {
-    if !kv.store.has_majority() {
-        return;
-    }
-    let (written, silent) = tokio::join!(kv.confirm_writer_works(), kv.await_answers());
-    let mut state = locked(&kv.unsettled);
-    state.writer = written.err().map(|error| (error, kv.acknowledgements()));
-    let asked = kv.store.healthy_nodes();
-    state.silent.retain(|it| !asked.contains(it));
-    state.silent.extend(silent);
-}
-
 impl KvSession {
+    /// Waits for what the end of the scenario would ask of the writer and the clients.
+    #[doc(hidden)]
+    pub async fn settle(&self) {
+        if !self.store.has_majority() {
+            return;
+        }
+        let (written, silent) = tokio::join!(self.confirm_writer_works(), self.await_answers());
+        let mut state = locked(&self.unsettled);
+        state.writer = written.err().map(|error| (error, self.acknowledgements()));
+        let asked = self.store.healthy_nodes();
+        state.silent.retain(|it| !asked.contains(it));
+        state.silent.extend(silent);
+    }
+
     /// Fails if the writer did not work at the last checkpoint, nor since.
     pub(super) fn confirm_writer_worked(&self) -> StepResult {
         match &locked(&self.unsettled).writer {

@@ -4,12 +4,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use trellis_clock::{Instant, timeout};
-use trellis_consistency::{
-    __private::{Claim, Found, Judgement, anomalies, judge},
-    Anomaly, ClientKind, Isolation, Operation,
-};
+use trellis_consistency::{Anomaly, Claim, ClientKind, Found, Isolation, Judgement, Operation};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
-use trellis_runtime::__private::{Excuses, Symptom};
+use trellis_runtime::{Excuses, Symptom};
 
 use super::{
     KvSession,
@@ -119,7 +116,7 @@ impl KvSession {
             Judgement::Gap(error) => return Err(error),
             Judgement::Pass(()) => {
                 let history = self.store.history();
-                let others = anomalies(&history).into_iter().map(|it| format!("\n{it}"));
+                let others = history.anomalies().into_iter().map(|it| format!("\n{it}"));
                 return Err(StepError::violation(format!(
                     "the history does not show {anomaly} in its {} operations{}",
                     history.len(),
@@ -291,7 +288,7 @@ impl KvSession {
     }
 
     fn judge<E>(&self, claim: Claim, evidence: StepResult<E>) -> Judgement<E, StepError> {
-        judge(&self.store.history(), claim, evidence)
+        self.store.history().judge(claim, evidence)
     }
 
     /// The judgement as the result of a step.

@@ -10,14 +10,13 @@ use futures::FutureExt as _;
 use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::{Instant, timeout};
-use trellis_consistency::{__private::words_of, ClientKind};
+use trellis_consistency::ClientKind;
 use trellis_domain::{Evidence, NodeName};
 use trellis_settings::Limit;
 
 use super::{
     KvError, KvSession,
     client::Client,
-    findings::too_few_successes,
     locked,
     models::{ClientModel, Keys, model_of},
     preflight::preflight,
@@ -226,7 +225,7 @@ impl KvSession {
         let (doing, _) = match &self.clients.state().layout {
             None => return Err(no_clients()),
             Some(layout) if layout.kind == kind => return Ok(()),
-            Some(layout) => words_of(layout.kind),
+            Some(layout) => layout.kind.words(),
         };
         Err(StepError::mistake(format!(
             "the clients of this cluster {doing}; other clients need a scenario of their own"
@@ -350,8 +349,7 @@ impl KvSession {
         let ended = waiter.watched(Needs::AnyNode, &goal, within, seen, timeout(within, wait));
         match ended.await? {
             Ok(evidence) => Ok(self.cluster().with_left_out(evidence?)),
-            Err(_) => Err(too_few_successes(
-                self,
+            Err(_) => Err(self.too_few_successes(
                 began,
                 format!("waited {within:?} for {goal}; last seen: {}", seen()),
             )),

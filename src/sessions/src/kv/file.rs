@@ -10,8 +10,7 @@ use std::{
 use futures::future::join_all;
 use quick_async_trait::async_trait;
 use trellis_apps::{
-    __private::ImpliedKeys, FileApp, KeyConnection, KeyError, NodeClient, ReplicaField,
-    ReplicaState,
+    FileApp, ImpliedKeys, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState,
 };
 use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};

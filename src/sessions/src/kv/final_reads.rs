@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use trellis_apps::__private::with_answerers;
+use trellis_apps::with_answerers;
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeHandle, NodeName};
 

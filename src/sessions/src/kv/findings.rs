@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use trellis_apps::__private::{doubt_of_write, unknown_since};
+use trellis_apps::{doubt_of_write, unknown_since};
 use trellis_clock::Instant;
-use trellis_consistency::{__private::Found, Action, Losses, Operation, Outcome};
+use trellis_consistency::{Action, Found, Losses, Operation, Outcome};
 use trellis_domain::NodeHandle;
 use trellis_report::Finding;
 
@@ -15,6 +15,42 @@ use crate::StepError;
 const MARKED_MAX: usize = 200;
 
 impl KvSession {
+    /// The failure for too few successes `since` a time. It is no violation if a response was unknown meanwhile, since that may have been one.
+    #[doc(hidden)]
+    pub fn too_few_successes(&self, since: Instant, text: String) -> StepError {
+        let nodes = self.cluster().inventory().snapshot();
+        let unknown = nodes.nodes().find_map(|node| unknown_since(node, since));
+        lack_of_success(text, unknown.as_deref())
+    }
+
+    /// The error of a step that has just read the wrong `value` for `key`.
+    #[doc(hidden)]
+    pub fn wrong_read(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        value: Option<&str>,
+        headline: &str,
+    ) -> StepError {
+        let is_write =
+            |it: &Operation| it.key == key && it.outcome == Outcome::Ok && !it.action.is_read();
+        let Some(write) = self.store.history().operations().filter(is_write).last() else {
+            return StepError::violation(headline);
+        };
+        let now_us = self.store.recorder.now_us();
+        let read = Operation::new(
+            node.name().as_str(),
+            key,
+            Action::Read {
+                value: value.map(Into::into),
+            },
+            now_us,
+        );
+        let operations = [write, read.ended(Outcome::Ok, now_us)];
+        let details = format!("\n  {}\n  {}", operations[0], operations[1]);
+        self.error(self.finding(headline, &operations), &operations, &details)
+    }
+
     /// Records what was `found`, and returns its error. Any further `losses` are only counted.
     pub(super) fn failure(&self, found: &[Found], losses: Option<&Losses>) -> StepError {
         let (first, others) = found.split_first().expect("a failure has a finding");
@@ -97,13 +133,6 @@ impl KvSession {
     }
 }
 
-/// The failure for too few successes `since` a time. It is no violation if a response was unknown meanwhile, since that may have been one.
-pub fn too_few_successes(kv: &KvSession, since: Instant, text: String) -> StepError {
-    let nodes = kv.cluster().inventory().snapshot();
-    let unknown = nodes.nodes().find_map(|node| unknown_since(node, since));
-    lack_of_success(text, unknown.as_deref())
-}
-
 /// A violation, unless the response that is `unknown` may have been the success.
 pub fn lack_of_success(text: String, unknown: Option<&str>) -> StepError {
     match unknown {
@@ -111,31 +140,4 @@ pub fn lack_of_success(text: String, unknown: Option<&str>) -> StepError {
         Some(unknown) => StepError::inconclusive(format!("{text}\n  {unknown}")),
         None => StepError::violation(text),
     }
-}
-
-/// The error of a step that has just read the wrong `value` for `key`.
-pub fn wrong_read(
-    kv: &KvSession,
-    node: &NodeHandle,
-    key: &str,
-    value: Option<&str>,
-    headline: &str,
-) -> StepError {
-    let is_write =
-        |it: &Operation| it.key == key && it.outcome == Outcome::Ok && !it.action.is_read();
-    let Some(write) = kv.store.history().operations().filter(is_write).last() else {
-        return StepError::violation(headline);
-    };
-    let now_us = kv.store.recorder.now_us();
-    let read = Operation::new(
-        node.name().as_str(),
-        key,
-        Action::Read {
-            value: value.map(Into::into),
-        },
-        now_us,
-    );
-    let operations = [write, read.ended(Outcome::Ok, now_us)];
-    let details = format!("\n  {}\n  {}", operations[0], operations[1]);
-    kv.error(kv.finding(headline, &operations), &operations, &details)
 }

@@ -3,7 +3,6 @@
 use std::{path::PathBuf, time::Duration};
 
 use trellis_clock::timeout;
-use trellis_consistency::__private::complete_claim;
 use trellis_domain::{Evidence, NodeName};
 
 use super::KvSession;
@@ -61,7 +60,9 @@ impl KvSession {
         self.cluster().journal().note(note);
         waited?;
         let Some(gap) = gap().or_else(|| self.unsettled_gap()) else {
-            complete_claim(&mut self.store.history(), self.store.recorder.now_us());
+            self.store
+                .history()
+                .complete_claim(self.store.recorder.now_us());
             return Ok(());
         };
         let text = format!("{gap}\n  {}\n  {}", counts.join("\n  "), self.progress());

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use fastrand::Rng;
 use quick_async_trait::async_trait;
-use trellis_consistency::{__private::Claim, Action, Anomaly, ClientKind};
+use trellis_consistency::{Action, Anomaly, Claim, ClientKind};
 use trellis_domain::{Evidence, NodeHandle};
 
 pub(super) use self::keys::{KeyReads, Keys};

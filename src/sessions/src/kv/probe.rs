@@ -15,27 +15,31 @@ const PROBE_VALUE: &str = "probe";
 const READ_WITHIN: Duration = Duration::from_secs(15);
 const GOAL: &str = "a probe key to be written and read back";
 
-/// Gives the nodes the probe key before a fault keeps it from them, for a later claim that a key is missing.
-///
-/// With `if_all_deleted`, that claim is about all written keys, and needs no probe while one of them has a value.
-pub async fn spread_probe(kv: &KvSession, if_all_deleted: bool) {
-    let store = &kv.store;
-    let is_needed = {
-        let history = store.history();
-        !if_all_deleted
-            || history.acknowledged().next().is_none() && history.changed_keys().next().is_some()
-    };
-    if !is_needed || !store.may_probe() {
-        return;
-    }
-    let healthy = store.healthy_nodes();
-    let mut nodes = store.running();
-    nodes.retain(|it| healthy.contains(it.name()));
-    let key = store.own_name(PROBE_KEY.to_owned());
-    for node in &nodes {
-        // The claim reports a node that cannot read it.
-        if store.port.get(node, &key, Read::Local).await == Ok(None) {
-            drop(store.probe(node, Read::Local).await);
+impl KvSession {
+    /// Gives the nodes the probe key before a fault keeps it from them, for a later claim that a key is missing.
+    ///
+    /// With `if_all_deleted`, that claim is about all written keys, and needs no probe while one of them has a value.
+    #[doc(hidden)]
+    pub async fn spread_probe(&self, if_all_deleted: bool) {
+        let store = &self.store;
+        let is_needed = {
+            let history = store.history();
+            !if_all_deleted
+                || history.acknowledged().next().is_none()
+                    && history.changed_keys().next().is_some()
+        };
+        if !is_needed || !store.may_probe() {
+            return;
+        }
+        let healthy = store.healthy_nodes();
+        let mut nodes = store.running();
+        nodes.retain(|it| healthy.contains(it.name()));
+        let key = store.own_name(PROBE_KEY.to_owned());
+        for node in &nodes {
+            // The claim reports a node that cannot read it.
+            if store.port.get(node, &key, Read::Local).await == Ok(None) {
+                drop(store.probe(node, Read::Local).await);
+            }
         }
     }
 }

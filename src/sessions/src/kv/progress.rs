@@ -7,42 +7,47 @@ use trellis_clock::timeout;
 use super::KvSession;
 use crate::StepResult;
 
-/// Writes as the clients do, or to new keys, until `count` writes are acknowledged or the time is over. Returns how many were.
-///
-/// # Errors
-/// An interruption.
-pub async fn try_writes(kv: &KvSession, count: usize, within: Duration) -> StepResult<usize> {
-    let (store, model) = (&*kv.store, kv.model());
-    let (mut acknowledged, mut failed) = (0, 0);
-    let writes = async {
-        while acknowledged < count {
-            let key = model.key_to_write(store, acknowledged);
-            let action = model.write(&key, &store.next_value());
-            let write = async {
-                store
-                    .record(&store.leader_or(failed)?, &key, action)
-                    .await
-                    .ok()
-            };
-            if let Ok(Some(_)) = timeout(kv.clients.give_up_after(), write).await {
-                model.written(acknowledged);
-                acknowledged += 1;
-            } else {
-                failed += 1;
-                store.await_leader().await;
+impl KvSession {
+    /// Deletes a key until a node acknowledges that. The caller sets the deadline.
+    #[doc(hidden)]
+    pub async fn delete_until_acknowledged(&self, key: &str) {
+        self.change_until_acknowledged(key, None).await;
+    }
+
+    /// Whether no step and no client has sent an operation so far.
+    #[doc(hidden)]
+    pub fn is_unused(&self) -> bool {
+        self.store.history().is_empty()
+    }
+
+    /// Writes as the clients do, or to new keys, until `count` writes are acknowledged or the time is over. Returns how many were.
+    ///
+    /// # Errors
+    /// An interruption.
+    #[doc(hidden)]
+    pub async fn try_writes(&self, count: usize, within: Duration) -> StepResult<usize> {
+        let (store, model) = (&*self.store, self.model());
+        let (mut acknowledged, mut failed) = (0, 0);
+        let writes = async {
+            while acknowledged < count {
+                let key = model.key_to_write(store, acknowledged);
+                let action = model.write(&key, &store.next_value());
+                let write = async {
+                    store
+                        .record(&store.leader_or(failed)?, &key, action)
+                        .await
+                        .ok()
+                };
+                if let Ok(Some(_)) = timeout(self.clients.give_up_after(), write).await {
+                    model.written(acknowledged);
+                    acknowledged += 1;
+                } else {
+                    failed += 1;
+                    store.await_leader().await;
+                }
             }
-        }
-    };
-    let _ = store.waiter.interruptible(timeout(within, writes)).await?;
-    Ok(acknowledged)
-}
-
-/// Deletes a key until a node acknowledges that. The caller sets the deadline.
-pub async fn delete_until_acknowledged(kv: &KvSession, key: &str) {
-    kv.change_until_acknowledged(key, None).await;
-}
-
-/// Whether no step and no client has sent an operation so far.
-pub fn is_unused(kv: &KvSession) -> bool {
-    kv.store.history().is_empty()
+        };
+        let _ = store.waiter.interruptible(timeout(within, writes)).await?;
+        Ok(acknowledged)
+    }
 }

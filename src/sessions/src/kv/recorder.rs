@@ -12,15 +12,12 @@ use std::{
     },
 };
 
-use trellis_apps::__private::with_answerers;
+use trellis_apps::with_answerers;
 use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
 use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
 use trellis_report::{ClusterEvent, Fact, OperationRecord};
-use trellis_runtime::{
-    __private::{Excuses, Symptom},
-    Cluster, FaultKind, Journal, Timeline, TimelineView,
-};
+use trellis_runtime::{Cluster, Excuses, FaultKind, Journal, Symptom, Timeline, TimelineView};
 
 use super::{KvError, ReplicaObserver, locked};
 

@@ -2,7 +2,7 @@
 
 use futures::{StreamExt as _, stream};
 use trellis_clock::timeout;
-use trellis_consistency::{__private::as_of_crash, History, Operation};
+use trellis_consistency::{History, Operation};
 use trellis_domain::NodeHandle;
 
 use super::{KvSession, Read, checkpoint::Unsettled, clients::Layout, locked, writer::Overwrites};
@@ -54,7 +54,7 @@ impl Past {
     pub fn rewind_to(&self, at_us: u64) {
         let mut history = History::default();
         for operation in self.operations.iter().take_while(|it| it.begin_us <= at_us) {
-            history.push(&as_of_crash(operation, at_us));
+            history.push(&operation.as_of_crash(at_us));
         }
         self.kv.store.recorder.rewind(history);
         self.kv.clients.rewind(self.layout.clone());

@@ -8,7 +8,7 @@ use std::{
 
 use opaque::Opaque;
 use tokio::sync::{OwnedRwLockReadGuard, watch};
-use trellis_apps::__private::with_answerers;
+use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NodeHandle, NodeName, VerdictKind};
@@ -18,7 +18,6 @@ use super::{
     KvError, KvFeature, Read, ReplicaView, ReplicatedKv, WriteCounts,
     checkpoint::Unsettled,
     clients::Clients,
-    findings::too_few_successes,
     locked,
     store::Store,
     writer::{Overwrites, Writer},
@@ -177,7 +176,7 @@ impl KvSession {
             }
             match cause {
                 Some(VerdictKind::Mistake) => StepError::mistake(text),
-                _ => too_few_successes(self, began, text),
+                _ => self.too_few_successes(began, text),
             }
         })
     }

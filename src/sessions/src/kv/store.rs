@@ -11,20 +11,17 @@ use std::{
 
 use futures::future::join_all;
 use opaque::Opaque;
-use readable::__private::counted;
+use readable::counted;
 use trellis_consistency::{Action, ClientKind, History};
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};
 use trellis_observation::ObservationHandle;
-use trellis_runtime::{
-    __private::{Excuses, Symptom},
-    Cluster,
-};
+use trellis_runtime::{Cluster, Excuses, Symptom};
 
 use super::{
     KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
     recorder::Recorder, trial::Trial, unreadable::Attempts,
 };
-use crate::{Needs, StepError, StepResult, Waiter, tally::Tally, waiter::failed_wait};
+use crate::{Needs, StepError, StepResult, Waiter, tally::Tally};
 
 /// How long a failed write waits for a leader before it is tried again.
 pub(super) const LEADER_WITHIN: Duration = Duration::from_secs(2);
@@ -166,7 +163,11 @@ impl Store {
             Ok(seen) => seen.snapshot.clone(),
             Err(error) => {
                 let is_complete = |view: &_| needs.have_answered(&self.cluster, asked(view));
-                return Err(failed_wait(&error, |view| self.describe(view), is_complete));
+                return Err(StepError::of_wait(
+                    &error,
+                    |view| self.describe(view),
+                    is_complete,
+                ));
             }
         };
         let evidence = tally.evidence(asked(&view));

@@ -5,11 +5,11 @@
 use std::{env, fmt::Display, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_apps::__private::response_in;
+use trellis_apps::response_in;
 use trellis_clock::Instant;
 use trellis_consistency::{Operation, Outcome};
 use trellis_report::Fact;
-use trellis_runtime::{__private::faults_apart_from_joins, FaultKind};
+use trellis_runtime::FaultKind;
 
 use super::{KvSession, locked, store::Store};
 
@@ -88,9 +88,12 @@ impl Reach {
     pub const NO_WRITES: &str = "no_writes";
 }
 
-/// The error that the store has kept giving, if that has failed a step.
-pub fn lasting_error(kv: &KvSession) -> Option<String> {
-    locked(&kv.store.lasting_error).clone()
+impl KvSession {
+    /// The error that the store has kept giving, if that has failed a step.
+    #[doc(hidden)]
+    pub fn lasting_error(&self) -> Option<String> {
+        locked(&self.store.lasting_error).clone()
+    }
 }
 
 impl Store {
@@ -109,7 +112,7 @@ impl Store {
             return;
         }
         let view = self.cluster.timeline().view();
-        let faults = faults_apart_from_joins(&view);
+        let faults = view.faults_apart_from_joins();
         let is_during_fault = |it: &Operation| {
             let mut begun = faults.iter().filter(|fault| fault.begin_us <= it.begin_us);
             begun.any(|fault| {

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use trellis_apps::__private::{has_asked_to_wait, unknown_since};
+use trellis_apps::{has_asked_to_wait, unknown_since};
 use trellis_clock::{Instant, sleep};
 use trellis_consistency::{Action, Operation, Outcome};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};

@@ -6,7 +6,7 @@ use std::{future::pending, sync::Arc, time::Duration};
 
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, watch};
 use tokio_util::sync::CancellationToken;
-use trellis_runtime::__private::Excuses;
+use trellis_runtime::Excuses;
 
 pub use self::changes::Overwrites;
 use self::changes::{Change, Changes};
@@ -64,14 +64,6 @@ impl Writer {
         drop(self.beside.write().await);
         *self.counts.borrow()
     }
-}
-
-/// Like [`KvSession::start_writing`], for a writer that also changes keys that it has written.
-///
-/// # Errors
-/// A writer that runs already.
-pub fn start_overwriting(kv: &KvSession, overwrites: Overwrites) -> StepResult {
-    kv.start_writer(overwrites)
 }
 
 impl KvSession {
@@ -155,6 +147,15 @@ impl KvSession {
     /// Writes new keys, one after the other, until `stop` is cancelled; the current write is finished. After a failure it waits for a leader.
     pub async fn write_until(&self, stop: &CancellationToken, counts: &watch::Sender<WriteCounts>) {
         self.keep_writing(stop, counts, Overwrites::Nothing).await;
+    }
+
+    /// Like [`KvSession::start_writing`], for a writer that also changes keys that it has written.
+    ///
+    /// # Errors
+    /// A writer that runs already.
+    #[doc(hidden)]
+    pub fn start_overwriting(&self, overwrites: Overwrites) -> StepResult {
+        self.start_writer(overwrites)
     }
 
     async fn keep_writing(

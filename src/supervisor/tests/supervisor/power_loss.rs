@@ -7,7 +7,7 @@ use std::{
 };
 
 use rustix::process::geteuid;
-use trellis_supervisor::{__private::blind_spots, Loss, SupervisorError, Undone};
+use trellis_supervisor::{Loss, SupervisorError, Undone};
 
 use crate::{
     child::{Action, Use},
@@ -304,7 +304,8 @@ fn a_call_that_would_hide_a_truncation_is_not_implemented() {
     let rig = Rig::new();
     assert_eq!(rig.start().attempt(&Action::Openat2), Err(libc::ENOSYS));
     assert!(
-        blind_spots(&rig.supervisor)
+        rig.supervisor
+            .blind_spots()
             .unwrap()
             .refused
             .contains("openat2")

@@ -11,8 +11,7 @@ use std::{
 use fastrand::Rng;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use trellis_supervisor::{
-    __private::{Moment, Recorded, Recording, Restored, State, States},
-    CrashPoint, FileCall, SupervisorError,
+    CrashPoint, FileCall, Moment, Recorded, Recording, Restored, State, States, SupervisorError,
 };
 
 use crate::{

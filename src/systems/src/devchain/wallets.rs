@@ -8,14 +8,12 @@ use devchain::{
 };
 use quick_async_trait::async_trait;
 use serde_json::json;
-use trellis_apps::__private::ChainProgram;
+use trellis_apps::ChainProgram;
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_sessions::{
-    __private::{
-        Accounts, ChainDriver, DriverWallets, FUNDS_OF_NODE, Input, ProgramDriver, Unsigned,
-    },
-    StepResult,
+    Accounts, ChainDriver, DriverWallets, FUNDS_OF_NODE, Input, ProgramDriver, StepResult,
+    Unsigned,
     chain::{AccountRef, BuiltTransaction, ChainOptions, Defect, FeeByInputs},
 };
 
@@ -93,10 +91,7 @@ impl DevchainWallets {
         let driver = ProgramDriver::new(program, move |_, _, inputs| {
             let keys = inputs.iter().filter_map(|input| {
                 let wallet = wallets.wallet(input.account.as_ref()?);
-                Some((
-                    input.owner.as_str(),
-                    devchain::__private::secret_key(&wallet),
-                ))
+                Some((input.owner.as_str(), wallet.secret_key()))
             });
             Ok(json!({"keys": keys.collect::<BTreeMap<_, _>>()}))
         });

@@ -24,7 +24,6 @@ use trellis_bootstrap::{
     Probe, SelfDescription, delegate_application,
 };
 use trellis_chain::{
-    __private::with_block_time,
     ChainSource,
     http::{HttpAuth, HttpConfig, HttpConfigError},
     logos::LogosSource,
@@ -223,7 +222,7 @@ impl LogosApp {
 
     pub(super) fn source_at(&self, config: HttpConfig) -> Result<LogosSource, LogosError> {
         let stated = pace::block_time_of_peers(self.file());
-        Ok(with_block_time(LogosSource::new(config)?, stated))
+        Ok(LogosSource::new(config)?.with_block_time(stated))
     }
 }
 

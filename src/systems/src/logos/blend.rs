@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
 use trellis_apps::AppFile;
-use trellis_bootstrap::{__private::Document, Address, DynError, NodePort, Placement, Transport};
+use trellis_bootstrap::{Address, Document, DynError, NodePort, Placement, Transport};
 use trellis_domain::NodeName;
 
 use super::{

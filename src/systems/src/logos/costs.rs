@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use trellis_bootstrap::__private::Document;
+use trellis_bootstrap::Document;
 
 use super::eras;
 

@@ -7,11 +7,8 @@ use std::{
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use trellis_apps::__private::ChainProgram;
-use trellis_sessions::{
-    __private::{Encoded, ProgramDriver},
-    StepResult,
-};
+use trellis_apps::ChainProgram;
+use trellis_sessions::{Encoded, ProgramDriver, StepResult};
 
 use super::{LogosApp, generated::Generated, genesis::Genesis};
 

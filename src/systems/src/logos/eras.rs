@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, str::FromStr, time::Duration};
 
-use trellis_bootstrap::{
-    __private::{Document, in_order},
-    PatchError, apply_overrides,
-};
+use trellis_bootstrap::{Document, PatchError, apply_overrides, in_order};
 
 const FIRST_ERA: &str = "eras.0.";
 /// The names that releases have given to the length of a slot.

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use trellis_apps::{AppFile, FileApp};
 use trellis_sessions::{
-    __private::FUNDS_OF_NODE,
-    StepError, StepResult,
+    FUNDS_OF_NODE, StepError, StepResult,
     chain::{AccountRef, ChainOptions},
 };
 

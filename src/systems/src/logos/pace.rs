@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use trellis_apps::AppFile;
-use trellis_bootstrap::__private::Document;
+use trellis_bootstrap::Document;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{eras, program::setting, release::DEPLOYMENT};

@@ -10,17 +10,17 @@ use std::{
 
 use devchain::{DevchainClient, Genesis};
 use quick_async_trait::async_trait;
-use trellis_apps::__private::ChainProgram;
+use trellis_apps::ChainProgram;
 use trellis_bootstrap::Application;
 use trellis_chain::{ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig};
 use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
 use trellis_sessions::{
-    __private::{ChainDriver, DriverWallets, SigningAudit, driver_lacks},
-    StepError, StepResult,
+    ChainDriver, DriverWallets, SigningAudit, StepError, StepResult,
     chain::{
         ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainSession, ChainWallets, Faucet,
         Pace,
     },
+    driver_lacks,
 };
 
 use super::{

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, sync::OnceLock};
 
 use trellis_apps::AppFile;
-use trellis_bootstrap::__private::Document;
+use trellis_bootstrap::Document;
 use trellis_sessions::{StepError, StepResult};
 
 use super::program::{self, setting};

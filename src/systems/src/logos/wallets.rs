@@ -10,8 +10,7 @@ use serde_json::{Value, json};
 use trellis_chain::{Owner, ReportedWallets, SourceError, SourceErrorKind, TxId};
 use trellis_domain::NodeHandle;
 use trellis_sessions::{
-    __private::{Accounts, ChainDriver, Input, SigningAudit, Unsigned},
-    StepError, StepResult,
+    Accounts, ChainDriver, Input, SigningAudit, StepError, StepResult, Unsigned,
     chain::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs},
 };
 

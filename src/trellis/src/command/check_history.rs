@@ -7,10 +7,12 @@ use std::{
 };
 
 use clap::Args;
-use trellis_sessions::__private::{Claim, Found, Judgement, anomalies, judge};
-use trellis_sessions::kv::consistency::{
-    Action, Anomaly, ClientKind, Gap, History, InitialValue, Isolation, Outcome, Violation,
-    import_edn,
+use trellis_sessions::{
+    Claim, Found, Judgement,
+    kv::consistency::{
+        Action, Anomaly, ClientKind, Gap, History, InitialValue, Isolation, Outcome, Violation,
+        import_edn,
+    },
 };
 
 use super::{
@@ -83,7 +85,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     let chosen = arguments.isolation.or(history.claimed_isolation());
     let isolation = chosen.unwrap_or(Isolation::SERIALIZABLE);
-    let judgement = judge(&history, Claim::Stored(isolation), gap.map_or(Ok(()), Err));
+    let judgement = history.judge(Claim::Stored(isolation), gap.map_or(Ok(()), Err));
     let found = match &judgement {
         Judgement::Refuted(found) => &found[..],
         _ => &[],
@@ -188,7 +190,7 @@ fn allowances(history: &History) -> Vec<String> {
     let undelivered = history.undelivered();
     let mut lines = Vec::from_iter((undelivered.messages > 0).then(|| undelivered.to_string()));
     let is_double = |it: &Violation| it.anomaly == Anomaly::DoubledWrite;
-    if !history.forbids_doubles() && anomalies(history).iter().any(is_double) {
+    if !history.forbids_doubles() && history.anomalies().iter().any(is_double) {
         lines.push("allowed: a doubled write".to_owned());
     }
     lines

@@ -9,9 +9,9 @@ use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
 use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
-use trellis_manual::{__private::or_ready_within, UpClusters, UpOptions, UpRequest, UpSpec, up};
-use trellis_scenario::{__private::without_keys, Observable, Observations};
-use trellis_sessions::{__private::ready_within_of, ScenarioApp, StepResult, chain::ChainOptions};
+use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up};
+use trellis_scenario::{Observable, Observations};
+use trellis_sessions::{ScenarioApp, StepResult, chain::ChainOptions};
 use trellis_settings::RunSettings;
 
 use super::{
@@ -65,7 +65,7 @@ pub(crate) fn run(
         .iter()
         .cloned()
         .fold(spec, UpSpec::with_kinds);
-    let spec = or_ready_within(spec, ready_within_of(&app));
+    let spec = spec.or_ready_within(app.ready_within());
     let kinds = spec.kinds()?;
     let on = arguments.on.as_deref().or(spec.on.as_deref());
     let deployer = trellis.find_backend(on, &settings)?;
@@ -181,7 +181,7 @@ fn deploy(
     options.dependencies = app.dependencies()?;
     let mut parts = Observable::default();
     if observes {
-        parts = without_keys(Observable::of(&app));
+        parts = Observable::of(&app).without_keys();
         parts.chain = deployment.map(|deployment| (deployment, chain));
     }
     options.on_ready = Some(Box::new(move |cluster| {

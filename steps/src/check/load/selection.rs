@@ -3,7 +3,7 @@
 use std::{path::PathBuf, str::FromStr};
 
 use cucumber::{gherkin::tagexpr::TagOperation, tag::Ext as _};
-use readable::__private::joined;
+use readable::joined;
 use regex::Regex;
 use thiserror::Error;
 use trellis_gherkin::Pickle;

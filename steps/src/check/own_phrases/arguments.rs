@@ -4,10 +4,7 @@ use std::{mem, sync::LazyLock};
 
 use cucumber::gherkin::Step;
 use regex::{Captures, Regex};
-use trellis_apps::{
-    __private::{Form, SEQUENCE, Tag, Text, untyped, written_number},
-    parse_json,
-};
+use trellis_apps::{Form, SEQUENCE, Tag, Text, parse_json, untyped, written_number};
 use trellis_settings::{CellError, resolve_cell};
 
 use super::columns::Row;

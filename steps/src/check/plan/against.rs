@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use cucumber::gherkin::Step;
-use trellis_bootstrap::{
-    __private::{Lender, lender_of},
-    ClusterLayout,
-};
+use trellis_bootstrap::{ClusterLayout, Lender};
 use trellis_domain::{KindName, NodeName, Operation, Origin};
 
 use super::Planner;
@@ -30,7 +27,7 @@ impl Against {
         use Operation::{DisturbNetwork, Kill, Pause, Restart, Resume, Start, Stop};
         match operation {
             Start | Stop | Kill | Restart | Pause | Resume => true,
-            DisturbNetwork => lender_of(&self.layout).is_some_and(Lender::has_network),
+            DisturbNetwork => self.layout.lender().is_some_and(Lender::has_network),
             _ => false,
         }
     }

@@ -2,8 +2,7 @@
 
 use cucumber::gherkin::Step;
 use trellis_domain::{
-    __private::Impact,
-    NodeName,
+    Impact, NodeName,
     Operation::{self, DisturbNetwork, InjectDeclared, Start},
 };
 use trellis_scenario::Upcoming;

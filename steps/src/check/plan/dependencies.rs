@@ -1,7 +1,7 @@
 //! Dependencies in a plan: a step that names the node of one is checked against the file of that node.
 
 use trellis_domain::NodeName;
-use trellis_sessions::{__private::needed_nodes, ScenarioApp};
+use trellis_sessions::ScenarioApp;
 
 use super::Planner;
 use crate::{
@@ -46,7 +46,7 @@ impl Planner<'_> {
 
     pub(super) fn dependencies(&self) -> Vec<(NodeName, &ScenarioApp)> {
         let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        app.map(|app| needed_nodes(&app.inner)).unwrap_or_default()
+        app.map(|app| app.inner.needed_nodes()).unwrap_or_default()
     }
 
     /// Why the current step cannot name this dependency.

@@ -1,7 +1,7 @@
 //! Faults in a plan.
 
 use cucumber::gherkin::Step;
-use trellis_domain::{__private::Impact, NodeName, Operation};
+use trellis_domain::{Impact, NodeName, Operation};
 use trellis_scenario::FaultKind;
 use trellis_sessions::kv::KvFeature;
 

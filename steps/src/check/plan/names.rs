@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
-use trellis_apps::__private::Text;
+use trellis_apps::Text;
 use trellis_domain::NodeName;
 use trellis_sessions::chain::{AccountRef, ChainFeature, NamedWallet, WalletRegistry};
 

@@ -3,7 +3,7 @@
 use cucumber::gherkin::Step;
 use trellis_bootstrap::PlannedOperation;
 use trellis_domain::{
-    __private::Impact, CapabilitySet, NodeName, Operation, Refusal, SourcesError, UnknownNode,
+    CapabilitySet, Impact, NodeName, Operation, Refusal, SourcesError, UnknownNode,
 };
 
 use super::{Planner, names::Names};

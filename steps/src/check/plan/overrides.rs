@@ -9,8 +9,8 @@ use std::{
 
 use cucumber::gherkin::Step;
 use trellis_bootstrap::{
-    __private::with_needed_copies, Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec,
-    apply_overrides,
+    Application, NodePlan, NodePort, PatchError, PeerPlan, PortSpec, apply_overrides,
+    with_needed_copies,
 };
 use trellis_domain::{AppName, NodeName, Operation};
 use trellis_sessions::chain::{ChainApp, ChainOptions};

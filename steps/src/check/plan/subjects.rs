@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use cucumber::gherkin::Step;
-use trellis_apps::__private::{check_beside, named_in_filter, recalled_by};
 use trellis_sessions::kv::KvFeature;
 
 use super::Planner;
@@ -53,10 +52,10 @@ impl Planner<'_> {
         self.check_app(lacking, step);
         self.may_have_files |= named.is_some() || matches!(reads, Reads::Command(_));
         let Some(request) = named else { return };
-        for name in recalled_by(&request) {
+        for name in request.recalled() {
             self.recall(Recorded::Value, &name, step);
         }
-        for name in named_in_filter(&request) {
+        for name in request.named_in_filter() {
             self.use_or_quote(name, step);
         }
     }
@@ -64,7 +63,7 @@ impl Planner<'_> {
     /// Refuses a file that is missing, unless an earlier step or a node may write it.
     pub(super) fn check_upload(&mut self, path: &str, step: &Step) {
         if !self.may_have_files && !self.uncertain && Path::new(path).is_relative() {
-            self.check_app(|app| check_beside(&app.file(), path).err(), step);
+            self.check_app(|app| app.file().check_beside(path).err(), step);
         }
     }
 

@@ -2,17 +2,11 @@
 
 use std::{fs, path::Path};
 
-use readable::__private::joined;
-use trellis_apps::__private::{releases_of, shown_read};
+use readable::joined;
+use trellis_apps::releases_of;
 use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
-use trellis_runtime::{
-    __private::{
-        CrashRecord, all_clusters, all_nodes, crash_records, faults_apart_from_joins, own_words,
-    },
-    FaultKind, FaultPeriod, TimelineView,
-};
-use trellis_sessions::__private::lasting_error;
+use trellis_runtime::{Cluster, CrashRecord, FaultKind, FaultPeriod, TimelineView, own_words};
 
 use super::logs::has_secret_below;
 use crate::{harness::states::has_failed_state, world::TrellisWorld};
@@ -49,23 +43,23 @@ impl Circumstances {
             _ => None,
         });
         let (anomaly, key) = anomalies.last().unzip();
-        let clusters = all_clusters(cluster);
-        let crashes: Vec<CrashRecord> = clusters.flat_map(crash_records).collect();
+        let clusters = cluster.all_clusters();
+        let crashes: Vec<CrashRecord> = clusters.flat_map(Cluster::crash_records).collect();
         let mut incidents = world.attempt.journal.incidents();
         // An end has the cause of a stack trace, of which an alarm may have only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
         let logged = incidents.iter().find_map(own_words);
         let mut releases = Vec::new();
-        for node in all_nodes(cluster) {
+        for node in cluster.all_nodes() {
             let of_node = releases_of(&node).into_iter();
             releases.extend(of_node.map(|release| format!("{}: {release}", node.name())));
         }
         Self {
             anomaly,
             wrong_read: key.and_then(|key| wrong_read(world, &crashes.last()?.node, key)),
-            has_one_node: all_nodes(cluster).len() == 1,
+            has_one_node: cluster.all_nodes().len() == 1,
             is_of_state: has_failed_state(world),
-            own_words: logged.or_else(|| lasting_error(world.kv().ok()?)),
+            own_words: logged.or_else(|| world.kv().ok()?.lasting_error()),
             fault: whole_fault(&cluster.timeline().view(), &crashes),
             crashes,
             releases,
@@ -105,7 +99,7 @@ impl Circumstances {
 }
 
 fn wrong_read(world: &TrellisWorld, node: &NodeName, key: &str) -> Option<String> {
-    let request = shown_read(&world.values().ok()?.client(node).ok()?, key)?;
+    let request = world.values().ok()?.client(node).ok()?.shown_read(key)?;
     let value = world.kv().ok()?.acknowledged().remove(key)?;
     Some(format!(
         "{request}\n\nthe last acknowledged value, without any padding: {value:?}"
@@ -121,7 +115,7 @@ fn whole_fault(view: &TimelineView, crashes: &[CrashRecord]) -> Option<String> {
             && fault.nodes.contains(&crash.node)
             && (fault.begin_us..=end_us(fault)).contains(&crash.at_us)
     };
-    let mut faults = faults_apart_from_joins(view);
+    let mut faults = view.faults_apart_from_joins();
     let crashed = crashes
         .last()
         .and_then(|crash| faults.iter().find(|it| is_of(crash, it)));

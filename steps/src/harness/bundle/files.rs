@@ -8,9 +8,9 @@ use std::{
     sync::LazyLock,
 };
 
-use readable::__private::masked_source;
+use readable::masked_source;
 use regex::Regex;
-use trellis_sessions::__private::{TRIAL_COPY, TRIAL_FILE};
+use trellis_sessions::{TRIAL_COPY, TRIAL_FILE};
 
 const FILES_MAX: usize = 200;
 const BYTES_MAX: u64 = 16 << 20;

@@ -9,10 +9,7 @@ use cucumber::event::ScenarioFinished;
 use trellis_bootstrap::in_one_line;
 use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Fact};
-use trellis_runtime::{
-    __private::{collect_data, own_words, report_logs},
-    Cluster,
-};
+use trellis_runtime::{Cluster, own_words};
 use trellis_sessions::StepError;
 
 use super::{AttemptKey, Context, Evidence};
@@ -144,7 +141,7 @@ impl Context {
     ) -> Option<(Evidence, Incidents, Option<Withdrawal>)> {
         let pauser = self.pauser.as_ref()?;
         let cluster = world.cluster().ok()?;
-        report_logs(cluster).await;
+        cluster.report_logs().await;
         let incidents = world.attempt.journal.failures();
         if !look.has_failed(&incidents) || self.is_interrupted(key) {
             return None;
@@ -352,7 +349,7 @@ async fn keep_data(world: &TrellisWorld) -> String {
         return "not kept, because no cluster had started".to_owned();
     };
     let folder = world.attempt.folder.with_added_extension("data");
-    let errors = collect_data(cluster, &folder).await;
+    let errors = cluster.collect_data(&folder).await;
     // It is removed only if it is empty, as it is when each copy has failed.
     let _ = tokio::fs::remove_dir(&folder).await;
     let mut parts = vec![if folder.exists() {

@@ -2,14 +2,11 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use trellis_apps::__private::renew_drivers;
-use trellis_bootstrap::__private::{Moment, Recorded, State};
+use trellis_apps::renew_drivers;
+use trellis_bootstrap::{Moment, Recorded, State};
 use trellis_report::Fact;
-use trellis_runtime::__private::{CrashStates, report_logs};
-use trellis_sessions::{
-    __private::{Past, fail_in_background},
-    StepResult,
-};
+use trellis_runtime::CrashStates;
+use trellis_sessions::{Past, StepResult, fail_in_background};
 
 use super::protocol::{FORGOTTEN_FAILURE, Offer};
 use crate::{phrases::values::load::Senders, world::TrellisWorld};
@@ -60,12 +57,12 @@ impl Checker {
             fail_in_background(journal, &error);
         }
         self.stop_work(world, true).await?;
-        report_logs(cluster).await;
+        cluster.report_logs().await;
         if !journal.failures().is_empty() || cluster.is_ending(&self.states.node) {
             return Ok(false);
         }
         cluster.kill(&self.states.node).await?;
-        report_logs(cluster).await;
+        cluster.report_logs().await;
         Ok(journal.failures().is_empty())
     }
 

@@ -3,10 +3,7 @@
 //! The worker begins with an [`Answer`] for its recording. It gives one for each [`Order`], unless that fails its scenario.
 
 use serde::{Deserialize, Serialize};
-use trellis_bootstrap::{
-    __private::{Moment, Recording},
-    CallCount,
-};
+use trellis_bootstrap::{CallCount, Moment, Recording};
 
 /// The kind of the fact that the failure so far no longer counts.
 pub const FORGOTTEN_FAILURE: &str = "forgotten_failure";

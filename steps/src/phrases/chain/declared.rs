@@ -9,7 +9,7 @@ use trellis_scenario::{
     Convergence, Liveness, Load, Plan, Transfers,
     chain::{ChainApp, ChainOptions, ChainSession},
 };
-use trellis_sessions::{__private::fail_with_all, StepError, StepResult, chain::ChainFeature};
+use trellis_sessions::{StepError, StepResult, chain::ChainFeature, fail_with_all};
 
 use crate::{
     phrase::{ChainEffect, Companion, Declaration, Effect, Position, Topic, phrase},

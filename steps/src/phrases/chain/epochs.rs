@@ -1,10 +1,6 @@
 //! Slots and epochs: These steps wait for the time of a chain, for example to [test an upgrade](../how-to/test-an-upgrade.md) that takes effect at a boundary.
 
-use trellis_sessions::{
-    __private::{ChainClock, TimeUnit},
-    StepResult,
-    chain::ChainFeature,
-};
+use trellis_sessions::{ChainClock, StepResult, TimeUnit, chain::ChainFeature};
 
 use super::branches::awaits_some;
 use crate::{

@@ -7,7 +7,7 @@ use std::{env, path::PathBuf, time::Duration};
 use trellis_chain::Wallet;
 use trellis_clock::{Instant, timeout};
 use trellis_scenario::CommandFile;
-use trellis_sessions::{__private::fail_with_all, Program, StepError, StepResult};
+use trellis_sessions::{Program, StepError, StepResult, fail_with_all};
 
 use self::command::Command;
 use super::{

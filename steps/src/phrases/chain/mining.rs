@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use trellis_chain::{__private::NO_BLOCK, ChainView, NodeView};
+use trellis_chain::{ChainView, NO_BLOCK, NodeView};
 use trellis_domain::Operation;
-use trellis_sessions::{
-    __private::until_admitted, Needs, StepError, StepResult, chain::ChainFeature,
-};
+use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature, until_admitted};
 
 use crate::{
     phrase::{

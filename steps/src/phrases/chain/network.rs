@@ -7,7 +7,6 @@ use trellis_chain::{ChainView, Head, Mode, NodeView};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
-    __private::failed_wait,
     Needs, StepError, StepResult,
     chain::{BlockStall, ChainFeature, ChainSession, Witnesses, describe_chain, describe_peers},
 };
@@ -55,7 +54,7 @@ async fn has_peers(
         .watched(Needs::node(&name), &goal, *within, seen, wait)
         .await?;
     waited.map_err(|error| {
-        failed_wait(&error, describe_peers, |it| {
+        StepError::of_wait(&error, describe_peers, |it| {
             it.get(name.as_str()).is_some_and(Result::is_ok)
         })
     })?;

@@ -7,9 +7,9 @@ use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_report::ClusterEvent;
 use trellis_sessions::{
-    __private::until_admitted,
     StepError, StepResult,
     chain::{AccountRef, ChainFeature, NamedWallet},
+    until_admitted,
 };
 
 use super::{

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use trellis_clock::timeout;
 use trellis_sessions::{
-    __private::Absent,
-    StepError, StepResult,
+    Absent, StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},
 };
 

@@ -6,7 +6,7 @@ use std::{str::FromStr, time::Duration};
 use cucumber::Parameter;
 use trellis_bootstrap::{FaultSupport, Loss};
 use trellis_domain::{NodeName, Operation};
-use trellis_runtime::{__private::Dependencies as _, CallFault, Fault as _};
+use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use cucumber::Parameter;
 use trellis_domain::NodeName;
-use trellis_scenario::{__private::Scope, FaultKind, Schedule};
+use trellis_scenario::{FaultKind, Schedule, Scope};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{

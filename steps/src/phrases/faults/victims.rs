@@ -6,10 +6,9 @@ use std::{collections::BTreeMap, pin::pin};
 use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
 use trellis_report::Fact;
-use trellis_runtime::__private::Excuses;
+use trellis_runtime::Excuses;
 use trellis_sessions::{
-    __private::{Trial, try_writes},
-    StepError, StepResult,
+    StepError, StepResult, Trial,
     kv::{KvFeature, KvSession},
 };
 
@@ -147,7 +146,7 @@ async fn takes_writes(world: &TrellisWorld) -> StepResult<bool> {
         let waited = world.interruptible(timeout(within, of_writer)).await?;
         return Ok(waited.is_ok());
     }
-    Ok(try_writes(kv, WRITES, within).await? > 0)
+    Ok(kv.try_writes(WRITES, within).await? > 0)
 }
 
 fn note_help(world: &TrellisWorld, reason: &str) {

@@ -4,11 +4,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use trellis_apps::__private::with_answerers;
+use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_sessions::{
-    __private::{delete_until_acknowledged, wrong_read},
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
@@ -118,7 +117,7 @@ async fn delete_key(world: &mut TrellisWorld, key: String) -> StepResult {
     let key = fill(world, &key)?;
     let kv = world.kv()?;
     let goal = format!("a delete of key {key:?} to be acknowledged");
-    kv.complete_within(&goal, WRITE_WITHIN, delete_until_acknowledged(kv, &key))
+    kv.complete_within(&goal, WRITE_WITHIN, kv.delete_until_acknowledged(&key))
         .await
 }
 
@@ -210,13 +209,9 @@ async fn expect_read(
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),
     };
     let headline = format!("key {key:?} reads {text}");
-    Err(wrong_read(
-        world.kv()?,
-        &node,
-        key,
-        found.as_deref(),
-        &headline,
-    ))
+    Err(world
+        .kv()?
+        .wrong_read(&node, key, found.as_deref(), &headline))
 }
 
 /// Asserts that every acknowledged write has been replicated to every running node.

@@ -2,14 +2,10 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use trellis_apps::__private::{LARGEST_VALUE, pad_values};
+use trellis_apps::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
 use trellis_report::Fact;
-use trellis_sessions::{
-    __private::{Overwrites, Reach, Trial, is_unused, start_overwriting, try_writes},
-    StepError, StepResult,
-    kv::KvFeature,
-};
+use trellis_sessions::{Overwrites, Reach, StepError, StepResult, Trial, kv::KvFeature};
 
 use crate::{
     phrase::{Count, Declaration, StepRole, Topic, Within, phrase, require},
@@ -61,7 +57,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
     let kv = world.kv()?;
     let goal = format!("a write of {} KiB to be acknowledged", sizes.end() / KIB);
     let node = kv.running().into_iter().next();
-    if !(is_unused(kv) && node.is_some_and(|node| pad_values(&node, sizes))) {
+    if !(kv.is_unused() && node.is_some_and(|node| pad_values(&node, sizes))) {
         return Err(StepError::mistake(
             "the size of values can be set only once, before the first write, for running nodes whose application file has a [client] table",
         ));
@@ -87,7 +83,9 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
 #[phrase(counts_as(&[LOAD]))]
 #[when(expr = "I keep writing, and overwrite or delete earlier keys")]
 fn keep_changing(world: &mut TrellisWorld) -> StepResult {
-    start_overwriting(world.kv()?, Overwrites::Earlier(world.seed()))
+    world
+        .kv()?
+        .start_overwriting(Overwrites::Earlier(world.seed()))
 }
 
 /// Like `I keep writing`, but every second key gets another value right after its first one.
@@ -101,7 +99,7 @@ fn keep_changing(world: &mut TrellisWorld) -> StepResult {
 #[phrase(counts_as(&[LOAD]))]
 #[when(expr = "I keep writing, and overwrite every second key")]
 fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
-    start_overwriting(world.kv()?, Overwrites::EverySecond)
+    world.kv()?.start_overwriting(Overwrites::EverySecond)
 }
 
 /// Writes until this many writes are acknowledged, or the time is over, and prints how many were.
@@ -119,7 +117,7 @@ fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
 async fn write_for(world: &mut TrellisWorld, count: Count, within: Within) -> StepResult {
     let kv = world.kv()?;
     let of_writer = kv.acknowledgements();
-    let acknowledged = try_writes(kv, *count, *within).await?;
+    let acknowledged = kv.try_writes(*count, *within).await?;
     let has_fault = kv.cluster().timeline().view().open().next().is_some();
     let is_in_vain = acknowledged == 0 && kv.acknowledgements() == of_writer;
     if has_fault && is_in_vain && Trial::current().is_some() {

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use cucumber::Parameter;
 use trellis_domain::{NameError, NodeName, NodeState, Operation};
-use trellis_runtime::{__private::Dependencies as _, Cluster};
+use trellis_runtime::Cluster;
 use trellis_sessions::{StepError, StepResult};
 
 use super::stop_nodes;

@@ -1,11 +1,11 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::gherkin::Step;
-use readable::__private::is_received;
+use readable::is_received;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{OtherFields, Section, Text, advice_for, fields_of, first_difference},
-    ValueRef, is_same_in_any_order, parse_json, shown,
+    OtherFields, Section, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
+    parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_sessions::{StepError, StepResult};
@@ -238,7 +238,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
             let mismatch = condition.mismatch(found.as_ref()).or(doubt);
             is_refuted |= mismatch.is_none();
             let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
-            let advice = advice_for(&condition, found.as_ref());
+            let advice = condition.advice_for(found.as_ref());
             let found = found.as_ref().map_or("missing".to_owned(), shown);
             let found = response.masked_part(&condition.value, &found);
             unmet.push(format!(

@@ -9,10 +9,7 @@ use std::{
 use cucumber::gherkin::Step;
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
-use trellis_apps::{
-    __private::{Call, Response},
-    RequestError, Variables,
-};
+use trellis_apps::{Call, RequestError, Response, Variables};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{__private::stated_answer_within, Claim, Request};
+use trellis_apps::{Claim, Request};
 use trellis_sessions::StepResult;
 
 use super::{
@@ -125,7 +125,7 @@ async fn run_command(
         // Some programs ignore a last line without its end.
         request = request.with_body(state.template(&lines.into())? + "\n");
     }
-    let within = DONE_WITHIN.max(stated_answer_within(values.file()).unwrap_or_default());
+    let within = DONE_WITHIN.max(values.file().stated_answer_within().unwrap_or_default());
     let response = fetch(world, &client, &request, &names, within).await?;
     let response = keep_answer(world, response).await;
     let command = &response.sent.label;

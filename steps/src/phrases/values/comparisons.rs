@@ -1,6 +1,6 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
-use trellis_apps::{__private::Mark, Claim, Comparison, Quantifier};
+use trellis_apps::{Claim, Comparison, Mark, Quantifier};
 use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};

@@ -1,10 +1,7 @@
 //! The checks and effects that several phrases about requests and values share.
 
 use cucumber::gherkin::Step;
-use trellis_apps::{
-    __private::{Section, is_name},
-    Quantifier,
-};
+use trellis_apps::{Quantifier, Section, is_name};
 
 use crate::phrase::{
     ConditionText, Effect, NodesRef, Recorded, Template, Within, parsed, require, table_of,

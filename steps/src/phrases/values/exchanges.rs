@@ -5,11 +5,10 @@
 use std::{collections::VecDeque, time::Duration};
 
 use quick_async_trait::async_trait;
-use readable::__private::is_distinct;
+use readable::is_distinct;
 use serde_json::Value;
 use trellis_apps::{
-    __private::{Call, Polled, Response},
-    NodeClient, Request, RequestError, Variables, json_text,
+    Call, NodeClient, Polled, Request, RequestError, Response, Variables, json_text,
 };
 use trellis_clock::Instant;
 use trellis_report::{ClusterEvent, Exchange};

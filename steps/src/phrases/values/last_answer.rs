@@ -4,12 +4,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use quick_async_trait::async_trait;
 use serde_json::Value;
-use trellis_apps::{
-    __private::{
-        Ending as Rest, Part, Response, Section, is_only_denial, is_unknown, looks_like_error,
-    },
-    Request, ValueRef,
-};
+use trellis_apps::{Ending as Rest, Part, Request, Response, Section, ValueRef};
 use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
@@ -175,16 +170,16 @@ pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str, is_
         VerdictKind::Inconclusive,
         "may be an error, and no step read it; set `error` in the application file, add `expecting` with its status, or",
     );
-    if !is_expected && looks_like_error(client, answer) {
+    if !is_expected && client.looks_like_error(answer) {
         last.failure_of_absence.clone_from(&guessed);
     }
     last.failure = if answer.is_rpc_error() {
         let problem =
             "is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or";
         failure(VerdictKind::Violation, problem).filter(|_| !is_expected)
-    } else if answer.is_success || is_only_denial(client, answer) {
+    } else if answer.is_success || client.is_only_denial(answer) {
         None
-    } else if is_unknown(client, answer) {
+    } else if client.is_unknown(answer) {
         guessed
     } else {
         failure(

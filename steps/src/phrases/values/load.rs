@@ -15,15 +15,10 @@ use quick_async_trait::async_trait;
 use serde_json::json;
 use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-use trellis_apps::__private::{Response, stated_answer_within, with_cookies};
+use trellis_apps::Response;
 use trellis_clock::timeout;
-use trellis_scenario::{
-    __private::{
-        Aim, counts_of, failure_without_success, naming_transactions, stopped_by, with_prepared,
-    },
-    Context, Latency, NoFailedRequest, Requests,
-};
-use trellis_sessions::{__private::fail_in_background, Needs, StepError, StepResult};
+use trellis_scenario::{Aim, Context, Latency, NoFailedRequest, Requests};
+use trellis_sessions::{Needs, StepError, StepResult, fail_in_background};
 use trellis_settings::Limit;
 
 pub(crate) use self::restart::Senders;
@@ -112,7 +107,7 @@ impl Load {
     /// Sends `requests` until the scenario ends, or a step stops them.
     fn send(&self, requests: Requests) {
         let stop = self.context.stop.child_token();
-        let requests = stopped_by(requests, stop.clone());
+        let requests = requests.stopped_by(stop.clone());
         let (sender, verdict) = oneshot::channel();
         self.senders().push(RunningSender {
             requests: requests.clone(),
@@ -397,13 +392,13 @@ impl Sending<'_> {
         let mut prepared = request_of(world, request, self.body)?;
         let state = world.extension_mut::<ValueState>();
         if let Some(jar) = &state.cookies {
-            prepared = with_cookies(prepared, &Arc::new(jar.snapshot()));
+            prepared = prepared.with_cookies(&Arc::new(jar.snapshot()));
         }
         let rate = checked_rate(rate).map_err(StepError::mistake)?;
         let requests = Requests::per_second(rate, state.template(request)?);
-        let mut requests = with_prepared(requests, prepared);
+        let mut requests = requests.with_prepared(prepared);
         if let Some(value) = &self.transaction {
-            requests = naming_transactions(requests, state.value(value)?);
+            requests = requests.naming_transactions(state.value(value)?);
         }
         if let Some(status) = self.status {
             requests = requests.expecting(status);
@@ -416,8 +411,13 @@ impl Sending<'_> {
         }
         let goal = format!("a success for {requests}");
         load.send(requests.clone());
-        let within =
-            ANSWERED_WITHIN.max(stated_answer_within(world.values()?.file()).unwrap_or_default());
+        let within = ANSWERED_WITHIN.max(
+            world
+                .values()?
+                .file()
+                .stated_answer_within()
+                .unwrap_or_default(),
+        );
         let latencies = context.latencies();
         let seen = || {
             latencies
@@ -429,7 +429,7 @@ impl Sending<'_> {
         let answered = waiter.supervised(Needs::AnyNode, &goal, within, seen, answered);
         let answered = answered.await?.map_err(|_| {
             let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
-            failure_without_success(&requests, text)
+            requests.failure_without_success(text)
         });
         load.report(answered)
     }
@@ -470,7 +470,7 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
         // Load that has failed before is an incident already.
         let verdict = world.interruptible(verdict).await?.unwrap_or(Ok(()));
         load.report(verdict.map_err(|error| error.within(&requests)))?;
-        let counts = counts_of(&requests);
+        let counts = requests.counts();
         sent += counts[0];
         succeeded += counts[1];
         unsent += counts[2];

@@ -5,14 +5,8 @@ use std::{fmt::Write as _, future::pending, io, path::Path};
 
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
-use trellis_apps::{
-    __private::{matching_lines, watch_count},
-    LogMarks, LogSearch, Quantifier,
-};
-use trellis_bootstrap::{
-    __private::{named_logs, naming_advice, unnamed_logs, unread_reason},
-    log_file,
-};
+use trellis_apps::{LogMarks, LogSearch, Quantifier, matching_lines};
+use trellis_bootstrap::{log_file, named_logs, naming_advice, unnamed_logs, unread_reason};
 use trellis_clock::timeout;
 use trellis_domain::{Evidence, NodeName, NodeState, VerdictKind};
 use trellis_sessions::{Needs, StepError, StepResult};
@@ -189,7 +183,7 @@ async fn logs_within(
         && count < logging().len()
     {
         // The number can only grow, so it is final only when the time is over.
-        let watched = watch_count(&mut search, count, *within, logging);
+        let watched = search.watch_count(count, *within, logging);
         world.interruptible(watched).await?;
         if holds(world, &mut search, &logging()).await? {
             return passed(world, &search);

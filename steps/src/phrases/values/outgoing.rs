@@ -1,14 +1,8 @@
 //! Builds the request of a step, with its body, and with the headers, cookies and recorded values of the scenario.
 
 use cucumber::gherkin::Step;
-use readable::__private::{conceal_named, is_received};
-use trellis_apps::{
-    __private::{
-        Field, named_in_filter, read_beside, with_cookies, with_form, with_media_type,
-        with_recorded,
-    },
-    AppFile, Request, data,
-};
+use readable::{conceal_named, is_received};
+use trellis_apps::{AppFile, Field, Request, data};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{ValueState, effects::input};
@@ -32,7 +26,7 @@ pub(super) fn request_of(
         .request(&text)
         .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
     if !text.contains(' ') {
-        let names = named_in_filter(&request).into_iter();
+        let names = request.named_in_filter().into_iter();
         for name in names.filter(|name| !state.recorded.contains_key(name)) {
             let note = format!(
                 "note: no step has recorded {name:?}, so {{{{ {name} }}}} is plain text in the filter of {text}"
@@ -40,11 +34,13 @@ pub(super) fn request_of(
             cluster.progress().note(&note);
             cluster.journal().note(note);
         }
-        request = with_recorded(request, &state.recorded).map_err(StepError::mistake)?;
+        request = request
+            .with_recorded(&state.recorded)
+            .map_err(StepError::mistake)?;
     }
     request = request.with_headers(state.headers.clone());
     if let Some(jar) = &state.cookies {
-        request = with_cookies(request, jar);
+        request = request.with_cookies(jar);
     }
     let Some(step) = body else { return Ok(request) };
     if request.has_params() {
@@ -57,10 +53,12 @@ pub(super) fn request_of(
             let field = field(world, values.file(), &name, &cell)?;
             Ok((name, field))
         });
-        return with_form(request, fields.collect::<StepResult<_>>()?).map_err(StepError::mistake);
+        return request
+            .with_form(fields.collect::<StepResult<_>>()?)
+            .map_err(StepError::mistake);
     }
     if let Some(media_type) = media_type_of(step) {
-        request = with_media_type(request, &media_type);
+        request = request.with_media_type(&media_type);
     }
     if let Some(text) = &step.docstring {
         request = request.with_body(state.template(&text.into())?);
@@ -127,7 +125,7 @@ fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> Ste
         return Ok(Field::Text(template));
     };
     let path = world.extension_mut::<ValueState>().fill(&path.into())?;
-    let content = read_beside(app, &path).map_err(StepError::mistake)?;
+    let content = app.read_beside(&path).map_err(StepError::mistake)?;
     let name = path.rsplit('/').next().unwrap_or_default();
     Ok(Field::Upload(name.to_owned(), content))
 }

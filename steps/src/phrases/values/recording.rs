@@ -1,11 +1,8 @@
 //! Recorded answers: These steps save a value of the last response for later steps.
 
-use readable::__private::{conceal_after, conceal_named};
+use readable::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::{
-    __private::{Section, untyped, written_number},
-    parse_json,
-};
+use trellis_apps::{Section, parse_json, untyped, written_number};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{

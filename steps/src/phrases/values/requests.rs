@@ -4,11 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use readable::__private::joined;
-use trellis_apps::{
-    __private::{Response, broken_statement},
-    Variables,
-};
+use readable::joined;
+use trellis_apps::{Response, Variables};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -217,7 +214,7 @@ pub(super) async fn accept(
 
 /// The failure for an answer that was not expected. A command may need the node, or only its files.
 pub(super) fn unexpected(response: &Response, shown: &str) -> StepError {
-    if let Some(doubt) = broken_statement(&response.client, &response.request) {
+    if let Some(doubt) = response.client.broken_statement(&response.request) {
         return StepError::inconclusive(format!("{shown}\n{doubt}"));
     }
     match &response.client.node().state {

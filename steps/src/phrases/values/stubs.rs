@@ -7,10 +7,7 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use serde_json::json;
-use trellis_apps::{
-    __private::{Text, is_stub, with_media_type},
-    AppFile, NodeClient, Request, Variables, data,
-};
+use trellis_apps::{AppFile, NodeClient, Request, Text, Variables, data};
 use trellis_domain::Evidence;
 use trellis_sessions::{StepError, StepResult};
 
@@ -32,7 +29,7 @@ const PHRASE: Declaration = Topic::Values.phrase();
 
 /// Why the nodes of `file` cannot do these steps.
 pub(crate) fn lacks_stub(file: &AppFile) -> Option<String> {
-    (!is_stub(file)).then(|| {
+    (!file.is_stub()).then(|| {
         format!(
             "this step needs a stub, but the node runs {}; add one to the application file, as in needs.payments = \"stub\"",
             file.name
@@ -161,7 +158,9 @@ async fn add_rule(
         "after_ms": delay.as_millis(),
     });
     let request = Request::parse("PUT /_stub/responses").map_err(StepError::mistake)?;
-    let request = with_media_type(request, JSON).with_body(data::placeholder(&rule));
+    let request = request
+        .with_media_type(JSON)
+        .with_body(data::placeholder(&rule));
     let response = fetch(world, &client, &request, &Variables::new(), ANSWER_WITHIN).await?;
     if response.answer.is_success {
         return Ok(());

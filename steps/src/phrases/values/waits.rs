@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{
-    __private::{Expectation, Response, Section, claim_of_responses, keep_responses},
-    Claim, Quantifier, Request, Variables,
-};
+use trellis_apps::{Claim, Expectation, Quantifier, Request, Response, Section, Variables};
 use trellis_scenario::NodeValues;
 
 use super::{
@@ -71,7 +68,7 @@ pub(super) async fn await_status(
     mut claim: Claim,
     within: Duration,
 ) -> Verdict {
-    let expectation = keep_responses(&mut claim);
+    let expectation = claim.keep_responses();
     let verdict = await_claim(world, values, claim, within).await;
     keep_last_exchanges(world, &expectation, &verdict);
     verdict
@@ -180,7 +177,7 @@ pub(super) async fn await_response(
     let condition = condition_of(world, condition)?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) =
-        claim_of_responses(quantifier, request, variables, condition, values.size());
+        Claim::of_responses(quantifier, request, variables, condition, values.size());
     forget_answer(world);
     let verdict = await_claim(world, &values, claim.among(nodes.kind()), within).await;
     let response = keep_last_exchanges(world, &expectation, &verdict);

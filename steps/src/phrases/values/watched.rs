@@ -1,7 +1,7 @@
 //! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
 use cucumber::gherkin::Step;
-use trellis_apps::{__private::existence_of, Claim, Quantifier};
+use trellis_apps::{Claim, Condition, Quantifier};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
@@ -130,7 +130,7 @@ async fn record(
     let values = world.values()?;
     let value = world.extension_mut::<ValueState>().value(&value)?;
     let nodes = Quantifier::Node(node.clone());
-    let conditions = vec![existence_of(value.clone())];
+    let conditions = vec![Condition::existence_of(value.clone())];
     let mut claim =
         Claim::has(values.file(), nodes, conditions, values.size()).map_err(StepError::mistake)?;
     let view = values.watcher().check(&mut claim);

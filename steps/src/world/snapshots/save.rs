@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use trellis_chain::Head;
 use trellis_domain::{NodeName, Operation};
-use trellis_runtime::{__private::operations_on, Cluster};
+use trellis_runtime::Cluster;
 use trellis_sessions::{StepError, StepResult, chain::ChainSession};
 
 use super::{
@@ -131,7 +131,7 @@ impl TrellisWorld {
 
 /// The last observed head of a node that was stopped. A node that was killed may not have written it.
 fn head_before_stop(chain: &ChainSession, name: &NodeName) -> Option<Head> {
-    let done = operations_on(chain.cluster().journal(), name.as_str());
+    let done = chain.cluster().journal().operations_on(name.as_str());
     let (last, _) = done.iter().rfind(|(it, _)| *it != Operation::SaveData)?;
     let seen = chain
         .chain()

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use minijinja::value::Serde;
-use trellis_consistency::{__private::CLIENT_KINDS, ListAction};
+use trellis_consistency::{CLIENT_KINDS, ListAction};
 
 use super::{Checked, Checker};
 use crate::{

@@ -22,7 +22,6 @@ use crate::{
         placement::{Folder, render_words},
         program_path,
         ready::Ready,
-        stub::is_stub,
     },
 };
 
@@ -254,7 +253,7 @@ impl Provisioning for FileApp {
         let mut done = BTreeSet::new();
         for client in nodes.iter().map(|node| self.client(node)) {
             // A stub has only what scenarios have told it, so it needs no permission.
-            if is_stub(&client.file) {
+            if client.file.is_stub() {
                 client.renew_stub(within).await?;
             }
             // Kinds that inherit the list share it.

@@ -5,17 +5,14 @@
 use std::{future::ready, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{
-    __private::{Departure, EventStream, Listener},
-    Connections,
-};
+use node_http::{Connections, Departure, EventStream, Listener};
 use tokio::sync::watch;
 use trellis_clock::timeout;
 
 use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
 use crate::{
     data::{template::Variables, text::BYTES_MAX, worker::DONE_WITHIN},
-    file::stub::{is_stub, unpack_headers},
+    file::stub::unpack_headers,
     request::{Request, answer::Received, cookies::conceal_cookies, error::RequestError},
 };
 
@@ -196,7 +193,7 @@ impl Call {
         mut received: Received,
         within: Duration,
     ) -> Result<Response, RequestError> {
-        if is_stub(&self.client.file) {
+        if self.client.file.is_stub() {
             unpack_headers(&mut received.headers);
         }
         conceal_cookies(&received.headers);

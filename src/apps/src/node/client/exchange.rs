@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use node_http::{
-    __private::{accept_gzip, body_for, client_instead_of, for_client, verbatim_client},
-    Connections, SendError,
+    Connections, SendError, accept_gzip, body_for, client_instead_of, verbatim_client,
 };
-use readable::__private::conceal_all_of;
+use readable::conceal_all_of;
 use reqwest::{StatusCode, header::HeaderMap};
 use url::Position;
 
@@ -158,7 +157,7 @@ impl NodeClient {
     ) -> Result<Response, RequestError> {
         let mut outgoing = copy(http);
         if let Some(connections) = route.connections {
-            for_client(connections, &mut outgoing);
+            connections.prepare_for_client(&mut outgoing);
         }
         let make = || match self.cluster.tls() {
             Ok(Some(tls)) if self.has_private_tls => tls.another_client(),

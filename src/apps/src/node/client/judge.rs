@@ -18,30 +18,32 @@ use crate::{
     },
 };
 
-/// Whether only a guess keeps `answer` from being a success, so that nobody can be blamed for it.
-pub fn is_unknown(client: &NodeClient, answer: &Answer) -> bool {
-    client.guesses() && answer.is_error_in_body() && !answer.is_rpc_error()
-}
-
-/// Whether `answer` is unknown, or is a text about an error. A step may ask for such a text, but it proves no absence.
-pub fn looks_like_error(client: &NodeClient, answer: &Answer) -> bool {
-    is_unknown(client, answer) || client.guesses() && is_only_error(&answer.text)
-}
-
-/// Whether a response to `request` had an error beside its data, and counted as a success.
-pub fn took_error_for_data(client: &NodeClient, request: &Request) -> bool {
-    let text = client.own(request).unwrap_or(request).text();
-    client
-        .guess()
-        .is_some_and(|it| it.took_error_for_data(text))
-}
-
-/// Whether `answer` is unknown only because of a false flag, which may mean that there was nothing to do.
-pub fn is_only_denial(client: &NodeClient, answer: &Answer) -> bool {
-    is_unknown(client, answer) && Sign::of(&answer.text) == Some(Sign::Flag)
-}
-
 impl NodeClient {
+    /// Whether `answer` is unknown only because of a false flag, which may mean that there was nothing to do.
+    #[doc(hidden)]
+    pub fn is_only_denial(&self, answer: &Answer) -> bool {
+        self.is_unknown(answer) && Sign::of(&answer.text) == Some(Sign::Flag)
+    }
+
+    /// Whether only a guess keeps `answer` from being a success, so that nobody can be blamed for it.
+    #[doc(hidden)]
+    pub fn is_unknown(&self, answer: &Answer) -> bool {
+        self.guesses() && answer.is_error_in_body() && !answer.is_rpc_error()
+    }
+
+    /// Whether `answer` is unknown, or is a text about an error. A step may ask for such a text, but it proves no absence.
+    #[doc(hidden)]
+    pub fn looks_like_error(&self, answer: &Answer) -> bool {
+        self.is_unknown(answer) || self.guesses() && is_only_error(&answer.text)
+    }
+
+    /// Whether a response to `request` had an error beside its data, and counted as a success.
+    #[doc(hidden)]
+    pub fn took_error_for_data(&self, request: &Request) -> bool {
+        let text = self.own(request).unwrap_or(request).text();
+        self.guess().is_some_and(|it| it.took_error_for_data(text))
+    }
+
     /// Whether its file leaves open what an error looks like.
     pub(crate) fn guesses(&self) -> bool {
         self.file.error.is_none()

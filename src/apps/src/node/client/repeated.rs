@@ -6,13 +6,12 @@ use std::{
 };
 
 use node_http::Connections;
-use readable::__private::without_values;
+use readable::without_values;
 use serde_json::Value;
 use trellis_clock::timeout;
 
 use super::{
     NodeClient, Purpose, Rendered, RequestError, Resend, Route,
-    judge::is_unknown,
     response::Response,
     varying::{Varying, is_varying},
 };
@@ -47,19 +46,6 @@ pub struct Unread<'a> {
     received: Received,
 }
 
-/// The message for an `answer` to `request` that is no success.
-pub fn failure_of_load(request: &RepeatedRequest, answer: &Answer) -> String {
-    let text = format!("{} answered {answer}", request.client.node);
-    let is_other_status = request
-        .request
-        .expected
-        .is_some_and(|it| it != answer.status);
-    match text.strip_suffix(answer.advice()) {
-        Some(without_advice) if is_other_status => without_advice.to_owned(),
-        _ => text,
-    }
-}
-
 impl RepeatedRequest {
     /// `request` for the node of `client`, on `connections` where they can serve it.
     pub fn new(client: NodeClient, request: Arc<Request>, connections: Arc<Connections>) -> Self {
@@ -83,7 +69,7 @@ impl RepeatedRequest {
 
     /// Whether `answer` looks like an error, and may be a success all the same.
     pub fn is_ambiguous(&self, answer: &Answer) -> bool {
-        self.request.expected.is_none() && is_unknown(&self.client, answer)
+        self.request.expected.is_none() && self.client.is_unknown(answer)
     }
 
     /// Sends it once more.
@@ -121,28 +107,16 @@ impl RepeatedRequest {
             received,
         })
     }
-}
 
-/// As [`Unread::read`], and also the `value` of a success, as a step would record it.
-///
-/// # Errors
-/// Also a filter of that value that fails.
-pub async fn read_with_value(
-    unread: Unread<'_>,
-    value: &ValueRef,
-    within: Duration,
-) -> Result<(Answer, Option<Value>), RequestError> {
-    let Unread {
-        client, written, ..
-    } = unread;
-    let received = unread.received.clone();
-    let answer = unread.read(within).await?;
-    if !answer.is_success {
-        return Ok((answer, None));
+    /// The message for an `answer` that is no success.
+    pub fn failure(&self, answer: &Answer) -> String {
+        let text = format!("{} answered {answer}", self.client.node);
+        let is_other_status = self.request.expected.is_some_and(|it| it != answer.status);
+        match text.strip_suffix(answer.advice()) {
+            Some(without_advice) if is_other_status => without_advice.to_owned(),
+            _ => text,
+        }
     }
-    let response = Response::read(client, written, received, within).await?;
-    let part = response.part(&response.recorded_as(value.clone())).await?;
-    Ok((response.answer, part.value))
 }
 
 impl Unread<'_> {
@@ -161,7 +135,7 @@ impl Unread<'_> {
                     ..answer.clone()
                 };
                 // A cookie such as `flash=error` must not change the verdict.
-                let is_alike = is_unknown(client, &masked) == is_unknown(client, &answer);
+                let is_alike = client.is_unknown(&masked) == client.is_unknown(&answer);
                 Ok(if is_alike { masked } else { answer })
             }
             Err(RequestError::Filter { request, problem }) => Err(RequestError::Filter {
@@ -170,6 +144,28 @@ impl Unread<'_> {
             }),
             result => result,
         }
+    }
+
+    /// As [`Unread::read`], and also the `value` of a success, as a step would record it.
+    ///
+    /// # Errors
+    /// Also a filter of that value that fails.
+    pub async fn read_with_value(
+        self,
+        value: &ValueRef,
+        within: Duration,
+    ) -> Result<(Answer, Option<Value>), RequestError> {
+        let Self {
+            client, written, ..
+        } = self;
+        let received = self.received.clone();
+        let answer = self.read(within).await?;
+        if !answer.is_success {
+            return Ok((answer, None));
+        }
+        let response = Response::read(client, written, received, within).await?;
+        let part = response.part(&response.recorded_as(value.clone())).await?;
+        Ok((response.answer, part.value))
     }
 
     async fn judged(self, within: Duration) -> Result<Answer, RequestError> {

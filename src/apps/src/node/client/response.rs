@@ -5,7 +5,7 @@ mod header_case;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use readable::__private::{is_received, joined, without_values};
+use readable::{is_received, joined, without_values};
 use reqwest::{
     StatusCode,
     header::{HeaderMap, HeaderName},
@@ -25,11 +25,10 @@ use crate::{
         value::ValueRef,
         worker::DONE_WITHIN,
     },
-    file::stub::is_stub,
     request::{
         Request,
         answer::{Answer, Received},
-        condition::{Condition, denies},
+        condition::Condition,
         cookies::{cookie_values, cookies_in, quotes},
         error::RequestError,
         error_filter::is_set,
@@ -235,7 +234,7 @@ impl Response {
         values.extend(
             names
                 .filter_map(|name| self.header(name))
-                .filter(|_| is_stub(&self.client.file)),
+                .filter(|_| self.client.file.is_stub()),
         );
         values
     }
@@ -307,7 +306,7 @@ impl Response {
         let mut part = self.part(&condition.value).await?;
         if Section::of(&condition.value) == Some(Section::Body)
             && self.received.is_undecoded
-            && condition.holds(part.value.as_ref()) == denies(condition)
+            && condition.holds(part.value.as_ref()) == condition.denies()
         {
             part.doubt = part
                 .doubt

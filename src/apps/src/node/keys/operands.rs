@@ -29,25 +29,6 @@ impl KeyConnection {
     }
 }
 
-/// What `client` sends to read `key`: a request with its body, or a driver with its line.
-pub fn shown_read(client: &NodeClient, key: &str) -> Option<String> {
-    let call = Call::Read {
-        key,
-        is_local: false,
-    };
-    let (line, body) = match client.file.client.as_ref()? {
-        KeyAccess::Requests(keys) => {
-            client.rendered_with_body(keys.read.as_ref()?, &call.operands())
-        }
-        KeyAccess::Driver(driver) => {
-            let (line, _) = client.rendered_with_body(&driver.command, &Variables::new());
-            (line, Some(call.to_json().to_string()))
-        }
-    };
-    let line = line.strip_prefix("run ").unwrap_or(&line).to_owned();
-    Some(line + &body.map(|it| format!("\n{it}")).unwrap_or_default())
-}
-
 impl NodeClient {
     /// Why a write may have reached its node with another key or value than these.
     pub fn quoting_doubt(&self, key: &str, value: &str) -> Option<String> {
@@ -70,6 +51,37 @@ impl NodeClient {
         Some(format!(
             r#"the {name} {text:?} was inserted into a statement without quoting, so the node may have got another one; escape it in the file, as in {{{{ {name} | replace("'", "''") }}}}"#
         ))
+    }
+
+    /// Why a step's `request` may have failed although its node is right.
+    #[doc(hidden)]
+    pub fn broken_statement(&self, request: &Request) -> Option<String> {
+        let body = unescaped_body(self.own(request).ok()?)?;
+        // XML is escaped.
+        let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
+        Some(format!(
+            r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
+        ))
+    }
+
+    /// What it sends to read `key`: a request with its body, or a driver with its line.
+    #[doc(hidden)]
+    pub fn shown_read(&self, key: &str) -> Option<String> {
+        let call = Call::Read {
+            key,
+            is_local: false,
+        };
+        let (line, body) = match self.file.client.as_ref()? {
+            KeyAccess::Requests(keys) => {
+                self.rendered_with_body(keys.read.as_ref()?, &call.operands())
+            }
+            KeyAccess::Driver(driver) => {
+                let (line, _) = self.rendered_with_body(&driver.command, &Variables::new());
+                (line, Some(call.to_json().to_string()))
+            }
+        };
+        let line = line.strip_prefix("run ").unwrap_or(&line).to_owned();
+        Some(line + &body.map(|it| format!("\n{it}")).unwrap_or_default())
     }
 
     /// Makes an offset that came as digits in a text a number, if one of the `templates` computes with it. Others may rely on the text.
@@ -123,16 +135,6 @@ impl NodeClient {
             kept.push(statement);
         }
     }
-}
-
-/// Why a step's `request` may have failed although its node is right.
-pub fn broken_statement(client: &NodeClient, request: &Request) -> Option<String> {
-    let body = unescaped_body(client.own(request).ok()?)?;
-    // XML is escaped.
-    let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
-    Some(format!(
-        r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
-    ))
 }
 
 fn unescaped_body(request: &Request) -> Option<&String> {

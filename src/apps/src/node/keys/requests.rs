@@ -12,7 +12,7 @@ use super::{
 use crate::{
     data::{filter::keys_in, template::Variables},
     file::keys::KeyRequests,
-    node::client::{NodeClient, Purpose, Unfollowed, judge::is_unknown},
+    node::client::{NodeClient, Purpose, Unfollowed},
     request::{
         Request,
         answer::{Answer, Received},
@@ -120,7 +120,7 @@ impl NodeClient {
             Class::Missing => Value::Null,
             class => {
                 let error = self.failure(keys, &exchange, class, &problem);
-                if matches!(error, KeyError::Other(_)) && is_unknown(self, &received.answer) {
+                if matches!(error, KeyError::Other(_)) && self.is_unknown(&received.answer) {
                     self.note_unknown(&error);
                 }
                 return Err(error);

@@ -18,7 +18,7 @@ use tokio::{
     signal::unix::{SignalKind, signal},
     sync::{Mutex, mpsc},
 };
-use trellis_bootstrap::__private::SERVERLESS;
+use trellis_bootstrap::SERVERLESS;
 use trellis_clock::timeout;
 use trellis_os::SocketPath;
 

@@ -8,7 +8,7 @@ use std::{
 
 use regex::bytes::Regex;
 use trellis_bootstrap::{
-    __private::UNFINISHED,
+    UNFINISHED,
     backend::node_log::{self, Marker},
 };
 

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use trellis_bootstrap::__private::{naming_advice, unnamed_logs, unread_reason};
+use trellis_bootstrap::{naming_advice, unnamed_logs, unread_reason};
 
 use crate::node::log_scan::{Finding, Scan, Scope};
 

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use readable::__private::panic_text;
+use readable::panic_text;
 use tokio::{sync::watch, time::sleep};
 
 use super::{refusal::Refusal, state::CfgsyncServerState};

@@ -11,7 +11,6 @@ use super::BitcoinSource;
 use crate::{
     BlockId, BlockPosition, Freshness, SourceError,
     bitcoin::shapes::{BlockHeader, BlockchainInfo},
-    freshness::date_tip,
     interval::{BlockDate, BlockInterval},
     optional_call::OptionalCall,
 };
@@ -67,12 +66,7 @@ impl BitcoinSource {
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut dated = Freshness::default();
         if let Some(made) = made {
-            date_tip(
-                &mut dated,
-                Duration::from_secs(made),
-                now,
-                recent.max(DATED_AHEAD_MAX),
-            );
+            dated.date_tip(Duration::from_secs(made), now, recent.max(DATED_AHEAD_MAX));
         }
         if dated.age > Some(recent) {
             let interval = self.compared.interval.up_to(tip.id, |id| self.date(id));

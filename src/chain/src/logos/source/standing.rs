@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::{OLD_AFTER_INTERVALS, date_tip},
+    freshness::OLD_AFTER_INTERVALS,
     interval::{BlockDate, BlockInterval},
     optional_call::OptionalCall,
 };
@@ -62,19 +62,20 @@ impl TryFrom<Value> for TimeInfo {
     }
 }
 
-/// `source` with the time between blocks that the user has `stated`.
-pub fn with_block_time(source: LogosSource, stated: Option<Duration>) -> LogosSource {
-    let compared = Compared {
-        interval: BlockInterval::new(stated),
-        ..Compared::default()
-    };
-    LogosSource {
-        compared: compared.into(),
-        ..source
-    }
-}
-
 impl LogosSource {
+    /// Sets the time between blocks that the user has `stated`.
+    #[must_use]
+    pub fn with_block_time(self, stated: Option<Duration>) -> Self {
+        let compared = Compared {
+            interval: BlockInterval::new(stated),
+            ..Compared::default()
+        };
+        Self {
+            compared: compared.into(),
+            ..self
+        }
+    }
+
     pub(super) async fn chain_id(&self) -> Result<String, SourceError> {
         #[derive(Deserialize)]
         struct ChainId {
@@ -162,7 +163,7 @@ impl LogosSource {
         };
         let length = |slots: u64| Duration::from_millis(slots.saturating_mul(slot_ms));
         let now = length(current) + answered.elapsed();
-        date_tip(&mut freshness, length(slot), now, recent);
+        freshness.date_tip(length(slot), now, recent);
         if freshness.age > Some(recent) {
             let interval = &self.compared.interval;
             freshness.interval = interval.up_to(tip.id, |id| self.date(id, slot_ms)).await?;

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use node_http::{__private::needs_new_connection, RateLimit};
+use node_http::{RateLimit, needs_new_connection};
 use quick_async_trait::async_trait;
 use reqwest::{
     StatusCode,

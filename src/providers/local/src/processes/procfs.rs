@@ -19,10 +19,7 @@ use rustix::{
     },
 };
 use tokio::process::Child;
-use trellis_os::{
-    __private::{adopt_orphans, children},
-    Tether,
-};
+use trellis_os::{Tether, adopt_orphans, children};
 
 use super::{Handle, Member, Table};
 use crate::label::Label;

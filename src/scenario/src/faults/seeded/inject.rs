@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use trellis_domain::{NodeHandle, NodeName, NodeState};
 use trellis_network::NetworkFault;
 use trellis_report::Fact;
-use trellis_runtime::{__private::Dependencies as _, Cluster, Fault};
+use trellis_runtime::{Cluster, Fault};
 
 use super::{FaultKind, LEADER_WITHIN, Planned, Role, Round, Schedule, Scope, Victims};
 use crate::{
@@ -309,8 +309,6 @@ fn minority(context: &Context) -> Vec<NodeName> {
 fn managed(cluster: &Cluster, is_wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let inventory = cluster.inventory().snapshot();
     let nodes = inventory.nodes();
-    let nodes = nodes.filter(|node| {
-        trellis_runtime::__private::is_ours(cluster, node) && is_wanted(&node.state)
-    });
+    let nodes = nodes.filter(|node| cluster.is_ours(node) && is_wanted(&node.state));
     nodes.map(|node| node.name().clone()).collect()
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::{NodeName, Operation};
-use trellis_runtime::{__private::Dependencies as _, Cluster};
+use trellis_runtime::Cluster;
 
 use super::{FaultKind, Schedule};
 use crate::{Context, StepError, StepResult};

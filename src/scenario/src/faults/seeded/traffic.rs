@@ -4,7 +4,7 @@
 
 use trellis_domain::NodeName;
 use trellis_network::Counters;
-use trellis_runtime::{__private::Dependencies as _, Cluster};
+use trellis_runtime::Cluster;
 
 use super::{Planned, Round};
 use crate::StepResult;

@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use trellis_domain::NodeName;
-use trellis_runtime::{
-    __private::{Excuses, Symptom},
-    FaultKind, FaultPeriod, TimelineView,
-};
+use trellis_runtime::{Excuses, FaultKind, FaultPeriod, Symptom, TimelineView};
 
 use super::{Outage, Recovery, parts::Parts};
 use crate::latency::micros;

@@ -223,7 +223,7 @@ fn listed(items: impl ExactSizeIterator<Item = String>) -> String {
     const SHOWN_MAX: usize = 3;
     match items.len() {
         0 => "nothing".to_owned(),
-        _ => readable::__private::abridged(items, ", ", SHOWN_MAX),
+        _ => readable::abridged(items, ", ", SHOWN_MAX),
     }
 }
 

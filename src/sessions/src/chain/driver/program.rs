@@ -8,7 +8,7 @@ use std::{
 use quick_async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use trellis_apps::__private::{ChainDriverError, ChainProgram};
+use trellis_apps::{ChainDriverError, ChainProgram};
 use trellis_chain::{Owner, TxId};
 use trellis_domain::NodeHandle;
 

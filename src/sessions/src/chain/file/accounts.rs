@@ -7,7 +7,7 @@ use std::{
 
 use quick_async_trait::async_trait;
 use serde_json::json;
-use trellis_apps::__private::ChainProgram;
+use trellis_apps::ChainProgram;
 use trellis_chain::{Block, LedgerConfig, Output, Owner};
 use trellis_domain::NodeHandle;
 

@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use trellis_apps::__private::ChainProgram;
+use trellis_apps::ChainProgram;
 
 use crate::{
     StepError, StepResult,

@@ -8,13 +8,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{
-    __private::{ChainTransfer, chain_block, transfers_of},
-    ChainClient, ChainError, RequestError,
-};
+use trellis_apps::{ChainClient, ChainError, ChainTransfer, RequestError};
 use trellis_chain::{
-    __private::{Refusal, listed_transaction},
-    Block, BlockId, IdError, Output, SourceError, SourceErrorKind, Transaction, TxId,
+    Block, BlockId, IdError, Output, Refusal, SourceError, SourceErrorKind, Transaction, TxId,
 };
 use trellis_clock::Instant;
 
@@ -90,7 +86,7 @@ impl Headers {
     /// Requests the header.
     pub(super) async fn fetch(&self, id: BlockId) -> Asked<Option<Header>> {
         let text = id.to_string();
-        let found = chain_block(&self.client, &text).await;
+        let found = self.client.block(&text).await;
         let Some(found) = found.map_err(|error| self.error("block", error))? else {
             return Ok(None);
         };
@@ -111,7 +107,7 @@ impl Headers {
                 outputs: Vec::new(),
             })
         };
-        let transactions = match (transfers_of(&found), &found.transactions) {
+        let transactions = match (found.transfers(), &found.transactions) {
             (Some(transfers), _) => Some(transfers.iter().map(|it| self.transfer(it)).collect()),
             (None, Some(ids)) => Some(ids.iter().map(transaction).collect::<Asked<_>>()),
             (None, None) => None,
@@ -225,7 +221,7 @@ impl Headers {
 
     /// The same for a transaction in a list.
     pub(super) fn listed(&self, entry: &str, text: &str) -> Asked<TxId> {
-        self.checked(entry, listed_transaction(text))
+        self.checked(entry, TxId::listed(text))
     }
 
     fn checked<T>(&self, entry: &str, id: Result<T, IdError>) -> Asked<T> {

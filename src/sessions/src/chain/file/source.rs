@@ -16,10 +16,9 @@ use std::{
 use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
-use trellis_apps::__private::{block_response, mine_for, mining_calls, transaction_ids};
 use trellis_chain::{
-    __private::NO_BLOCK, Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry,
-    Freshness, Head, Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head, Mode,
+    NO_BLOCK, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
@@ -79,9 +78,9 @@ impl FileSource {
     pub(super) async fn mine(&self, blocks: u32, owner: &str) -> Asked<Option<String>> {
         let client = &self.headers.client;
         let mut answer = None;
-        for count in mining_calls(client, blocks) {
+        for count in client.mining_calls(blocks) {
             let mine = || async move {
-                let mined = mine_for(client, count, owner).await;
+                let mined = client.mine_for(count, owner).await;
                 mined.map_err(|error| self.headers.error("mine", error))
             };
             answer = Some(until_admitted_once(mine).await?);
@@ -326,7 +325,7 @@ impl ChainSource for FileSource {
 
     async fn transaction_ids(&self, block: BlockId) -> Asked<Option<Vec<TxId>>> {
         let headers = &self.headers;
-        let listed = transaction_ids(&headers.client, &block.to_string()).await;
+        let listed = headers.client.transaction_ids(&block.to_string()).await;
         if let Some(ids) = listed.map_err(|error| headers.error("transactions", error))? {
             let ids = ids.iter().map(|it| headers.listed("transactions", it));
             return ids.collect::<Asked<_>>().map(Some);
@@ -344,7 +343,7 @@ impl ChainSource for FileSource {
     }
 
     async fn block_json(&self, id: BlockId) -> Asked<Option<String>> {
-        let response = block_response(&self.headers.client, &id.to_string()).await;
+        let response = self.headers.client.block_response(&id.to_string()).await;
         response.map_err(|error| self.headers.error("block", error))
     }
 

@@ -6,7 +6,7 @@ mod reads;
 use std::collections::BTreeSet;
 
 use quick_async_trait::async_trait;
-use trellis_consistency::{__private::Claim, Action, Anomaly};
+use trellis_consistency::{Action, Anomaly, Claim};
 use trellis_domain::{Evidence, NodeHandle};
 
 pub(in crate::kv) use self::reads::KeyReads;

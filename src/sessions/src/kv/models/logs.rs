@@ -7,7 +7,7 @@ use std::sync::{Mutex, OnceLock};
 
 use quick_async_trait::async_trait;
 use trellis_clock::Instant;
-use trellis_consistency::{__private::Claim, Action, Offset};
+use trellis_consistency::{Action, Claim, Offset};
 use trellis_domain::{Evidence, NodeHandle};
 
 use super::markers::{self, Marked, Marker};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use trellis_apps::__private::{ChainProgram, copied_from, shared_file_of_kind};
+use trellis_apps::ChainProgram;
 use trellis_bootstrap::DynError;
 use trellis_domain::KindName;
 use trellis_sessions::{StepError, StepResult};
@@ -113,8 +113,8 @@ impl LogosApp {
     fn listed_deployment(&self, network: &str) -> Result<String, DynError> {
         let app = self.file_for(network)?;
         let file = self.release_file();
-        let listed = |path: &str| shared_file_of_kind(&app, self.kind.as_ref(), path, network);
-        let origin = copied_from(file, DEPLOYMENT).unwrap_or_default();
+        let listed = |path: &str| app.shared_file(self.kind.as_ref(), path, network);
+        let origin = file.copied_from(DEPLOYMENT).unwrap_or_default();
         // A node would find an included file among its own, so those come first.
         let read = |included: &Path| {
             let name = included.to_string_lossy();

@@ -2,7 +2,7 @@
 
 use trellis_apps::FileApp;
 use trellis_bootstrap::{
-    __private::Document, Application as _, ArtifactFile, DynError, NodePlan, PeerPlan, merge_yaml,
+    Application as _, ArtifactFile, Document, DynError, NodePlan, PeerPlan, merge_yaml,
 };
 use trellis_sessions::{StepError, StepResult};
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, env, sync::Arc, time::Duration};
 
-use trellis_apps::{__private::runs_alike, AppFile};
-use trellis_bootstrap::{__private::Document, Provisioning as _, assign_kind};
+use trellis_apps::AppFile;
+use trellis_bootstrap::{Document, Provisioning as _, assign_kind};
 use trellis_domain::{KindName, NodeName};
 use trellis_sessions::{Program, StepResult, chain::Pace};
 
@@ -29,7 +29,7 @@ fn has_own_release(file: &AppFile, kind: &AppFile) -> bool {
     let is_installed = |program| Program::named(program, "").is_on(env::var_os("PATH").as_deref());
     let is_only_in_image = kind.image.is_some() && !kind.program.as_ref().is_some_and(is_installed);
     let has_own_deployment = kind.value(DEPLOYMENT_SOURCE) != file.value(DEPLOYMENT_SOURCE);
-    !runs_alike(file, kind) && (has_own_deployment || !is_only_in_image)
+    !file.runs_like(kind) && (has_own_deployment || !is_only_in_image)
 }
 
 impl LogosApp {

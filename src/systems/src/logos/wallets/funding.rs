@@ -2,9 +2,8 @@
 
 use trellis_chain::{ChainSource as _, ChainView, Owner, Submitted};
 use trellis_sessions::{
-    __private::{Absent, ChainDriver, Input, Unsigned, until_admitted},
-    StepError, StepResult,
-    chain::ChainSession,
+    Absent, ChainDriver, Input, StepError, StepResult, Unsigned, chain::ChainSession,
+    until_admitted,
 };
 
 use super::LogosWallets;

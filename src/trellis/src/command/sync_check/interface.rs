@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use trellis_chain::{__private::NO_BLOCK, ChainSource, SourceErrorKind};
+use trellis_chain::{ChainSource, NO_BLOCK, SourceErrorKind};
 
 type Source = Arc<dyn ChainSource>;
 

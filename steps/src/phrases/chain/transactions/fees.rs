@@ -5,8 +5,7 @@ use std::{slice, time::Duration};
 use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
 use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_sessions::{
-    __private::Absent,
-    Needs, StepError, StepResult,
+    Absent, Needs, StepError, StepResult,
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
 

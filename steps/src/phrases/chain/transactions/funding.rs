@@ -8,9 +8,9 @@ use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
 use trellis_sessions::{
-    __private::until_admitted_once,
     Needs, StepError, StepResult,
     chain::{ChainFeature, Payload, WalletView, funding_wallet},
+    until_admitted_once,
 };
 use trellis_settings::Dialect;
 

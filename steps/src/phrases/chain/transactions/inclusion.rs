@@ -6,9 +6,9 @@ use cucumber::gherkin::Step;
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_sessions::{
-    __private::{Absent, Sought, transaction_in},
-    StepError, StepResult,
+    Absent, Sought, StepError, StepResult,
     chain::{ChainFeature, Witnesses},
+    transaction_in,
 };
 
 use super::node_names;

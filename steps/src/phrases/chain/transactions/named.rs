@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use trellis_chain::SourceError;
 use trellis_domain::NodeName;
 use trellis_sessions::{
-    __private::{Reception, until_admitted},
-    StepResult,
+    Reception, StepResult,
     chain::{BuiltTransaction, WalletView},
+    until_admitted,
 };
 
 use super::fees::is_refusal;

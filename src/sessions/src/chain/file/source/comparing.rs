@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use trellis_chain::{__private::NO_BLOCK, BlockId, BlockPosition, optional};
+use trellis_chain::{BlockId, BlockPosition, NO_BLOCK, optional};
 
 use super::{
     super::headers::{Asked, Header},

@@ -7,8 +7,8 @@ use std::{
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
-    __private::{BlockDate, BlockInterval, OptionalCall, date_tip},
-    BlockId, BlockPosition, Freshness, NetworkIdentity, SourceError, SourceErrorKind, optional,
+    BlockDate, BlockId, BlockInterval, BlockPosition, Freshness, NetworkIdentity, OptionalCall,
+    SourceError, SourceErrorKind, optional,
 };
 
 use super::{Asked, FileSource, Header, first_block::FirstBlock};
@@ -85,7 +85,7 @@ impl FileSource {
         let mut freshness = Freshness::default();
         freshness.interval = self.chain.table.block_time();
         if let Some(made) = timed.as_ref().and_then(|(block, _)| block.time) {
-            date_tip(&mut freshness, made, now, recent);
+            freshness.date_tip(made, now, recent);
         }
         if freshness.age.is_none_or(|age| age > JUST_MADE) {
             let is_syncing = headers

@@ -1,6 +1,5 @@
 //! What wallets need from a node that a `[chain]` table describes.
 
-use trellis_apps::__private::{mempool, submit};
 use trellis_chain::{Block, Entry, Head, SourceErrorKind, TxId};
 
 use super::{Asked, FileSource, LONG_WALK_MAX};
@@ -11,7 +10,7 @@ const NO_SUCH_CALL: [i64; 4] = [-32601, 404, 405, 127];
 impl FileSource {
     pub(super) async fn pending(&self) -> Asked<Vec<TxId>> {
         let headers = &self.headers;
-        match mempool(&headers.client).await {
+        match headers.client.mempool().await {
             Ok(Some(ids)) => ids.iter().map(|id| headers.listed("mempool", id)).collect(),
             Ok(None) => self.unsupported("the mempool"),
             Err(error) => Err(headers.error("mempool", error)),
@@ -19,7 +18,7 @@ impl FileSource {
     }
 
     pub(super) async fn send(&self, transaction: &str) -> Asked<()> {
-        let result = submit(&self.headers.client, transaction).await;
+        let result = self.headers.client.submit(transaction).await;
         let result = result.map_err(|error| {
             let mut error = self.headers.error("submit", error);
             // Otherwise a misspelt request would count as the refusal of an invalid transaction.

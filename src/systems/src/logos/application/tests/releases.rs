@@ -1,7 +1,7 @@
 //! The shipped application file with the files of each release. A shell stands in for its program.
 
 use serde_json::Value;
-use trellis_bootstrap::__private::Document;
+use trellis_bootstrap::Document;
 
 use super::*;
 use crate::logos::mantle::{Note, Op, note_id};
