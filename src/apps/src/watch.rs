@@ -109,7 +109,6 @@ impl Unmet {
 
 /// A claim that was seen to be true.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Proof {
     /// The answers for which it is true.
     pub view: Arc<ValuesView>,
@@ -131,7 +130,6 @@ impl Watcher {
     }
 
     /// The same with the tasks and the faults of `host`.
-    #[doc(hidden)]
     pub fn hosted(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
         let membership = Arc::new(Membership::new(app, inventory, Arc::clone(&host)));
         Self {

@@ -6,7 +6,6 @@ use crate::{BootstrapError, Provisioning};
 
 /// A request that an application may declare, about one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AdminRequest<'a> {
     /// Causes the fault of this name.
     Inject(&'a str),

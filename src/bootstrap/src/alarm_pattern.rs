@@ -16,7 +16,6 @@ static COLOUR_CODE: LazyLock<bytes::Regex> = LazyLock::new(|| {
 
 /// An unusable pattern for log lines.
 #[derive(Debug, Clone, Error)]
-#[non_exhaustive]
 pub enum AlarmPatternError {
     /// Invalid syntax.
     #[error("not a regular expression: {0}")]

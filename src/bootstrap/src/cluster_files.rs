@@ -40,7 +40,6 @@ impl fmt::Debug for DescribedCluster {
 
 /// Files that cannot be used as a cluster.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ClusterFileError {
     /// This machine lacks a program for such files.
     #[error("{name} is not on this machine; {install}")]

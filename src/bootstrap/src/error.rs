@@ -16,7 +16,6 @@ use crate::{
 
 /// A failed start of a cluster. All started resources have been removed.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum BootstrapError {
     /// Invalid sources.
     #[error("the sources of the scenario are invalid")]
@@ -124,7 +123,6 @@ pub enum BootstrapError {
         listener.port,
         listener.process
     )]
-    #[non_exhaustive]
     PortTaken {
         /// The node.
         node: NodeName,
@@ -178,7 +176,6 @@ pub enum BootstrapError {
     Cancelled(&'static str),
     /// A node cannot have a kind.
     #[error("{node} cannot run as {:?}", kind.as_str())]
-    #[non_exhaustive]
     Kind {
         /// The node.
         node: NodeName,
@@ -189,7 +186,6 @@ pub enum BootstrapError {
     },
     /// An initialisation command failed.
     #[error("cannot initialise {node}")]
-    #[non_exhaustive]
     Init {
         /// The node.
         node: NodeName,
@@ -198,14 +194,12 @@ pub enum BootstrapError {
     },
     /// The setup of the ready nodes failed.
     #[error("cannot set up the cluster")]
-    #[non_exhaustive]
     Setup {
         /// The request and its answer.
         source: DynError,
     },
     /// An application that this one needs did not start.
     #[error("{app} needs {name}")]
-    #[non_exhaustive]
     Dependency {
         /// The application.
         app: String,
@@ -216,7 +210,6 @@ pub enum BootstrapError {
     },
     /// The members did not take in a node, or did not let it go.
     #[error("the members did not accept the change for {node}")]
-    #[non_exhaustive]
     Membership {
         /// The node.
         node: NodeName,
@@ -228,7 +221,6 @@ pub enum BootstrapError {
     Stalled(#[from] Stalled),
     /// A readiness probe that can never succeed.
     #[error("cannot probe {node}")]
-    #[non_exhaustive]
     Probe {
         /// The node.
         node: NodeName,
@@ -237,7 +229,6 @@ pub enum BootstrapError {
     },
     /// A command that migrates a node in an upgrade failed.
     #[error("cannot migrate {node} to {:?}", kind.as_str())]
-    #[non_exhaustive]
     Migration {
         /// The node.
         node: NodeName,
@@ -248,7 +239,6 @@ pub enum BootstrapError {
     },
     /// The environment ended a node before it was ready, as in an eviction.
     #[error("{node} ended before it was ready: {report}")]
-    #[non_exhaustive]
     Disrupted {
         /// The node.
         node: NodeName,
@@ -257,7 +247,6 @@ pub enum BootstrapError {
     },
     /// A node logged a panic or an alarm while it was starting.
     #[error("{node} logged a panic or an alarm during its start: {line}")]
-    #[non_exhaustive]
     Alarm {
         /// The node.
         node: NodeName,

@@ -32,7 +32,6 @@ pub struct InitRunner<'a> {
 
 /// The end of an initialisation command.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct InitOutcome {
     /// Why it failed, such as `exit code 1`.
     pub failure: Option<String>,

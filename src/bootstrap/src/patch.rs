@@ -23,7 +23,6 @@ use tree::{Kind, Node};
 
 /// An invalid override.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum PatchError {
     /// The application has no configuration file for overrides.
     #[error("the application {app} does not support configuration overrides")]

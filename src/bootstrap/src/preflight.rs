@@ -37,7 +37,6 @@ pub struct PlannedRefusal {
 
 /// A rejected scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ValidationError {
     /// Operations that are not allowed or not supported.
     #[error("{} be carried out:{}", steps(.0), Lines(.0))]

@@ -14,7 +14,6 @@ use crate::{
 
 /// A transaction that was final.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FinalTransaction {
     /// Its id.
     pub id: TxId,

@@ -38,7 +38,6 @@ pub struct Gap {
 
 /// Why the outputs of an owner are unknown.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum GapReason {
     /// The graph begins above the genesis block.
     #[error("the observation began there")]

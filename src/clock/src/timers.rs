@@ -14,7 +14,6 @@ use crate::{Instant, stalls};
 /// The end of a [`timeout`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("the deadline has passed")]
-#[non_exhaustive]
 pub struct Elapsed;
 
 /// Waits for `duration`.

@@ -21,7 +21,6 @@ pub(crate) const CONFLICTS_MIN: u64 = 100;
 
 /// The operations of clients, by result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counts {
     /// Successful reads, polls, and transactions that only read.
     pub reads: u64,

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The latest version of the text form, which is in its header.
-pub const FORMAT_VERSION: u64 = 3;
+const FORMAT_VERSION: u64 = 3;
 /// The version of a history without queues.
 const VERSION_OF_LISTS: u64 = 2;
 /// The version of a history without deletes, transactions and logs.
@@ -133,7 +133,6 @@ impl History {
     }
 
     /// The same with `masked` keys and values. Each text that it changes also gets a number, so that different ones stay different, and the verdict the same.
-    #[doc(hidden)]
     pub fn masked_lines(&self, masked: fn(&str) -> Cow<'_, str>) -> impl Iterator<Item = String> {
         let mut numbers = HashMap::new();
         let mut mask = move |text: &mut SmolStr| {

@@ -49,7 +49,6 @@ pub struct History {
 
 /// What the clients of a history do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClientKind {
     /// They read, write and swap single keys.
     Keys,
@@ -312,7 +311,6 @@ impl History {
     }
 
     /// Whether a read, write or delete of `key` has begun.
-    #[doc(hidden)]
     pub fn has_key(&self, key: &str) -> bool {
         self.keys.contains_key(key)
     }

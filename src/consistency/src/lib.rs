@@ -38,7 +38,7 @@ mod transactions;
 mod violation;
 
 pub use coverage::{Counts, Gap};
-pub use file::{FORMAT_VERSION, FormatError};
+pub use file::FormatError;
 pub use history::{CLIENT_KINDS, ClientKind, History, OPERATIONS_MAX, Ticket};
 pub use jepsen::{InitialValue, import_edn};
 pub use judge::{Claim, Found, Judgement};

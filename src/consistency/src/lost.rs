@@ -26,7 +26,6 @@ impl History {
     }
 
     /// Each key with an acknowledged write or delete.
-    #[doc(hidden)]
     pub fn changed_keys(&self) -> impl Iterator<Item = &str> {
         let keys = self.keys.iter();
         keys.filter(|(_, register)| register.last_acknowledged(u64::MAX).is_some())

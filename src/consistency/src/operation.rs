@@ -45,7 +45,6 @@ pub struct Operation {
 /// What an operation does to its key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Action {
     /// Sets the key.
     Write {
@@ -137,7 +136,6 @@ pub enum Outcome {
 
 /// The time for which a fault was active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FaultSpan {
     /// The fault, such as `isolation of NODE_1`.
     pub fault: String,

@@ -23,7 +23,6 @@ const DOUBTFUL_PARTS: usize = 4;
 
 /// What the drained queues have not delivered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Undelivered {
     /// The acknowledged messages that no dequeue gave.
     pub messages: usize,

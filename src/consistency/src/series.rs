@@ -12,7 +12,6 @@ const TENTH_US: u64 = 100_000;
 
 /// The operations that ended on one node in one interval. The last interval is shorter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Interval {
     /// Its begin.
     pub begin_us: u64,

@@ -32,7 +32,6 @@ use crate::{
 
 /// The violations of an [`Isolation`]. Its [`Display`](fmt::Display) form has the first one, and sums up the others.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct IsolationReport {
     /// One of each kind; the first one breaks the weakest level.
     pub violations: Vec<Violation>,

@@ -16,7 +16,6 @@ macro_rules! anomalies {
     ($($(#[$doc:meta])* $anomaly:ident => ($name:literal, $meaning:literal),)*) => {
         /// A kind of violation.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Anomaly {
             $($(#[$doc])* $anomaly,)*
         }
@@ -78,7 +77,6 @@ anomalies! {
 
 /// Operations that cannot all be right.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Violation {
     /// Its kind.
     pub anomaly: Anomaly,

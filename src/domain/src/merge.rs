@@ -15,7 +15,6 @@ use crate::{
 
 /// Contradicting sightings.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum MergeError {
     /// A node without a peer id and an endpoint.
     #[error("{node} ({origin}) has neither a peer id nor an endpoint, so it cannot be identified")]
@@ -83,7 +82,6 @@ pub enum MergeError {
         "{} are different nodes, but report the same id {id}; give each node its own key, or correct `identity.node` in the application file",
         name::join(nodes, ", ")
     )]
-    #[non_exhaustive]
     SharedPeerId {
         /// The nodes.
         nodes: Vec<NodeName>,
@@ -95,7 +93,6 @@ pub enum MergeError {
         "{} are different nodes, but have the same address; give each node its own ports",
         name::join(nodes, ", ")
     )]
-    #[non_exhaustive]
     SharedAddress {
         /// The nodes.
         nodes: Vec<NodeName>,

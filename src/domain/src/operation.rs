@@ -157,7 +157,6 @@ fn opt_in(operation: Operation, needs: Capability, node: &NodeName) -> String {
 
 /// A rejected operation.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum Refusal {
     /// The node is borrowed.
     #[error(

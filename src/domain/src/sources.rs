@@ -107,7 +107,6 @@ pub enum ScenarioSources {
 
 /// Invalid sources.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum SourcesError {
     /// A managed scenario without a managed node.
     #[error("the scenario has no managed nodes; add at least one")]

@@ -35,7 +35,6 @@ pub struct ParseError {
 
 /// The kind of an error.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ParseErrorKind {
     /// An unexpected line.
     #[error("unexpected line {found:?}; expected {}", list(expected))]

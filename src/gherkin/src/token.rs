@@ -10,7 +10,6 @@ const DELIMITERS: [&str; 2] = ["\"\"\"", "```"];
 
 /// The kind of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum TokenKind {
     /// The end of the file.
     End,

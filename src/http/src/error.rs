@@ -27,7 +27,6 @@ impl HttpError {
     }
 
     /// Whether the node had closed a kept connection before the request arrived, or its keep-alive timeout may have met the request.
-    #[doc(hidden)]
     pub fn is_idle_reset(&self) -> bool {
         match &self.0 {
             // The client does not tell whether its connection was a kept one.

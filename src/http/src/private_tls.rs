@@ -14,7 +14,6 @@ use crate::tls::{PROVIDER, Verifier};
 
 /// The certificates of a client, in PEM.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct PrivateTls<'a> {
     /// The only authorities that it trusts. A server may also present one of these certificates itself.
     pub authorities: &'a str,

@@ -89,7 +89,6 @@ impl RateLimit {
     }
 
     /// Waits until the pace allows a request. During a pause it does not wait, and returns what is left of that.
-    #[doc(hidden)]
     pub async fn turn(&self) -> Result<(), Duration> {
         loop {
             let next = {

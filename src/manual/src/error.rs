@@ -8,7 +8,6 @@ use trellis_domain::{ClusterName, NameError};
 
 /// Why `trellis up` did not start a cluster.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum UpError {
     /// A running cluster has this name.
     #[error(
@@ -52,7 +51,6 @@ pub enum UpError {
 
 /// A failed request to a supervisor.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ClientError {
     /// There is no such cluster.
     #[error("no cluster {}is up; {}", name.as_ref().map_or_else(String::new, |name| format!("{name} ")), alternatives(up))]
@@ -94,7 +92,6 @@ pub enum ClientError {
     },
     /// A later release wrote the folder of the cluster.
     #[error("the cluster in {} has format version {found}, but this program reads up to version {known}; upgrade Trellis", folder.display())]
-    #[non_exhaustive]
     Newer {
         /// The folder.
         folder: PathBuf,

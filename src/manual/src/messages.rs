@@ -59,7 +59,6 @@ impl Action {
 /// A request about the links between nodes. Its answer describes the faults and the links.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum NetworkAction {
     /// Change nothing.
     Show,
@@ -128,7 +127,6 @@ pub struct ClusterStatus {
 
 /// The members of a cluster, or one of its dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClusterPart {
     /// The application of its nodes.
     pub app: AppName,

@@ -155,7 +155,6 @@ impl<'de> Deserialize<'de> for Nodes {
 
 /// Why the file of `trellis up` cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SpecError {
     /// It cannot be read, or is invalid.
     #[error(transparent)]
@@ -214,7 +213,6 @@ impl UpSpec {
     }
 
     /// The addresses of peers outside the cluster, in the form of the application, or as `env(NAME)`.
-    #[doc(hidden)]
     pub fn initial_peers(&self) -> &[String] {
         &self.initial_peers
     }

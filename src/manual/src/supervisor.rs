@@ -57,7 +57,6 @@ type OnReady = Box<dyn FnOnce(&Cluster) + Send>;
 
 /// Further arguments of a supervisor.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct UpOptions {
     /// The folder that gets the run folder; by default `history` in the state folder.
     pub out: Option<PathBuf>,

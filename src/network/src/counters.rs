@@ -10,7 +10,6 @@ use trellis_domain::{EndpointName, NodeName};
 
 /// The packets of one directed link. Where no rule needs single packets, a batch of the kernel counts as one.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LinkCounters {
     /// All that the router received.
     pub sent: u64,

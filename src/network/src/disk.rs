@@ -56,7 +56,6 @@ impl Disk {
     }
 
     /// Whether files cannot be opened with `O_DIRECT`, as before Linux 6.6.
-    #[doc(hidden)]
     pub fn refuses_direct_io(&self) -> bool {
         self.refuses_direct_io
     }

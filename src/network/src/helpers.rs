@@ -26,7 +26,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// What a container of this program does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HelperMode {
     /// It is a helper, and ends when its standard input is closed.
     Route,

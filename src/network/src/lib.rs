@@ -51,7 +51,6 @@ mod shaper;
 mod sys;
 
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub use sys::batch_datagrams;
 #[cfg(target_os = "linux")]
 pub use {

@@ -8,7 +8,6 @@ use crate::InvalidFault;
 
 /// What happens to the packets from one node to another. The default lets them pass.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Rule {
     /// All packets are dropped.
     pub is_cut: bool,

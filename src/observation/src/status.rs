@@ -64,7 +64,6 @@ impl fmt::Display for ObservationStatus {
 
 /// Why an observation loop ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StopReason {
     /// `ObservationRuntime::shutdown` was called.
     Shutdown,
@@ -89,7 +88,6 @@ impl fmt::Display for StopReason {
 
 /// A phase of a cycle, in the order of execution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CyclePhase {
     /// `SourceProvider::sources`.
     Sources,
@@ -117,7 +115,6 @@ impl fmt::Display for CyclePhase {
 
 /// A failed cycle.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CycleFailure {
     /// The number of the cycle.
     pub cycle: u64,
@@ -131,7 +128,6 @@ pub struct CycleFailure {
 
 /// How a phase failed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum FailureKind {
     /// It returned this error.
     Failed(Arc<dyn Error + Send + Sync>),

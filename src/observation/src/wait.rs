@@ -36,7 +36,6 @@ pub struct WaitError<S> {
 
 /// Why a wait failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WaitReason {
     /// The deadline passed.
     Timeout,

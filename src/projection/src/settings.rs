@@ -29,7 +29,6 @@ const OTHER_VARIABLES: [&str; 2] = ["PROJECTION_SETTINGS", "PROJECTION_TEST_"];
 /// The configuration of a node.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Settings {
     /// The URL of the NATS server.
     pub nats_url: String,
@@ -157,7 +156,6 @@ impl Default for Settings {
 
 /// Why the settings cannot be used.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum SettingsError {
     /// The file cannot be read.
     #[error("cannot read {}: {reason}", file.display())]

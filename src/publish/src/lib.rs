@@ -29,7 +29,6 @@ const INTERVAL: Duration = Duration::from_millis(200);
 
 /// Why events were not published.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum PublishError {
     /// The server cannot be used.
     #[error(transparent)]

@@ -26,7 +26,6 @@ const DUPLICATE_WINDOW: Duration = Duration::from_hours(1);
 
 /// Why a publisher cannot be opened.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum OpenError {
     /// No connection.
     #[error("cannot connect to the NATS server")]
@@ -43,7 +42,6 @@ pub enum OpenError {
 
 /// Why a message is not known to be stored. Send it again under the same id.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum StoreError {
     /// The connection is lost.
     #[error("the NATS server is not connected")]

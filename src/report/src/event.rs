@@ -58,7 +58,6 @@ pub struct Attempt {
 /// An event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Event {
     /// The first event of each run.
     RunStarted {
@@ -73,13 +72,11 @@ pub enum Event {
         backend: String,
     },
     /// The harness of features began the run.
-    #[non_exhaustive]
     Invoked {
         /// The command that runs its scenarios again, with the options that choose the application and the backend.
         command: String,
     },
     /// Each scenario runs several times, as attempts, and fails if one of them fails. Comes before the features.
-    #[non_exhaustive]
     Repeated {
         /// The number of attempts of each scenario.
         times: usize,
@@ -91,7 +88,6 @@ pub enum Event {
     /// A definition that a selected step matches. Comes before the events that refer to it.
     StepDefined(StepDefinition),
     /// The definitions that the steps of a selected scenario match.
-    #[non_exhaustive]
     StepsMatched {
         /// The file of the scenario.
         file: String,
@@ -101,7 +97,6 @@ pub enum Event {
         steps: Vec<Option<StepMatch>>,
     },
     /// The text of a selected feature. Comes after the last attempt, when all secrets of the run are known.
-    #[non_exhaustive]
     FeatureSource {
         /// The file.
         file: String,
@@ -142,7 +137,6 @@ pub enum Event {
         interrupted: bool,
     },
     /// The kind of the failure of an attempt. Comes before its end, unless the user's own code has failed without a kind.
-    #[non_exhaustive]
     AttemptFailed {
         /// The kind.
         kind: VerdictKind,
@@ -150,33 +144,6 @@ pub enum Event {
     /// An event of a later version.
     #[serde(other)]
     Unknown,
-}
-
-impl Event {
-    /// An [`Event::Invoked`].
-    pub fn invoked(command: String) -> Self {
-        Self::Invoked { command }
-    }
-
-    /// An [`Event::AttemptFailed`].
-    pub fn attempt_failed(kind: VerdictKind) -> Self {
-        Self::AttemptFailed { kind }
-    }
-
-    /// An [`Event::Repeated`].
-    pub fn repeated(times: usize) -> Self {
-        Self::Repeated { times }
-    }
-
-    /// An [`Event::StepsMatched`].
-    pub fn steps_matched(file: String, line: usize, steps: Vec<Option<StepMatch>>) -> Self {
-        Self::StepsMatched { file, line, steps }
-    }
-
-    /// An [`Event::FeatureSource`].
-    pub fn feature_source(file: String, text: String) -> Self {
-        Self::FeatureSource { file, text }
-    }
 }
 
 /// A feature with selected scenarios.

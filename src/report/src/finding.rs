@@ -12,7 +12,6 @@ const NAMED_MAX: usize = 5;
 
 /// Kind `failure`: what has refuted a claim, and what the cluster went through meanwhile.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Finding {
     /// The step that has failed.
     pub claim: String,
@@ -40,7 +39,6 @@ pub struct Finding {
 
 /// Kind `fault`: a fault has begun, has ended, or has got a more exact name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FaultFact {
     /// Its number in its cluster, from 0.
     pub number: usize,

@@ -42,6 +42,6 @@ pub use operations::require_all;
 pub use own_words::own_words;
 pub use run::{ClusterPlan, Dependency, OwnedCluster, Run, RunError, RunRequest, SingleScenario};
 pub use sources::NodeSources;
-pub use tasks::{TaskFailure, Tasks, panic_message};
+pub use tasks::{TaskFailure, Tasks};
 pub use timeline::{FaultKind, FaultPeriod, Member, Timeline, TimelineView};
 pub use trellis_bootstrap::SharedInventory;

@@ -27,7 +27,6 @@ pub use clusters::{ClusterPlan, Dependency, OwnedCluster};
 pub use single::SingleScenario;
 
 /// The arguments of a [`Run`].
-#[non_exhaustive]
 pub struct RunRequest {
     /// The backend for managed nodes.
     pub deployer: Arc<dyn Deployer>,
@@ -68,7 +67,6 @@ impl RunRequest {
 
 /// Why a run did not begin, or why its record is incomplete.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum RunError {
     /// The backend is not available.
     #[error(transparent)]

@@ -1,7 +1,6 @@
 //! Background tasks of a scenario. They are cancelled together, and their panics fail the scenario.
 
 use std::{
-    any::Any,
     collections::BTreeMap,
     future::Future,
     panic::AssertUnwindSafe,
@@ -16,7 +15,6 @@ use trellis_clock::timeout;
 
 /// A failed background task.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum TaskFailure {
     /// A task panicked.
     #[error("the background task {name:?} panicked: {message}")]
@@ -96,7 +94,7 @@ impl Tasks {
             let mut state = tasks.state();
             state.running.remove(&id);
             if let Err(panic) = result {
-                let message = panic_message(&*panic);
+                let message = readable::panic_text(&*panic).to_owned();
                 state.panics.push(TaskFailure::Panicked { name, message });
             }
         });
@@ -131,11 +129,6 @@ impl Tasks {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The message of a panic that was caught.
-pub fn panic_message(panic: &(dyn Any + Send)) -> String {
-    readable::panic_text(panic).to_owned()
 }
 
 #[cfg(test)]

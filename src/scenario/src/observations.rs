@@ -16,7 +16,6 @@ use crate::{
 
 /// The parts of a cluster that its application lets Trellis observe.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Observable {
     /// The file with its watched values. Without one, nodes are queried at their port `http`.
     pub file: Option<FileApp>,
@@ -63,7 +62,6 @@ pub struct Observations {
 
 /// What follows a [checkpoint](Observations::checkpoint).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Upcoming {
     /// Anything that acts on the system, such as a request, or a fault that is healed later.
     Action,

@@ -21,7 +21,6 @@ pub enum Cell {
 
 /// Why a cell cannot be used. It shows no values.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum CellError {
     /// Something like `env(..)` without the name of a variable.
     #[error("{cell:?} does not name a variable; write env(NAME)")]

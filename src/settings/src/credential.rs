@@ -44,7 +44,6 @@ pub enum CredentialSource {
 
 /// Why a credential cannot be read. It shows no secrets.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum CredentialError {
     /// Neither a variable nor a file, or both.
     #[error("set {kind}_env = \"VARIABLE\" or {kind}_file = \"path\" for the {kind}")]

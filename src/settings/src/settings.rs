@@ -54,7 +54,6 @@ struct ChainSettings {
 /// Whose meanings the phrases about settled transactions and drained wallets have.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Dialect {
     /// A transaction is settled when it is final.
     #[default]
@@ -69,7 +68,6 @@ fn process_variables() -> Variables {
 
 /// Why a name that a feature refers to cannot be resolved.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum LookupError {
     /// The settings have no such entry.
     #[error("trellis.toml has no {kind} {name:?}; {help}")]

@@ -22,7 +22,6 @@ pub struct FileVersion(NonZeroU64);
 #[error(
     "the file has format version {found}, but this program reads up to version {VERSION}; upgrade Trellis"
 )]
-#[non_exhaustive]
 pub struct NewerFile {
     /// The version of the file.
     pub found: u64,

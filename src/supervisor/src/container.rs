@@ -20,7 +20,6 @@ use crate::{Scope, attach::Hook, check, serve, sys};
 
 /// What a copy of this program does in a container, in place of its `main`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ContainerRole {
     /// Traces a short process, and fails with the reason if that does not work.
     Check,

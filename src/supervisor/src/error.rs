@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 ///
 /// Causes are text, because they cross from the supervisor's process.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum SupervisorError {
     /// This machine cannot trace nodes.
     #[error("cannot trace nodes: {reason}; {remedy}")]

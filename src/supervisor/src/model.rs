@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// The system calls that a supervisor intercepts. The default is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Scope {
     /// The data folder as the node sees it, for power loss and sync faults. It need not exist yet.
     pub data: Option<PathBuf>,
@@ -29,7 +28,6 @@ impl Scope {
 
 /// The behaviour of syncs and synchronous writes in the data folder.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Syncs {
     /// They run at once.
     #[default]
@@ -55,7 +53,6 @@ pub enum Loss {
 
 /// The effect of a power loss. Paths are sorted, and relative to the data folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Undone {
     /// The files that lost writes.
     pub files: Vec<UndoneFile>,
@@ -75,7 +72,6 @@ pub struct Undone {
 
 /// The unsynced bytes of one file after a torn or reordered loss. The ranges are sorted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UnsyncedRanges {
     /// Its path, relative to the data folder.
     pub path: PathBuf,
@@ -89,7 +85,6 @@ pub struct UnsyncedRanges {
 
 /// What a supervisor could not follow.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BlindSpots {
     /// The system calls that it has refused.
     pub refused: BTreeSet<String>,
@@ -101,7 +96,6 @@ pub struct BlindSpots {
 
 /// A file that lost writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UndoneFile {
     /// Its path, relative to the data folder.
     pub path: PathBuf,
@@ -114,7 +108,6 @@ pub struct UndoneFile {
 /// What a call does to a file or folder. A search tries them in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FileCall {
     /// Its path is that of its source.
     Renames,
@@ -161,7 +154,6 @@ impl FromStr for FileCall {
 
 /// A moment in the work of a node, and what happens to it then.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CrashPoint {
     /// The kind of the call.
     pub call: FileCall,
@@ -210,7 +202,6 @@ impl fmt::Display for CrashPoint {
 
 /// What a supervisor does from a crash point on, until that is disarmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum PointAction {
     /// It holds that thread, and each that writes anywhere, so that the node can be killed there.
     Crash,
@@ -224,7 +215,6 @@ pub enum PointAction {
 
 /// How often a node has made the calls of one name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CallCount {
     /// Their kind.
     pub call: FileCall,
@@ -250,7 +240,6 @@ impl CallCount {
 
 /// Evidence that a node has seen its wrong clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClockReport {
     /// The number of wall-clock reads since the clock was last set.
     pub reads: u64,

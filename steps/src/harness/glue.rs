@@ -48,7 +48,11 @@ impl StepMatcher {
         }
         let key = scenario.key();
         let file = key.feature.display().to_string();
-        events.push(Event::steps_matched(file, key.line, steps));
+        events.push(Event::StepsMatched {
+            file,
+            line: key.line,
+            steps,
+        });
     }
 
     fn find(&mut self, text: &str, events: &mut Vec<Event>) -> Option<StepMatch> {

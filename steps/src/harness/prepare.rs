@@ -244,7 +244,10 @@ impl Harness {
             options.run.log.as_deref().unwrap_or("info"),
         );
         let command = rerun_command(self.command, options);
-        run.record(None, Event::invoked(command.clone()));
+        let invoked = Event::Invoked {
+            command: command.clone(),
+        };
+        run.record(None, invoked);
         let default = suite.apps.get(None).ok();
         let apps = plans
             .values()
@@ -252,7 +255,7 @@ impl Harness {
         let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
         let mut scenarios = counted(plans.len(), "scenario");
         if let Some(times) = options.repeat.map(usize::from) {
-            run.record(None, Event::repeated(times));
+            run.record(None, Event::Repeated { times });
             scenarios = format!("{scenarios} {}", counted(times, "time"));
         }
         screen.line(format_args!(

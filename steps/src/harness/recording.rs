@@ -121,7 +121,10 @@ fn source(feature: &Feature, base: &Path) -> Option<Event> {
     // A pipe can be read only once.
     let text = fs::read_to_string(Some(base.join(file)).filter(|it| it.is_file())?).ok()?;
     let fits = text.len() <= SOURCE_BYTES_MAX;
-    fits.then(|| Event::feature_source(file.display().to_string(), text))
+    fits.then(|| Event::FeatureSource {
+        file: file.display().to_string(),
+        text,
+    })
 }
 
 /// The events that list the selected scenarios, and the definitions of their steps.

@@ -312,7 +312,7 @@ impl Tracker {
         let kind = kind.filter(|_| !running.interrupted);
         if let Some(kind) = kind {
             report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
-            self.recording.add(Some(key), Event::attempt_failed(kind));
+            self.recording.add(Some(key), Event::AttemptFailed { kind });
         }
         if let Some(Ok(bundle)) = &bundle {
             report.error = format!("{}\napplication: {}", report.error, bundle.application);

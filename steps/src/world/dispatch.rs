@@ -95,7 +95,7 @@ impl RunningStep {
         world
             .attempt
             .journal
-            .attach(ClusterEvent::step_began(number));
+            .attach(ClusterEvent::StepBegan { step: number });
         Self {
             journal: world.attempt.journal.clone(),
             number,
@@ -112,7 +112,8 @@ impl Drop for RunningStep {
             self.journal
                 .note(format!("Trellis stalled for {seconds:.1} s"));
         }
-        self.journal.attach(ClusterEvent::step_ended(self.number));
+        self.journal
+            .attach(ClusterEvent::StepEnded { step: self.number });
     }
 }
 

@@ -116,7 +116,6 @@ impl KeyAccess {
             }
             (Self::Requests(it), ClientKind::Logs) => it.send.is_some() || it.log_console.is_some(),
             (Self::Requests(it), ClientKind::Queues) => it.enqueue.is_some(),
-            _ => false,
         }
     }
 }

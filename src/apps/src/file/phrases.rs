@@ -29,7 +29,6 @@ pub(super) enum RawPhrase {
 
 /// A phrase that an application file defines as a list of steps.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct WrittenPhrase {
     /// Its expression, with the names of its parameters.
     pub expression: String,

@@ -8,7 +8,6 @@ use crate::file::AppFile;
 /// A key of the `[replica]` table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ReplicaField {
     /// The id by which other nodes refer to this one.
     Id,

@@ -47,7 +47,6 @@ static OPERAND: LazyLock<Regex> = LazyLock::new(|| {
 
 /// A failed request of the `[chain]` table.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ChainError {
     /// There was no usable answer.
     #[error(transparent)]

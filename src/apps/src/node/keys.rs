@@ -77,7 +77,6 @@ impl KeyConnection {
 
 /// A failed operation of a client.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum KeyError {
     /// The answer is listed in `client.refused`, or redirects to a node.
     #[error("{0}")]

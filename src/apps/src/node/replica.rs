@@ -31,7 +31,6 @@ type Outcomes = BTreeMap<String, Result<Answer, RequestError>>;
 
 /// The answers of one node. Values that the file does not define are `None`.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct ReplicaState {
     /// Whether it meets `roles.leader`.
     pub leads: bool,

@@ -81,11 +81,9 @@ pub trait ContainerNode: Send + Sync + 'static {
     ) -> Result<Instance, DynError>;
 
     /// Tells whether its next starts run commands that prepare the node. Those are not supervised, so what they write is durable.
-    #[doc(hidden)]
     fn set_preparing(&self, _is_preparing: bool) {}
 
     /// Its supervisor, in a cluster that has them. The first call starts it.
-    #[doc(hidden)]
     async fn supervisor(&self) -> Result<Option<(Supervision, Arc<Supervisor>)>, DynError> {
         Ok(None)
     }

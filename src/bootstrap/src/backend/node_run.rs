@@ -53,7 +53,6 @@ pub trait NodeProcess: Send + Sync {
     async fn send(&self, signal: Signal) -> Result<bool, DynError>;
 
     /// As [`NodeOperations::own_stop_grace`](crate::NodeOperations::own_stop_grace).
-    #[doc(hidden)]
     async fn own_stop_grace(&self) -> Option<Duration> {
         None
     }

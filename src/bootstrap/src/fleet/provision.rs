@@ -186,7 +186,6 @@ impl Fleet {
     ///
     /// # Errors
     /// A request that failed.
-    #[doc(hidden)]
     pub async fn set_up(
         &self,
         nodes: &[NodeHandle],

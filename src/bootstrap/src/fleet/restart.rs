@@ -8,7 +8,6 @@ use crate::{
     node_files::NodeRecord,
 };
 
-#[doc(hidden)]
 impl Fleet {
     /// Notes whether the data folder of `node` is empty, so that its next start initialises it.
     pub fn set_wiped(&self, node: &NodeName, is_wiped: bool) {

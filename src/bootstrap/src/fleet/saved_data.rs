@@ -12,7 +12,6 @@ pub type InitOutputs = BTreeMap<String, serde_json::Value>;
 
 /// The data that a node of another cluster saved.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SavedData {
     /// The label under which it was saved.
     pub label: String,

@@ -27,7 +27,6 @@ enum Change {
 ///
 /// # Errors
 /// One of the texts is not a YAML map, or a function has an invalid argument.
-#[doc(hidden)]
 pub fn merge_yaml(file: &str, text: &str, settings: &str) -> Result<String, PatchError> {
     let not_yaml = |reason| PatchError::NotYaml {
         file: file.to_owned(),

@@ -32,7 +32,6 @@ const REPLACED_MAX: usize = 100;
 
 /// A final block that is no longer on the chain of the node that reported it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReplacedFinal {
     /// The node.
     pub node: Arc<str>,

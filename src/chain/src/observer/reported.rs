@@ -52,7 +52,6 @@ impl ReportedWallets {
     /// Declares that `node` has the keys of all owners, so that its errors for which `means_empty` holds are reports of no outputs.
     ///
     /// Other nodes may give the same error for a key that they do not know.
-    #[doc(hidden)]
     pub fn add_keeper(&self, node: &str, means_empty: fn(&SourceError) -> bool) {
         self.watched().keepers.insert(node.to_owned(), means_empty);
     }

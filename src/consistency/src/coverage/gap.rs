@@ -7,7 +7,6 @@ use crate::{FaultSpan, Undelivered};
 
 /// Evidence that a history lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Gap {
     /// All faults ended before the first operation.
     FaultsBeforeClients,

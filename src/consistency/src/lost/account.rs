@@ -6,7 +6,6 @@ use crate::{Action, Operation, Violation};
 
 /// The acknowledged writes that the final reads of one node lack.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Losses {
     /// The node.
     pub node: String,

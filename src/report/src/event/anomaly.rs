@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// One operation of a client. Times are in microseconds since the attempt began.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OperationRecord {
     /// Its client, node, action and outcome.
     pub text: String,

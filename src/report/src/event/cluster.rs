@@ -10,7 +10,6 @@ use super::{Exchange, LinkRecord, OperationRecord, links};
 /// An operation on a cluster, or an event in it. Reports show its [`Display`](fmt::Display) form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ClusterEvent {
     /// A text, for events without a variant of their own.
     Note {
@@ -115,13 +114,11 @@ pub enum ClusterEvent {
         attempt_us: u64,
     },
     /// A step begins. The cluster events after it are its own, even if the previous step is not recorded yet.
-    #[non_exhaustive]
     StepBegan {
         /// The number of the step in its attempt, from 1.
         step: u64,
     },
     /// The function of a step has ended. The result of a failed step is recorded only after the cleanup.
-    #[non_exhaustive]
     StepEnded {
         /// The number of the step in its attempt, from 1.
         step: u64,
@@ -129,7 +126,6 @@ pub enum ClusterEvent {
     /// A request or command of a step, with its answer.
     Exchange(Exchange),
     /// The log of a node is complete, and has a [`LogExcerpt`](crate::LogExcerpt).
-    #[non_exhaustive]
     Log {
         /// The node.
         node: NodeName,
@@ -139,18 +135,6 @@ pub enum ClusterEvent {
     /// An event of a later version.
     #[serde(other)]
     Unknown,
-}
-
-impl ClusterEvent {
-    /// A [`ClusterEvent::StepBegan`].
-    pub fn step_began(step: u64) -> Self {
-        Self::StepBegan { step }
-    }
-
-    /// A [`ClusterEvent::StepEnded`].
-    pub fn step_ended(step: u64) -> Self {
-        Self::StepEnded { step }
-    }
 }
 
 impl fmt::Display for ClusterEvent {

@@ -10,7 +10,6 @@ const CHARS_MAX: usize = 4_000;
 
 /// A request or command of a step, with its answer. A long text is cut, and ends with ` ..`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Exchange {
     /// The number of the step in its attempt, from 1.
     pub step: u64,

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// The function of a phrase.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StepDefinition {
     /// Its number in the run, from 0.
     pub id: usize,
@@ -23,7 +22,6 @@ pub struct StepDefinition {
 
 /// How a step matches its definition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StepMatch {
     /// The [`StepDefinition::id`].
     pub definition: usize,

@@ -10,7 +10,6 @@ const SHOWN_MAX: usize = 30;
 
 /// The packets of one directed link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LinkRecord {
     /// The sender.
     pub from: NodeName,

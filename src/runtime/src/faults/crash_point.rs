@@ -26,7 +26,6 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 
 /// How a node ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Crash {
     /// It is killed, and the kernel keeps its writes.
     Kill,

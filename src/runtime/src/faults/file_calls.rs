@@ -16,7 +16,6 @@ const SHOWN_MAX: usize = 30;
 
 /// The calls of one node in its data folder since the last such list. It is the value of an observed event.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FileCalls {
     /// Why they were listed.
     pub cause: Listing,
@@ -29,7 +28,6 @@ pub struct FileCalls {
 /// The occasion of a list of file calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Listing {
     /// It was asked for.
     Requested,

@@ -62,7 +62,6 @@ impl Dependency {
 }
 
 /// A cluster to start.
-#[non_exhaustive]
 pub struct ClusterPlan {
     /// Its name, unique among all clusters of all runs.
     pub id: String,

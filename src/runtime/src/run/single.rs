@@ -64,7 +64,7 @@ impl SingleScenario {
     ) -> Result<(), RunError> {
         if let Some(kind) = kind {
             self.run
-                .record(Some(&self.attempt), Event::attempt_failed(kind));
+                .record(Some(&self.attempt), Event::AttemptFailed { kind });
         }
         let finished = Event::AttemptFinished {
             status: match failures {

@@ -27,7 +27,6 @@ pub struct TimelineView {
 
 /// A node that has been ready. It stays a member while it is down.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Member {
     /// Its name.
     pub name: NodeName,

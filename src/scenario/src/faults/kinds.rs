@@ -28,7 +28,6 @@ macro_rules! fault_kinds {
             Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
         )]
         #[serde(rename_all = "snake_case")]
-        #[non_exhaustive]
         pub enum FaultKind {
             $($(#[$doc])* $kind,)*
         }

@@ -19,7 +19,6 @@ type Coins = Vec<(OutputId, u64)>;
 
 /// How the fee of a transaction differs from the lowest one at present prices.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct FeeTerms {
     /// It suffices for this many epochs of rising prices.
     pub headroom_epochs: u32,

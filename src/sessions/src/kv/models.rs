@@ -108,7 +108,6 @@ pub(super) fn model_of(store: &Store, kind: ClientKind, count: usize) -> Arc<dyn
         ClientKind::Transactions => Arc::new(transactions::Lists::new(keys)),
         ClientKind::Logs => Arc::new(logs::Logs::new(names("log"))),
         ClientKind::Queues => Arc::new(queues::Queues::new(names("queue"))),
-        _ => unreachable!("{kind:?} has no model"),
     }
 }
 

@@ -80,7 +80,6 @@ impl From<ClientKind> for KvFeature {
             ClientKind::Transactions => Self::Transactions,
             ClientKind::Logs => Self::Logs,
             ClientKind::Queues => Self::Queues,
-            _ => unreachable!("{kind:?} has no feature"),
         }
     }
 }
@@ -352,7 +351,6 @@ pub(super) async fn perform(
         Action::Dequeue { value } => {
             *value = port.dequeue_message(node, key).await?.map(Into::into);
         }
-        _ => unreachable!("the port has no method for {action:?}"),
     }
     Ok(Some(done))
 }

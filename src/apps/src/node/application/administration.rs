@@ -52,7 +52,6 @@ impl AppFile {
             AdminRequest::Announce => membership?.announce.as_ref(),
             AdminRequest::Add => membership?.add.as_ref(),
             AdminRequest::Remove => Some(&membership?.remove),
-            _ => None,
         }
     }
 }

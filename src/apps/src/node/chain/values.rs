@@ -9,7 +9,6 @@ use crate::{data::json, file::chain::BLOCK_KEYS};
 
 /// The result of `chain.block`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChainBlock {
     /// The id of its parent; `None` for the first block.
     pub parent: Option<String>,

@@ -173,6 +173,5 @@ pub(in crate::node) fn probe(driver: &DriverCommand) -> Value {
         ClientKind::Transactions => Call::Transaction(&[ListAction::read(PROBE_KEY)]).to_json(),
         ClientKind::Logs => Call::Poll { log, after: None }.to_json(),
         ClientKind::Queues => Call::Dequeue { queue: PROBE_KEY }.to_json(),
-        kind => unreachable!("{kind:?} has no probe"),
     }
 }

@@ -19,7 +19,6 @@ static MARKER: LazyLock<Regex> = LazyLock::new(|| {
 
 /// A line that the harness writes to the log of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Marker {
     /// The output of this start follows. The first start has no marker.
     Start(u32),

@@ -11,7 +11,6 @@ use crate::sync::{
 
 /// The result of a check, with its reasons.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Conclusion {
     /// The result.
     pub report: SyncReport,

@@ -7,7 +7,6 @@ const WAIT_MS_MIN: u64 = 500;
 
 impl Schedule {
     /// The rounds that explain a violation at `at_us` best: the one nearest to it, the second nearest, and both. Then each fault alone. `begun_us` has the time of the first fault of each round.
-    #[doc(hidden)]
     pub fn suspects(&self, begun_us: &[u64], at_us: u64) -> Vec<Self> {
         let distance_us = |index: &usize| {
             let (round, begin_us) = (&self.rounds[*index], begun_us[*index]);

@@ -222,7 +222,7 @@ fn a_repeated_scenario_is_red_if_any_attempt_failed() {
         .lines()
         .map(|it| serde_json::from_str(it).unwrap())
         .collect();
-    events.insert(1, json!(Event::repeated(2)));
+    events.insert(1, json!(Event::Repeated { times: 2 }));
     events[1]["at_us"] = json!(0);
     let line = |(seq, mut event): (usize, Value)| {
         event["seq"] = json!(seq);
