@@ -60,10 +60,6 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("src/sessions/src/error.rs", "kv"),
     ("src/sessions/src/error/causes.rs", "kv"),
     ("src/sessions/src/error/causes.rs", "registry"),
-    // Ports of earlier releases still implement the deprecated `observe`.
-    ("src/sessions/src/kv.rs", "legacy"),
-    ("src/sessions/src/kv/port.rs", "legacy"),
-    ("src/sessions/src/kv/session.rs", "legacy"),
 ];
 
 #[test]
@@ -73,7 +69,7 @@ fn a_folder_imports_only_those_before_it() {
         let origins = origins(&read(&Path::new(sources).join("lib.rs")));
         for file in rust_files(&[sources]) {
             let module = file.strip_prefix(sources).unwrap().with_extension("");
-            if module == Path::new("lib") || module.starts_with("legacy") {
+            if module == Path::new("lib") {
                 continue;
             }
             let Some(rank) = folders.iter().position(|it| module.starts_with(it)) else {
@@ -85,9 +81,8 @@ fn a_folder_imports_only_those_before_it() {
                 // A name that the root re-exports counts as its folder, so it cannot hide a higher one.
                 let name = origins.get(&name).unwrap_or(&name);
                 let is_of_other_crate = name.starts_with("trellis_");
-                let tests_legacy = name == "legacy" && module.ends_with("tests");
                 let is_listed = EXCEPTIONS.contains(&(file.to_str().unwrap(), name));
-                let is_exempt = is_of_other_crate || tests_legacy || is_listed;
+                let is_exempt = is_of_other_crate || is_listed;
                 if !allowed.contains(&name.as_str()) && !is_exempt {
                     let file = file.display();
                     wrong.push(format!("{file} uses crate::{name}; allowed: {allowed:?}"));

@@ -1,4 +1,4 @@
-//! Networks that 0.1.3 wrongly passed, each beside the most similar one that must still pass. Real clients, in paused time.
+//! Networks that must fail, each beside the most similar one that must pass. Real clients, in paused time.
 
 use std::time::{Duration, UNIX_EPOCH};
 
