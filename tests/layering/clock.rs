@@ -31,7 +31,7 @@ const REAL_TIME: &[&str] = &[
     // Load keeps a real rate, and measures the stalls of its own threads to the millisecond.
     "src/scenario/src/latency",
     "src/scenario/src/workloads/",
-    // A released signature takes an instant of tokio.
+    // The real duration of `init` moves the start of the wait for readiness, which the barrier then converts.
     "src/bootstrap/src/barrier.rs",
     "src/bootstrap/src/orchestrator.rs",
     "src/runtime/src/cluster.rs",

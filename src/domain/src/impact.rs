@@ -7,7 +7,7 @@ use crate::{Operation, Operation as Op};
 #[derive(Debug, Clone, Copy)]
 pub struct Impact {
     change: Change,
-    /// What hooks are told. Those of users expect a stop, a kill or a pause before a node may go silent.
+    /// What hooks are told. They expect a stop, a kill or a pause before a node may go silent.
     pub announced_as: Operation,
 }
 
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn newer_operations_are_announced_as_released_ones() {
+    fn a_silencing_operation_is_announced_as_a_stop_kill_or_pause() {
         let operations = [
             Op::CutPower,
             Op::InjectDeclared,

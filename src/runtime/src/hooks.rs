@@ -16,6 +16,7 @@ pub trait OperationHook: Send + Sync {
 
 impl Cluster {
     /// Calls `hook` before each operation, for as long as it exists.
+    #[doc(hidden)]
     pub fn add_hook(&self, hook: Weak<dyn OperationHook>) {
         let hooks = self.inner.hooks.lock();
         let mut hooks = hooks.unwrap_or_else(PoisonError::into_inner);
