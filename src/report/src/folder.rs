@@ -7,6 +7,7 @@ use std::{
     fs::{self, File, OpenOptions, TryLockError},
     io::{self, Write as _},
     path::{Path, PathBuf},
+    sync::atomic::{AtomicU64, Ordering},
     time::SystemTime,
 };
 
@@ -136,21 +137,21 @@ impl RunFolder {
 
 /// Creates a folder and returns its name. A process can begin several runs at the same time.
 fn create_new(root: &Path) -> io::Result<String> {
+    // The id also names a ledger, so the runs of one process need different ones in any root.
+    static COUNT: AtomicU64 = AtomicU64::new(0);
     let first = format!(
         "run-{}-{}",
         timestamp(SystemTime::now()),
         std::process::id()
     );
-    let mut id = first.clone();
-    let mut number = 1;
     loop {
+        let id = match COUNT.fetch_add(1, Ordering::Relaxed) + 1 {
+            1 => first.clone(),
+            number => format!("{first}-{number}"),
+        };
         match fs::create_dir(root.join(&id)) {
-            Ok(()) => return Ok(id),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                number += 1;
-                id = format!("{first}-{number}");
-            }
-            Err(error) => return Err(error),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            created => return created.map(|()| id),
         }
     }
 }
@@ -251,6 +252,15 @@ mod tests {
         let runs = [(); 3].map(|()| RunFolder::create(root.path()).unwrap());
         assert!(runs[0].id() != runs[1].id() && runs[1].id() != runs[2].id());
         assert!(runs.iter().all(|run| run.path().is_dir()));
+    }
+
+    #[test]
+    fn runs_in_different_roots_have_different_ids() {
+        let roots = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let runs = roots
+            .each_ref()
+            .map(|it| RunFolder::create(it.path()).unwrap());
+        assert!(runs[0].id() != runs[1].id() && runs[1].id() != runs[2].id());
     }
 
     #[test]
