@@ -30,11 +30,14 @@ pub(super) fn lines() -> Vec<String> {
     ];
     let mut lines = Vec::new();
     for (kind, schema) in schemas {
-        let keys = keys_of_schema(schema.as_value(), schema.as_value(), &[]);
-        lines.extend(
-            keys.iter()
-                .map(|key| format!("{kind} {}", key.trim_start_matches('.'))),
-        );
+        for key in keys_of_schema(schema.as_value()) {
+            lines.push(format!("{kind} {}", key.trim_start_matches('.')));
+        }
+        let definitions = schema.get("$defs").and_then(Value::as_object);
+        for (name, definition) in definitions.into_iter().flatten() {
+            let keys = keys_of_schema(definition);
+            lines.extend(keys.iter().map(|key| format!("{kind} <{name}>{key}")));
+        }
     }
     let mut files = Vec::new();
     collect(&root().join("src"), "rs", &mut files);
@@ -53,7 +56,9 @@ pub(super) fn lines() -> Vec<String> {
 }
 
 /// The paths below `schema`, and their fixed values. `*` stands for any name, and `[]` for an element of a list.
-fn keys_of_schema(whole: &Value, schema: &Value, entered: &[&str]) -> Vec<String> {
+///
+/// A named definition, such as that of a request, appears as `<NAME>`, so that its keys are listed only once.
+fn keys_of_schema(schema: &Value) -> Vec<String> {
     let mut parts: Vec<(String, &Value)> = Vec::new();
     for (name, part) in schema["properties"].as_object().into_iter().flatten() {
         parts.push((format!(".{name}"), part));
@@ -68,22 +73,16 @@ fn keys_of_schema(whole: &Value, schema: &Value, entered: &[&str]) -> Vec<String
     let values = schema["enum"].as_array().into_iter().flatten();
     let values = values.chain(schema.get("const")).filter(|it| !it.is_null());
     let mut keys: Vec<String> = values.map(|value| format!(" = {value}")).collect();
+    if let Some(reference) = schema["$ref"].as_str() {
+        keys.push(format!(": <{}>", reference.trim_start_matches("#/$defs/")));
+    }
     for (step, part) in parts {
-        let below = keys_of_schema(whole, part, entered);
+        let below = keys_of_schema(part);
         keys.extend(below.iter().map(|key| format!("{step}{key}")));
-        if !["", ".*", "[]"].contains(&step.as_str()) {
+        let is_key = !["", ".*", "[]"].contains(&step.as_str());
+        if is_key && !below.iter().any(|it| it.starts_with(':')) {
             keys.push(step);
         }
-    }
-    if let Some(reference) = schema["$ref"].as_str()
-        && !entered.contains(&reference)
-    {
-        let target = whole.pointer(&reference[1..]).expect(reference);
-        keys.extend(keys_of_schema(
-            whole,
-            target,
-            &[entered, &[reference]].concat(),
-        ));
     }
     keys
 }
