@@ -77,8 +77,8 @@ pub mod http {
 /// The port of the steps about leaders and keys.
 pub mod kv {
     pub use trellis_scenario::kv::{
-        Anomaly, Isolation, KvError, KvFeature, KvSession, ListAction, MemberChange, MemberView,
-        Offset, Read, ReplicaView, ReplicatedKv,
+        Anomaly, ClientKind, Isolation, KvError, KvFeature, KvSession, ListAction, MemberChange,
+        MemberView, Offset, Read, ReplicaView, ReplicatedKv,
     };
 }
 
