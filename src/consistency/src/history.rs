@@ -287,7 +287,8 @@ impl History {
     }
 
     /// Begins those of the `active` faults that are new, and ends all others.
-    pub fn set_faults(&mut self, active: &[String], at_us: u64) {
+    #[cfg(test)]
+    pub(crate) fn set_faults(&mut self, active: &[String], at_us: u64) {
         let mut new: Vec<&String> = active.iter().collect();
         for span in self.faults.iter_mut().filter(|it| it.end_us.is_none()) {
             if active.contains(&span.fault) {

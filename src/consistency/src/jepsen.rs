@@ -57,16 +57,6 @@ struct Import<'a> {
     shape: Option<[bool; 2]>,
 }
 
-impl History {
-    /// Reads a history in Jepsen's EDN.
-    ///
-    /// # Errors
-    /// Invalid EDN, another kind of operation, or a history past the limits.
-    pub fn from_edn(text: &str) -> Result<Self, FormatError> {
-        import_edn(text, None).map(|(history, _)| history)
-    }
-}
-
 impl FromStr for InitialValue {
     type Err = &'static str;
 
@@ -81,7 +71,10 @@ impl FromStr for InitialValue {
     }
 }
 
-/// As [`History::from_edn`], with notes about assumptions that may be wrong.
+/// Reads a history in Jepsen's EDN. Also returns notes about assumptions that may be wrong.
+///
+/// # Errors
+/// Invalid EDN, another kind of operation, or a history past the limits.
 pub fn import_edn(
     text: &str,
     initial: Option<InitialValue>,

@@ -22,7 +22,7 @@ pub struct ShardId(u32);
 
 impl ShardId {
     /// Holds the records of events that belong to no view.
-    pub const FIRST: Self = Self(0);
+    pub(crate) const FIRST: Self = Self(0);
 
     /// The shard of a view.
     pub fn of(key: &ViewKey) -> Self {

@@ -112,7 +112,7 @@ impl Part {
     }
 
     /// Writes the record of an event in quarantine; `None` removes it.
-    pub fn put_record(&mut self, key: &RecordKey, record: Option<&Record>) {
+    pub(crate) fn put_record(&mut self, key: &RecordKey, record: Option<&Record>) {
         let key = of_table(&self.table, &key.encode());
         self.records.push((key, record.map(encode)));
     }

@@ -72,16 +72,15 @@ impl Timeline {
 
     /// A finding of the current step, with the faults from `begin_us` to `end_us`.
     pub fn finding(&self, begin_us: u64, end_us: u64) -> Finding {
-        let mut finding = Finding::default();
-        finding.claim = self.journal.step();
-        finding.begin_us = begin_us;
-        finding.end_us = end_us;
-        finding.faults = self
-            .view()
-            .during(begin_us, end_us)
-            .filter_map(FaultPeriod::fact)
-            .collect();
-        finding
+        let view = self.view();
+        let faults = view.during(begin_us, end_us).filter_map(FaultPeriod::fact);
+        Finding {
+            claim: self.journal.step(),
+            begin_us,
+            end_us,
+            faults: faults.collect(),
+            ..Finding::default()
+        }
     }
 
     /// The handle for the cluster of a dependency.

@@ -150,7 +150,7 @@ fn a_credential_is_read_from_a_variable_or_a_file_when_it_is_used() {
     };
     let cause = |node| match credential(node).unwrap_err() {
         LookupError::Credential { source, .. } => source.to_string(),
-        other => panic!("{other}"),
+        other @ LookupError::Unknown { .. } => panic!("{other}"),
     };
     assert_eq!(
         credential("A").unwrap(),

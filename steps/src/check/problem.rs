@@ -165,12 +165,12 @@ impl Problem {
     }
 
     /// Whether scenarios are unknown because a file or folder cannot be read.
-    pub fn is_unreadable(&self) -> bool {
+    pub(crate) fn is_unreadable(&self) -> bool {
         self.is_unreadable
     }
 
     /// The location and the message, without an excerpt.
-    pub fn brief(&self) -> String {
+    pub(crate) fn brief(&self) -> String {
         match &self.location {
             Some(location) => format!("{location}: {}", self.message),
             None => self.message.clone(),

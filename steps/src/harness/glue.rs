@@ -74,10 +74,11 @@ impl StepMatcher {
                 == (definition.line, &definition.pattern, &definition.file)
         };
         let id = self.defined.iter().position(is_it);
-        let mut found = StepMatch::default();
-        found.definition = id.unwrap_or(self.defined.len());
-        found.text_bytes = text.len();
-        found.arguments = arguments(regex, text);
+        let found = StepMatch {
+            definition: id.unwrap_or(self.defined.len()),
+            text_bytes: text.len(),
+            arguments: arguments(regex, text),
+        };
         if id.is_none() {
             definition.id = found.definition;
             self.defined.push(definition.clone());

@@ -107,7 +107,6 @@ fn every_setting_is_read() {
         keep: Some(true),
         color: Some(ColorChoice::Never),
         log: Some("debug".into()),
-        ..RunSettings::default()
     };
     assert_eq!(settings.run, expected);
     assert_eq!(settings.cluster("staging").unwrap().provider, "static");

@@ -2,7 +2,11 @@
 
 use fastrand::Rng;
 
-use crate::{Anomaly, History, Isolation};
+use crate::{Anomaly, FormatError, History, Isolation, import_edn};
+
+fn from_edn(text: &str) -> Result<History, FormatError> {
+    import_edn(text, None).map(|(history, _)| history)
+}
 
 const REGISTER: &str = r#"; a comment
 {:process 0, :type :invoke, :f :cas, :value [nil 1], :time 9}
@@ -47,7 +51,7 @@ fn each_outcome_and_layout_is_read() {
             format!("\u{feff}({events})"),
             events.replace('\n', "\r\n"),
         ] {
-            let violations = History::from_edn(&text).unwrap().violations();
+            let violations = from_edn(&text).unwrap().violations();
             assert_eq!(violations.is_empty(), is_legal, "{result}");
             assert!(
                 violations
@@ -63,7 +67,7 @@ fn the_completion_of_a_write_has_its_value() {
     for (invoked, completed, violations) in [("nil", "3", 0), ("3", "nil", 0), ("3", "1", 1)] {
         let text = done("write", invoked, completed) + &done("read", "nil", "3");
         assert_eq!(
-            History::from_edn(&text).unwrap().violations().len(),
+            from_edn(&text).unwrap().violations().len(),
             violations,
             "{text}"
         );
@@ -74,8 +78,7 @@ fn the_completion_of_a_write_has_its_value() {
 fn independent_keys_are_separate_registers() {
     let writes = done("write", "[1 5]", "[1 5]") + &done("cas", "[2 [nil 6]]", "[2 [nil 6]]");
     for (result, violations) in [("[1 5]", 0), ("[1 6]", 1)] {
-        let history =
-            History::from_edn(&(writes.clone() + &done("read", "[1 nil]", result))).unwrap();
+        let history = from_edn(&(writes.clone() + &done("read", "[1 nil]", result))).unwrap();
         assert_eq!(history.violations().len(), violations);
     }
 }
@@ -84,7 +87,7 @@ fn independent_keys_are_separate_registers() {
 fn transactions_get_the_verdict_of_their_level() {
     let appends = (0..=1024).map(|it| format!("[[:append :z {it}]]"));
     let long: String = appends.map(|it| done("txn", &it, &it)).collect();
-    let history = History::from_edn(&(long + SKEW)).unwrap();
+    let history = from_edn(&(long + SKEW)).unwrap();
     assert_eq!(
         history
             .check_transactions(Isolation::SNAPSHOT_ISOLATED)
@@ -127,7 +130,7 @@ fn an_error_names_its_line() {
         ("#_".repeat(100_000), "line 1: values are nested"),
         ("#a ".repeat(100_000), "line 1: values are nested"),
     ] {
-        let error = History::from_edn(&text).unwrap_err().to_string();
+        let error = from_edn(&text).unwrap_err().to_string();
         assert!(error.starts_with(expected), "{error}");
     }
 }
@@ -148,7 +151,7 @@ fn damaged_files_are_refused_or_checked() {
             piece.extend(random.choice(['\\', '#', 'é', ' ', '"', '1']));
             text.splice(to..text.len().min(to + random.usize(..4).pow(4)), piece);
         }
-        match History::from_edn(&String::from_iter(&text)) {
+        match from_edn(&String::from_iter(&text)) {
             Ok(history) => {
                 drop((
                     history.violations(),

@@ -194,7 +194,7 @@ impl TestNode {
     }
 
     /// Whether the node answers in time. An answer of another node on the same port does not count.
-    pub async fn answers_within(&self, within: Duration) -> bool {
+    pub(crate) async fn answers_within(&self, within: Duration) -> bool {
         answers_within(&self.address.to_string(), &self.run, within).await
     }
 }

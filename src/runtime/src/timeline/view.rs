@@ -144,7 +144,7 @@ impl TimelineView {
     }
 
     /// The open fault of this kind on `node`.
-    pub fn open_on(&self, kind: FaultKind, node: &NodeName) -> Option<&FaultPeriod> {
+    pub(crate) fn open_on(&self, kind: FaultKind, node: &NodeName) -> Option<&FaultPeriod> {
         self.open()
             .find(|it| it.kind == kind && it.nodes.contains(node))
     }
@@ -350,12 +350,12 @@ impl TimelineView {
 impl FaultPeriod {
     /// None for a first start, which is no fault to a reader.
     pub(super) fn fact(&self) -> Option<FaultFact> {
-        let mut fact = FaultFact::default();
-        fact.number = self.number;
-        fact.name.clone_from(&self.name);
-        fact.begin_us = self.begin_us;
-        fact.end_us = self.end_us;
-        (self.kind != FaultKind::Join).then_some(fact)
+        (self.kind != FaultKind::Join).then(|| FaultFact {
+            number: self.number,
+            name: self.name.clone(),
+            begin_us: self.begin_us,
+            end_us: self.end_us,
+        })
     }
 
     /// Whether `node` may be unable to work for as long as this fault lasts: the fault names it, or is one of a dependency.

@@ -106,7 +106,7 @@ impl FileKv {
             KeyError::NoQuorum(_) => KvError::NoQuorum(text),
             KeyError::NoAnswer(_) => KvError::Unreachable(text),
             KeyError::Driver(_) => KvError::Client(text),
-            _ => KvError::Other(text),
+            KeyError::Other(_) => KvError::Other(text),
         }
     }
 }

@@ -172,20 +172,21 @@ fn deploy(
         .map_or_else(|| Arc::clone(app.application()), |it| it.application());
     // Borrowed nodes are spared: observers poll several times a second, possibly for days.
     let observes = !chain.nodes.is_empty() && spec.sources.external().is_empty();
-    let mut options = UpOptions::default();
-    // The current folder need not be writable.
-    options.out = settings
-        .out
-        .clone()
-        .or_else(|| fs::create_dir_all(OUT).ok().map(|()| OUT.into()));
-    options.dependencies = app.dependencies()?;
     let mut parts = Observable::default();
     if observes {
         parts = Observable::of(&app).without_keys();
         parts.chain = deployment.map(|deployment| (deployment, chain));
     }
-    options.on_ready = Some(Box::new(move |cluster| {
-        Observations::start(cluster, parts, &settings);
-    }));
+    // The current folder need not be writable.
+    let out = settings.out.clone();
+    let out = out.or_else(|| fs::create_dir_all(OUT).ok().map(|()| OUT.into()));
+    let options = UpOptions {
+        out,
+        dependencies: app.dependencies()?,
+        on_ready: Some(Box::new(move |cluster| {
+            Observations::start(cluster, parts, &settings);
+        })),
+        ..UpOptions::default()
+    };
     Ok((application, options))
 }

@@ -21,7 +21,7 @@ impl Planner<'_> {
                     ClusterFileError::Unavailable { name, install } => {
                         self.lacks.push(Program::named(name, install));
                     }
-                    error => self.problem(step, in_one_line(&error), None),
+                    ClusterFileError::Invalid(_) => self.problem(step, in_one_line(&error), None),
                 };
             }
         };

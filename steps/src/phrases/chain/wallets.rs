@@ -206,7 +206,7 @@ async fn all_settled(world: &mut TrellisWorld, name: String, within: Within) -> 
 pub(super) fn settled(world: &TrellisWorld) -> fn(&Inclusion) -> bool {
     match world.suite.settings.dialect() {
         Dialect::LogosQa => Inclusion::is_included,
-        _ => is_final,
+        Dialect::Trellis => is_final,
     }
 }
 

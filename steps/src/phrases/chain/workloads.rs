@@ -242,8 +242,10 @@ pub(super) async fn perform(
 }
 
 async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycle) -> StepResult {
-    let mut terms = FeeTerms::default();
-    terms.headroom_epochs = cycle.headroom_epochs.into();
+    let terms = FeeTerms {
+        headroom_epochs: cycle.headroom_epochs.into(),
+        ..FeeTerms::default()
+    };
     for wallet in wallets {
         if let Some((outputs, value)) = cycle.split {
             pay_on(

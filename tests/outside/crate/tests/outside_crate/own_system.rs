@@ -20,7 +20,7 @@ use application::Store;
 use port::StorePort;
 use workload::WriteAndRead;
 
-const WITHIN: Duration = Duration::from_secs(60);
+const WITHIN: Duration = Duration::from_mins(1);
 
 fn scenario(name: &str, nodes: usize) -> ScenarioBuilder {
     let store = Store::new(env!("CARGO_BIN_EXE_team-trellis"));
