@@ -70,6 +70,7 @@ pub const CLIENT_KINDS: [ClientKind; 4] = [
 
 impl ClientKind {
     /// For messages: what clients of this kind do, and what they share.
+    #[doc(hidden)]
     pub fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::Keys => ("use single keys", "keys"),

@@ -150,9 +150,13 @@ impl ScenarioApp {
                 Some(chain) => chain.deploy(&options)?.application(),
                 None => Arc::clone(&app.application),
             };
-            let dependency = Dependency::new(name.clone(), application, app.dependencies()?);
-            Ok(dependency
-                .with_kind_and_wait(self.kind_of_needed(name, app).cloned(), app.ready_within()))
+            Ok(Dependency {
+                name: name.clone(),
+                app: application,
+                kind: self.kind_of_needed(name, app).cloned(),
+                ready_within: app.ready_within(),
+                dependencies: app.dependencies()?,
+            })
         };
         self.needed.iter().flatten().map(dependency).collect()
     }

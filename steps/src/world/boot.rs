@@ -81,7 +81,7 @@ impl TrellisWorld {
         plan.kinds.clone_from(&self.draft.kinds);
         plan.data = data;
         if self.attempt.plan.against.is_some() {
-            plan.on_lease(self.attempt.plan.may_change);
+            plan.may_change = Some(self.attempt.plan.may_change);
         }
         plan.logs = self.nodes_folder();
         plan.operations.clone_from(&self.attempt.plan.operations);

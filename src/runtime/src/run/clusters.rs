@@ -21,43 +21,23 @@ use crate::{Cluster, Journal, Timeline};
 /// An application of which one node starts before the cluster that needs it.
 #[derive(Clone)]
 pub struct Dependency {
-    name: String,
-    app: Arc<dyn Application>,
-    kind: Option<KindName>,
-    ready_within: Option<Duration>,
-    dependencies: Vec<Self>,
+    /// Its name in `needs`. Its node has that name in capitals.
+    pub name: String,
+    /// Its application.
+    pub app: Arc<dyn Application>,
+    /// The kind of its node.
+    pub kind: Option<KindName>,
+    /// The time that its node may take to become ready.
+    pub ready_within: Option<Duration>,
+    /// Its own dependencies.
+    pub dependencies: Vec<Self>,
 }
 
 impl Dependency {
-    /// The dependency `name`, with its own dependencies. Its node has that name in capitals.
-    pub fn new(name: String, app: Arc<dyn Application>, dependencies: Vec<Self>) -> Self {
-        Self {
-            name,
-            app,
-            kind: None,
-            ready_within: None,
-            dependencies,
-        }
-    }
-
     /// The names of its node and of those of its own dependencies.
     pub fn nodes(&self) -> Vec<NodeName> {
         let others = self.dependencies.iter().flat_map(Self::nodes);
         others.chain(self.name.to_uppercase().parse()).collect()
-    }
-
-    /// Sets the kind of its node, and the time that the node may take to become ready.
-    #[must_use]
-    pub fn with_kind_and_wait(
-        self,
-        kind: Option<KindName>,
-        ready_within: Option<Duration>,
-    ) -> Self {
-        Self {
-            kind,
-            ready_within,
-            ..self
-        }
     }
 }
 
@@ -91,8 +71,8 @@ pub struct ClusterPlan {
     fault_deployer: Option<Arc<dyn Deployer>>,
     /// The timeline of the cluster that needs it.
     timeline: Option<Timeline>,
-    /// Set if it takes its attached cluster on a lease: whether it may change the nodes.
-    pub(super) may_change: Option<bool>,
+    /// Set if it takes its attached cluster on a lease, where the owner offers one: whether it may change the nodes.
+    pub may_change: Option<bool>,
     /// That lease, which its dependencies share.
     pub(super) lease: Option<Arc<dyn Lease>>,
     /// Replaces the ledger of the run.
@@ -124,11 +104,6 @@ impl ClusterPlan {
             ledger: None,
             progress: None,
         }
-    }
-
-    /// Takes its attached cluster on a lease, if the owner offers one.
-    pub fn on_lease(&mut self, may_change: bool) {
-        self.may_change = Some(may_change);
     }
 
     fn of_dependency(
