@@ -111,7 +111,8 @@ impl SuiteCheck {
     }
 
     /// The full names of the scenarios, in the order of the features.
-    pub fn names(&self) -> impl Iterator<Item = String> {
+    #[cfg(test)]
+    fn names(&self) -> impl Iterator<Item = String> {
         let scenarios = self.features.iter().flat_map(ScenarioRef::all);
         scenarios.map(ScenarioRef::full_name)
     }

@@ -66,7 +66,7 @@ pub use request::{
     payload::Field,
 };
 pub use watch::{
-    Excuse, Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,
+    Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,
     awaited::Awaited,
     claim::{Claim, Comparison},
     expectation::{Expectation, Polled},

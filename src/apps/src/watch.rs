@@ -26,7 +26,7 @@ use std::{sync::Arc, time::Duration};
 use thiserror::Error;
 use trellis_bootstrap::SharedInventory;
 use trellis_clock::{Deadline, Instant, timeout};
-use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_domain::{Evidence, VerdictKind};
 
 use self::{
     confirmation::{Confirmation, Confirmed},
@@ -34,9 +34,8 @@ use self::{
     sampler::Feed,
     timeline::Timelines,
 };
-pub use self::{guard::Guard, host::WatchHost, members::Excuse};
+pub use self::{guard::Guard, host::WatchHost};
 pub(crate) use self::{
-    host::Standalone,
     members::{Members, Presence},
     sampler::{POLL_EVERY, Sampler},
 };
@@ -120,27 +119,15 @@ pub struct Proof {
 #[derive(Clone)]
 pub struct Watcher {
     sampler: Sampler,
-    membership: Arc<Membership>,
 }
 
 impl Watcher {
-    /// Watches the nodes of `inventory`, which run `app`. It knows their states, but no other faults.
-    pub fn of(app: FileApp, inventory: SharedInventory) -> Self {
-        Self::hosted(app, inventory, Arc::new(Standalone))
-    }
-
-    /// The same with the tasks and the faults of `host`.
-    pub fn hosted(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
-        let membership = Arc::new(Membership::new(app, inventory, Arc::clone(&host)));
+    /// Watches the nodes of `inventory`, which run `app`. `host` runs its tasks and knows the faults.
+    pub fn new(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
+        let membership = Membership::new(app, inventory, Arc::clone(&host));
         Self {
-            sampler: Sampler::new(Arc::clone(&membership), host),
-            membership,
+            sampler: Sampler::new(membership, host),
         }
-    }
-
-    /// Explains the silence of `node` during an operation that its cluster does not know of.
-    pub fn excuse(&self, node: &NodeName) -> Excuse {
-        Arc::clone(&self.membership).excuse(node.clone())
     }
 
     /// The last values of `readings`, a line for each node.
@@ -253,13 +240,8 @@ impl Watcher {
         Err(Unmet::doubting(failure, &timelines))
     }
 
-    /// Checks a claim until the guard is dropped. It may be unknown for [`SILENCE_MAX`].
-    pub fn guard(&self, claim: Claim) -> Guard {
-        self.guard_with(claim, SILENCE_MAX)
-    }
-
-    /// The same with another limit for the time in which it is unknown.
-    pub fn guard_with(&self, claim: Claim, silence_max: Duration) -> Guard {
+    /// Checks a claim until the guard is dropped. It may be unknown for `silence_max`.
+    pub fn guard(&self, claim: Claim, silence_max: Duration) -> Guard {
         Guard::start(&self.sampler, claim, silence_max)
     }
 }

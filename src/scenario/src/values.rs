@@ -81,7 +81,7 @@ impl NodeValues {
     pub fn new(app: FileApp, cluster: &Cluster) -> Self {
         let host = Arc::new(Host(cluster.clone()));
         let invariants = Arc::new(Invariants {
-            watcher: Watcher::hosted(app.clone(), cluster.inventory().clone(), host),
+            watcher: Watcher::new(app.clone(), cluster.inventory().clone(), host),
             guards: Mutex::default(),
         });
         let hook = Arc::downgrade(&invariants);
@@ -102,7 +102,7 @@ impl NodeValues {
 
     /// Makes `claim` an invariant called `name`: it is checked all the time, and before each node is taken down.
     pub fn add_invariant(&self, name: String, claim: Claim, silence_max: Duration) -> Guard {
-        let guard = self.watcher().guard_with(claim, silence_max);
+        let guard = self.watcher().guard(claim, silence_max);
         self.invariants.guards().push((name, guard.clone()));
         guard
     }

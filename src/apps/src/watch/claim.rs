@@ -21,7 +21,7 @@ pub(crate) use self::{
 };
 use crate::{
     data::{template::Variables, value::ValueRef},
-    file::{AppFile, LEADER, kinds::leader_condition},
+    file::{AppFile, kinds::leader_condition},
     node::client::NodeClient,
     request::{Request, condition::Condition},
     watch::{
@@ -112,15 +112,6 @@ impl Claim {
         let text = format!("{nodes} to have {}", shown.join(" and "));
         let kind = Kind::Has(nodes, conditions);
         Ok(Self::new(text, kind, readings, cluster))
-    }
-
-    /// Exactly one node meets `roles.leader`; `None` if the file does not define that role.
-    pub fn leads(file: &AppFile) -> Option<Self> {
-        let mut claim = Self::role(file, LEADER, Quantifier::Exactly(1))?;
-        if let Kind::Role(_, template) = &claim.kind {
-            claim.text = format!("one node to lead ({template})");
-        }
-        Some(claim)
     }
 
     /// `nodes` have `role`, among those whose kind defines it; `None` if none does. [`Claim::leader_in`] finds the first of them.

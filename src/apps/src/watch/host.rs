@@ -17,19 +17,6 @@ pub trait WatchHost: Send + Sync + 'static {
     fn excuses(&self) -> BTreeMap<NodeName, String>;
 }
 
-/// The host of a watcher without a cluster.
-pub(crate) struct Standalone;
-
-impl WatchHost for Standalone {
-    fn spawn(&self, _: String, task: BoxFuture<'static, ()>) {
-        tokio::spawn(task);
-    }
-
-    fn excuses(&self) -> BTreeMap<NodeName, String> {
-        BTreeMap::new()
-    }
-}
-
 /// A task of a host. Dropping it ends the task.
 pub(super) struct Task(AbortHandle);
 

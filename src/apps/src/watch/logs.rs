@@ -73,15 +73,8 @@ impl LogSearch {
         }
     }
 
-    /// Reads new output, and returns whether the claim holds for `nodes`, including stopped ones. False without nodes.
-    pub fn check(&mut self, nodes: &[NodeName]) -> bool {
-        for node in nodes {
-            self.read(node).for_each(drop);
-        }
-        self.verdict(nodes) == Some(true)
-    }
-
-    /// Like [`LogSearch::check`], but lets other tasks run during a long read. `None` if the claim depends on an unreadable or incomplete log.
+    /// Reads new output, and returns whether the claim holds for `nodes`, including stopped ones. Other tasks run during a long read.
+    /// `None` if the claim depends on an unreadable or incomplete log.
     pub async fn evaluate(&mut self, nodes: &[NodeName]) -> Option<bool> {
         for node in nodes {
             for () in self.read(node) {

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
 };
 
 use trellis_bootstrap::SharedInventory;
@@ -44,32 +44,11 @@ pub(super) struct Membership {
     app: FileApp,
     inventory: SharedInventory,
     host: Arc<dyn WatchHost>,
-    state: Mutex<State>,
+    cached: Mutex<Option<Cached>>,
 }
 
-#[derive(Default)]
-struct State {
-    /// A node for each [`Excuse`].
-    busy: Vec<NodeName>,
-    /// The members, and the inventory and the excuses that they were derived from.
-    cached: Option<(Arc<NodeInventory>, Excuses, Arc<Members>)>,
-}
-
-/// Excuses the silence of a node until it is dropped.
-#[must_use]
-pub struct Excuse {
-    membership: Arc<Membership>,
-    node: NodeName,
-}
-
-impl Drop for Excuse {
-    fn drop(&mut self) {
-        let mut state = self.membership.state();
-        if let Some(index) = state.busy.iter().position(|node| *node == self.node) {
-            state.busy.remove(index);
-        }
-    }
-}
+/// The members, and the inventory and the excuses that they were derived from.
+type Cached = (Arc<NodeInventory>, Excuses, Arc<Members>);
 
 impl Membership {
     pub(super) fn new(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
@@ -77,26 +56,16 @@ impl Membership {
             app,
             inventory,
             host,
-            state: Mutex::default(),
-        }
-    }
-
-    pub(super) fn excuse(self: Arc<Self>, node: NodeName) -> Excuse {
-        self.state().busy.push(node.clone());
-        Excuse {
-            membership: self,
-            node,
+            cached: Mutex::default(),
         }
     }
 
     /// The members as they are now, as the same `Arc` while they are unchanged.
     pub(super) fn current(&self) -> Arc<Members> {
-        let mut state = self.state();
+        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let nodes = self.inventory.snapshot();
-        let mut excuses = self.host.excuses();
-        let busy = state.busy.iter();
-        excuses.extend(busy.map(|node| (node.clone(), "under an operation".to_owned())));
-        if let Some((source, known, members)) = &state.cached
+        let excuses = self.host.excuses();
+        if let Some((source, known, members)) = &*cached
             && Arc::ptr_eq(source, &nodes)
             && *known == excuses
         {
@@ -107,12 +76,8 @@ impl Membership {
             (node.name().clone(), (self.app.client(node), presence))
         });
         let members = Arc::new(Members(members.collect()));
-        state.cached = Some((nodes, excuses, Arc::clone(&members)));
+        *cached = Some((nodes, excuses, Arc::clone(&members)));
         members
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

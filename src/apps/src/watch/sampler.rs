@@ -37,7 +37,7 @@ const BACKLOG_MAX: usize = 16_384;
 pub(crate) struct Sampler(Arc<Shared>);
 
 struct Shared {
-    membership: Arc<Membership>,
+    membership: Membership,
     host: Arc<dyn WatchHost>,
     state: Mutex<State>,
     reported: Reported,
@@ -80,7 +80,7 @@ impl Subscriber {
 }
 
 impl Sampler {
-    pub(super) fn new(membership: Arc<Membership>, host: Arc<dyn WatchHost>) -> Self {
+    pub(super) fn new(membership: Membership, host: Arc<dyn WatchHost>) -> Self {
         Self(Arc::new(Shared {
             membership,
             host,

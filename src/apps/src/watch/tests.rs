@@ -14,7 +14,7 @@ use futures::{
 };
 use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{task::JoinHandle, time::sleep};
-use trellis_domain::{Endpoint, NodeInventory, NodeSighting, NodeState, Origin};
+use trellis_domain::{Endpoint, NodeInventory, NodeName, NodeSighting, NodeState, Origin};
 
 use super::*;
 use crate::{request::Request, watch::claim::tests::name};
@@ -52,7 +52,11 @@ impl Nodes {
         let requests: Arc<[_]> = statuses.iter().map(|_| AtomicUsize::new(0)).collect();
         let app = app(statuses, Arc::clone(&requests));
         Self {
-            watcher: Watcher::of(app.clone(), inventory.clone()),
+            watcher: Watcher::new(
+                app.clone(),
+                inventory.clone(),
+                Arc::new(TestHost::default()),
+            ),
             app,
             inventory,
             requests,
@@ -121,7 +125,7 @@ async fn requests_do_not_grow_with_the_number_of_waits() {
 #[tokio::test(start_paused = true)]
 async fn one_false_poll_is_a_breach() {
     let nodes = Nodes::serve(&[|number| if number == 3 { 503 } else { 200 }]);
-    let mut guard = nodes.watcher.guard(answer("every node"));
+    let mut guard = nodes.watcher.guard(answer("every node"), SILENCE_MAX);
     let breach = guard.hold(MINUTE, false).await.unwrap_err().to_string();
     assert!(
         breach.contains("every node to answer GET / with 200"),
@@ -129,7 +133,7 @@ async fn one_false_poll_is_a_breach() {
     );
     assert!(breach.contains("GET / is 503"), "{breach}");
     assert_eq!(guard.breached().await.to_string(), breach);
-    let mut later = nodes.watcher.guard(answer("every node"));
+    let mut later = nodes.watcher.guard(answer("every node"), SILENCE_MAX);
     later.hold(Duration::ZERO, true).await.unwrap();
 }
 
@@ -201,21 +205,9 @@ async fn stopped_nodes_are_left_out_and_unreachable_ones_count() {
         .await
         .unwrap_err();
     assert!(unmet.to_string().starts_with("no node to ask"), "{unmet}");
-    let mut guard = nodes.watcher.guard(answer("no node"));
+    let mut guard = nodes.watcher.guard(answer("no node"), SILENCE_MAX);
     guard.hold(Duration::ZERO, false).await.unwrap();
     guard.hold(Duration::ZERO, true).await.unwrap_err();
-}
-
-#[tokio::test(start_paused = true)]
-async fn silence_is_excused_only_during_an_operation() {
-    let nodes = Nodes::serve(&[|_| SILENT]);
-    let excuse = nodes.watcher.excuse(&name(0));
-    let limit = Duration::from_secs(1);
-    let mut guard = nodes.watcher.guard_with(answer("every node"), limit);
-    guard.hold(limit + 2 * POLL_EVERY, false).await.unwrap();
-    drop(excuse);
-    let gap = guard.breached().await.to_string();
-    assert!(gap.contains("no usable answer from NODE_1"), "{gap}");
 }
 
 /// Keeps the tasks of a watcher, and excuses the nodes that a test names.
@@ -242,9 +234,9 @@ async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
         let nodes = Nodes::serve(&[|_| SILENT, other]);
         let host = Arc::new(TestHost::default());
         *host.excuses.lock().unwrap() = [(name(0), "full disk".to_owned())].into();
-        let watcher = Watcher::hosted(nodes.app, nodes.inventory, Arc::clone(&host) as _);
+        let watcher = Watcher::new(nodes.app, nodes.inventory, Arc::clone(&host) as _);
         let limit = Duration::from_secs(1);
-        let mut guard = watcher.guard_with(answer("every node"), limit);
+        let mut guard = watcher.guard(answer("every node"), limit);
         if !is_other_silent {
             guard.hold(limit + 2 * POLL_EVERY, false).await.unwrap();
             host.excuses.lock().unwrap().clear();
@@ -258,8 +250,8 @@ async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
 #[tokio::test(start_paused = true)]
 async fn a_guard_whose_host_has_ended_proves_nothing_and_reports_no_breach() {
     let (nodes, host) = (Nodes::serve(&[|_| 200]), Arc::new(TestHost::default()));
-    let watcher = Watcher::hosted(nodes.app, nodes.inventory, Arc::clone(&host) as _);
-    let mut guard = watcher.guard(answer("every node"));
+    let watcher = Watcher::new(nodes.app, nodes.inventory, Arc::clone(&host) as _);
+    let mut guard = watcher.guard(answer("every node"), SILENCE_MAX);
     let tasks = std::mem::take(&mut *host.tasks.lock().unwrap());
     assert_eq!(tasks.len(), 2, "a poller and the guard");
     for task in tasks {
@@ -275,7 +267,7 @@ async fn polls_end_with_the_last_claim() {
     let nodes = Nodes::serve(&[|_| 200]);
     let claim = answer("every node");
     let readings = claim.readings().to_vec();
-    let guard = nodes.watcher.guard(claim);
+    let guard = nodes.watcher.guard(claim, SILENCE_MAX);
     let _ = guard.prove(Duration::ZERO).await.unwrap();
     assert!(nodes.watcher.describe(&readings).contains("GET / is 200"));
     drop(guard);

@@ -113,12 +113,6 @@ impl TimelineView {
         faults.filter(move |it| it.begin_us <= end_us && it.end_us.is_none_or(|it| begin_us <= it))
     }
 
-    /// The members that no open fault [affects](FaultPeriod::affects).
-    pub fn healthy(&self) -> impl Iterator<Item = &NodeName> {
-        let names = self.members().map(|it| &it.name);
-        names.filter(|name| !self.open().any(|fault| fault.affects(name)))
-    }
-
     /// The fault that began or ended last.
     pub fn last_changed(&self) -> Option<&FaultPeriod> {
         self.faults.iter().max_by_key(|it| it.changed_us())
@@ -419,6 +413,12 @@ mod tests {
         view
     }
 
+    /// The members that no open fault affects.
+    fn healthy(view: &TimelineView) -> impl Iterator<Item = &NodeName> {
+        let names = view.members().map(|it| &it.name);
+        names.filter(|name| !view.open().any(|fault| fault.affects(name)))
+    }
+
     fn periods(view: &TimelineView) -> Vec<String> {
         let faults = view.faults().iter();
         let texts = faults.map(|it| format!("{it} {} {:?}", it.begin_us, it.end_us));
@@ -436,11 +436,11 @@ mod tests {
             NodeState::Running,
         ];
         for (state, at_us) in states.iter().zip(2..) {
-            assert_eq!(view.healthy().collect::<Vec<_>>(), [&name("B")]);
+            assert_eq!(healthy(&view).collect::<Vec<_>>(), [&name("B")]);
             view.enter_state(&node, state, false, at_us);
         }
         assert_eq!(periods(&view), ["downtime of A 1 Some(5)"]);
-        assert_eq!(view.healthy().count(), 2);
+        assert_eq!(healthy(&view).count(), 2);
         assert_eq!([5, 6].map(|at| view.during(at, 9).count()), [1, 0]);
     }
 
@@ -470,7 +470,7 @@ mod tests {
     fn a_fault_of_a_dependency_affects_all_members() {
         let mut view = cluster();
         view.enter_state(&name("DB"), &NodeState::Paused, true, 1);
-        assert_eq!(view.healthy().count(), 0);
+        assert_eq!(healthy(&view).count(), 0);
         view.enter_state(&name("DB"), &NodeState::Stopped, true, 2);
         let expected = ["pause of DB 1 Some(2)", "downtime of DB 2 None"];
         assert_eq!(periods(&view), expected);

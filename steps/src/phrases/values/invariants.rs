@@ -100,7 +100,7 @@ async fn has_always(
 ) -> Verdict {
     let (values, claim) = claim(world, &nodes, &condition).await?;
     let takeover = takeover_of(world, &nodes, &claim);
-    let mut guard = values.watcher().guard_with(claim, silence_max(world));
+    let mut guard = values.watcher().guard(claim, silence_max(world));
     let held = async {
         // The time counts from the first answers.
         guard.hold(Duration::ZERO, false).await?;

@@ -68,21 +68,6 @@ impl Finding {
 }
 
 impl Claim {
-    /// Whether the claim holds in `view`; `None` if that is unknown.
-    pub fn evaluate(&mut self, view: &ValuesView) -> Option<bool> {
-        let mut findings = Vec::new();
-        for (name, node) in &view.nodes {
-            if self.concerns(name) {
-                findings.push(self.read(name, node));
-            }
-        }
-        match self.judge(&findings.iter().collect::<Vec<_>>()) {
-            Truth::True => Some(true),
-            Truth::False => Some(false),
-            Truth::Unknown(_) => None,
-        }
-    }
-
     /// The finding for the latest answers of a node. Comparisons over time remember them.
     pub(crate) fn read(&mut self, name: &NodeName, node: &NodeAnswers) -> Finding {
         let first = &self.readings[0];

@@ -9,6 +9,23 @@ use trellis_clock::Instant;
 use super::*;
 use crate::{data::json, request::answer::Answer, watch::view::Sample};
 
+impl Claim {
+    /// Whether the claim holds in `view`; `None` if that is unknown.
+    pub(crate) fn evaluate(&mut self, view: &ValuesView) -> Option<bool> {
+        let mut findings = Vec::new();
+        for (name, node) in &view.nodes {
+            if self.concerns(name) {
+                findings.push(self.read(name, node));
+            }
+        }
+        match self.judge(&findings.iter().collect::<Vec<_>>()) {
+            Truth::True => Some(true),
+            Truth::False => Some(false),
+            Truth::Unknown(_) => None,
+        }
+    }
+}
+
 /// The name of a node, numbered from 0.
 pub(crate) fn name(node: usize) -> NodeName {
     format!("NODE_{}", node + 1).parse().unwrap()

@@ -62,6 +62,18 @@ fn no_claim_holds_without_a_log() {
     assert!(!search.check(&[]));
 }
 
+impl LogSearch {
+    fn check(&mut self, nodes: &[NodeName]) -> bool {
+        let mut evaluation = std::pin::pin!(self.evaluate(nodes));
+        // It only yields between chunks, so it needs no runtime.
+        loop {
+            if let Some(holds) = futures::FutureExt::now_or_never(&mut evaluation) {
+                return holds == Some(true);
+            }
+        }
+    }
+}
+
 fn search(logs: &Path, nodes: &str, text: &str) -> LogSearch {
     let nodes = nodes.parse().unwrap();
     LogSearch::new(text.to_owned(), nodes, logs.to_owned(), LogMarks::default())

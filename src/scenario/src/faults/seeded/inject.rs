@@ -39,19 +39,6 @@ impl FromIterator<RecordedRound> for Schedule {
 }
 
 impl Schedule {
-    /// The schedule for the seed and the managed nodes of `context`. `source` counts the earlier random faults of the scenario.
-    ///
-    /// # Errors
-    /// As for [`Schedule::check`]; or too few nodes.
-    pub fn draw(
-        context: &Context,
-        source: usize,
-        kinds: &[FaultKind],
-        duration: Duration,
-    ) -> StepResult<Self> {
-        Scope::Members.draw(context, source, kinds, duration)
-    }
-
     pub(super) fn draw_in(
         scope: Scope,
         context: &Context,

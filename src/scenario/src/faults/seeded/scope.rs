@@ -25,7 +25,10 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// Like [`Schedule::draw`], with these victims.
+    /// The schedule of these victims for the seed of `context`. `source` counts the earlier random faults of the scenario.
+    ///
+    /// # Errors
+    /// As for [`Schedule::check`]; or too few nodes.
     pub fn draw(
         self,
         context: &Context,
