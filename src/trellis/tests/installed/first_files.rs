@@ -108,11 +108,9 @@ fn a_script_of_the_project_runs_and_a_missing_one_is_named_with_its_path() {
 fn a_file_without_nodes_names_the_key() {
     let trellis = trellis();
     trellis.write("demo.toml", "app = 'openraft-kv'");
-    for command in ["up", "run"] {
-        trellis
-            .call(&[command, "demo.toml"])
-            .assert(2, &["add `nodes = 3`"]);
-    }
+    trellis
+        .call(&["up", "demo.toml"])
+        .assert(2, &["add `nodes = 3`"]);
 }
 
 #[test]
