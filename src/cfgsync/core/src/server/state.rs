@@ -54,9 +54,14 @@ impl CfgsyncServerState {
         D: Deployment<Node = NodeRegistration>,
         D::Error: Into<DynCfgsyncError>,
     {
+        let mut limits = ServerLimits::default();
+        // A listed node must be able to ask for its files.
+        let lengths = deployment.members().into_iter().flatten().map(String::len);
+        limits.identifier_bytes_max = lengths.fold(limits.identifier_bytes_max, usize::max);
         let source = DeploymentSource::from(deployment);
         Self {
             deployment: Some(Arc::clone(&source.store)),
+            limits,
             ..Self::new(Arc::new(source))
         }
     }

@@ -52,6 +52,20 @@ async fn with_a_bundle_argument_each_request_registers_its_node() {
 }
 
 #[tokio::test]
+async fn a_bundle_argument_may_list_an_identifier_of_any_length() {
+    let folder = tempfile::tempdir().unwrap();
+    let bundle = folder.path().join("bundle.yaml");
+    let name = "n".repeat(300);
+    fs::write(&bundle, format!("nodes: [{{identifier: {name}}}]")).unwrap();
+    let mut command = Command::new(SERVER);
+    command.env_clear().arg(bundle);
+    let server = Program::start(command.args(["--listen", "127.0.0.1:0"]));
+    assert_eq!(ask(&server, &name, None).await.status(), StatusCode::OK);
+    let longer = ask(&server, &(name + "n"), None).await;
+    assert_eq!(longer.status(), StatusCode::PAYLOAD_TOO_LARGE);
+}
+
+#[tokio::test]
 async fn with_a_configuration_only_a_request_with_prefer_registers_its_node() {
     let source = "kind: registration, artifacts_path: bundle.yaml, wait_for_all: true";
     let server = start("--config server.yaml", source);
