@@ -48,7 +48,7 @@ impl History {
     }
 
     /// One violation of each kind, including lost and doubled writes.
-    pub(crate) fn log_violations(&self) -> Vec<Violation> {
+    pub fn log_violations(&self) -> Vec<Violation> {
         let mut findings = Findings::default();
         for log in self.by_log().values() {
             log.check_messages(&mut findings);
