@@ -61,7 +61,11 @@ class Node(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         if peers:
-            return self.respond(ask_peer(self.path, b""))
+            try:
+                answer = ask_peer(self.path, b"")
+            except OSError:
+                return self.send_error(503)
+            return self.respond(answer)
         signature = base58(hashlib.sha512(uuid.uuid4().bytes).digest(), 88)
         if self.path == "/pay":
             pending.append(signature)
