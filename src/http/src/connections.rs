@@ -118,7 +118,9 @@ impl Connections {
                 Err(error) => {
                     let error = error.into_error();
                     let is_race = idle_for.is_some_and(|idle_for| {
-                        connection.was_closed_first || self.may_have_timed_out(idle_for)
+                        // The node may have acted on any other request (RFC 9110, 9.2.2).
+                        connection.was_closed_first
+                            || self.may_have_timed_out(idle_for) && request.method().is_safe()
                     });
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }

@@ -134,8 +134,15 @@ async fn only_the_first_dropped_request_is_taken_for_a_keep_alive_timeout() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let node = format!("http://{address}");
-    let request = client().get(&node).build().unwrap();
-    for closed in ["before the request", "with the request", "after reading"] {
+    for (method, closed, may_be_repeated) in [
+        ("GET", "before the request", true),
+        ("GET", "with the request", true),
+        ("GET", "after reading", true),
+        ("POST", "before the request", true),
+        ("POST", "after reading", false),
+    ] {
+        let request = client().request(method.parse().unwrap(), &node);
+        let request = request.build().unwrap();
         let (kept, began) = (Connections::default(), Instant::now());
         let served = async {
             let (mut stream, _) = listener.accept().await.unwrap();
@@ -162,7 +169,7 @@ async fn only_the_first_dropped_request_is_taken_for_a_keep_alive_timeout() {
         let Err(SendError::Http(error)) = sent.await else {
             panic!("{closed}")
         };
-        assert!(error.is_idle_reset(), "{closed}");
+        assert_eq!(error.is_idle_reset(), may_be_repeated, "{method} {closed}");
         if closed == "before the request" {
             continue;
         }

@@ -39,7 +39,7 @@ pub(super) enum Resend {
     Never,
     /// Once, if its method changes nothing.
     IfSafe,
-    /// It is repeated anyway. Only kept connections can tell such a close from a node that sheds load.
+    /// If its method changes nothing, or the node has not read it. Only kept connections can tell such a close from a node that sheds load.
     AsLoad,
 }
 
