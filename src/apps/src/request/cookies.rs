@@ -1,6 +1,7 @@
 //! The cookies of a scenario.
 //!
-//! All nodes count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored.
+//! The nodes of a cluster count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored for them.
+//! An external node is a site of its own.
 
 use std::{
     borrow::Cow,
@@ -14,6 +15,7 @@ use readable::{conceal_after, conceal_named, is_distinct, without_values};
 use regex::Regex;
 use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
 use serde_json::Value;
+use trellis_domain::{NodeHandle, Origin};
 use url::Url;
 
 use super::{Request, RequestKind};
@@ -41,28 +43,28 @@ impl CookieJar {
         }
     }
 
-    /// Keeps the cookies of a response from `url`.
-    pub(crate) fn store(&self, url: &Url, headers: &HeaderMap) {
+    /// Keeps the cookies of a response of `node` from `url`.
+    pub(crate) fn store(&self, node: &NodeHandle, url: &Url, headers: &HeaderMap) {
         if self.is_snapshot {
             return;
         }
         conceal_cookies(headers);
-        let mut site = Url::parse("https://nodes.invalid").expect("it is a URL");
-        site.set_path(url.path());
+        let site = site_of(node, url);
         let mut cookies = self.cookies();
         for mut cookie in cookies_in(headers) {
-            cookie.unset_domain();
+            if !is_external(node) {
+                cookie.unset_domain();
+            }
             if cookies.iter_unexpired().count() < COOKIES_MAX {
-                // It refuses only a cookie that has already expired.
+                // It refuses a cookie that has already expired, or that is for another domain.
                 let _ = cookies.insert_raw(&cookie, &site);
             }
         }
     }
 
-    fn header_for(&self, url: &Url) -> Option<HeaderValue> {
+    fn header_for(&self, site: &Url) -> Option<HeaderValue> {
         let cookies = self.cookies();
-        let sent = cookies.iter_unexpired().filter(|it| it.path.matches(url));
-        let mut sent: Vec<_> = sent.collect();
+        let mut sent = cookies.matches(site);
         sent.sort_by_key(|it| (Reverse(it.path.len()), it.name()));
         let pairs = sent.iter().map(|it| it.stripped().to_string());
         pairs.reduce(|all, pair| all + "; " + &pair)?.parse().ok()
@@ -80,17 +82,32 @@ impl fmt::Debug for CookieJar {
 }
 
 impl Request {
-    /// Gives `http` the cookies for its path, unless the user has written that header.
-    pub(crate) fn set_cookies(&self, http: &mut reqwest::Request) {
+    /// Gives `http` the cookies for `node` and its path, unless the user has written that header.
+    pub(crate) fn set_cookies(&self, node: &NodeHandle, http: &mut reqwest::Request) {
         if let (Some(jar), RequestKind::Http { headers, .. }) = (&self.cookies, &self.kind)
             && !headers.keys().any(|it| it.eq_ignore_ascii_case("cookie"))
         {
-            match jar.header_for(http.url()) {
+            match jar.header_for(&site_of(node, http.url())) {
                 Some(value) => http.headers_mut().insert(COOKIE, value),
                 None => http.headers_mut().remove(COOKIE),
             };
         }
     }
+}
+
+/// The address under which the jar knows `url` of `node`.
+fn site_of(node: &NodeHandle, url: &Url) -> Url {
+    if is_external(node) {
+        return url.clone();
+    }
+    let mut site = Url::parse("https://nodes.invalid").expect("it is a URL");
+    site.set_path(url.path());
+    site
+}
+
+fn is_external(node: &NodeHandle) -> bool {
+    let mut origins = node.origins.iter();
+    origins.all(|it| matches!(it, Origin::External { .. }))
 }
 
 /// The valid cookies that a response sets.

@@ -271,7 +271,7 @@ fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
 }
 
 /// Makes later requests send the cookies that responses have set, as a browser does after a login.
-/// The cookies are shared between all nodes.
+/// The nodes of the cluster share their cookies. An external node gets only those of its own host.
 /// Write the step again to forget all cookies.
 ///
 /// ```gherkin

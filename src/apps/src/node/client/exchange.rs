@@ -79,7 +79,7 @@ impl NodeClient {
 
             let url = current.url();
             if let Some(jar) = &request.cookies {
-                jar.store(url, &headers);
+                jar.store(&self.node, url, &headers);
             }
             if request.follows_redirects
                 && redirects < REDIRECTS_MAX
@@ -87,7 +87,7 @@ impl NodeClient {
             {
                 let moved = redirected.insert(Box::new(copy(http)));
                 *moved.url_mut() = next;
-                request.set_cookies(moved);
+                request.set_cookies(&self.node, moved);
                 redirects += 1;
                 continue;
             }

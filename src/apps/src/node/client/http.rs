@@ -93,7 +93,7 @@ impl NodeClient {
         {
             http.headers_mut().insert(AUTHORIZATION, last);
         }
-        request.set_cookies(&mut http);
+        request.set_cookies(&self.node, &mut http);
         Ok(http)
     }
 
