@@ -129,6 +129,7 @@ impl Request {
             });
         }
         let kind = if first == "run" && !rest.is_empty() {
+            data::escape::check_operators(rest)?;
             RequestKind::Command(rest.to_owned())
         } else if first == "driver" {
             if rest.is_empty()

@@ -5,6 +5,7 @@ mod paths;
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use minijinja::{Environment, Error};
+use regex::{Captures, Regex};
 
 use crate::data::{
     self, inside_json_string, percent_encoded,
@@ -99,6 +100,36 @@ pub(crate) fn split(command: &str) -> Option<Vec<String>> {
     Some(words.iter().map(|word| data::fill_text(word)).collect())
 }
 
+/// Refuses the template of a command line with an unquoted word that a shell would take for an operator. The program would get it as an argument.
+pub(crate) fn check_operators(command: &str) -> Result<(), String> {
+    static LITERAL: LazyLock<Regex> = LazyLock::new(|| {
+        let tag = r"\{\{.*?\}\}|\{%.*?%\}";
+        let quoted = format!(r#"'(?:{tag}|[^'])*'|"(?:{tag}|\\.|[^"\\])*""#);
+        // Markup such as `<b>` is one word.
+        Regex::new(&format!(r"(?s)(?<quoted>{quoted})|{tag}|\\.|<[^\s<>]+>"))
+            .expect("the expression is valid")
+    });
+    static OPERATOR: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?:^|\s)([0-9]*[<>]+|[|&;]+|\$\()|([|&;]+)(?:\s|$)|'([|;<>]+)|(&&|\|\|)")
+            .expect("the expression is valid")
+    });
+    let blank = |found: &Captures<'_>| {
+        if found.name("quoted").is_some() {
+            "'"
+        } else {
+            "_"
+        }
+    };
+    let unquoted = LITERAL.replace_all(command, blank);
+    let Some(found) = OPERATOR.captures(&unquoted) else {
+        return Ok(());
+    };
+    let (_, [operator]) = found.extract();
+    Err(format!(
+        "there is no shell, so `{operator}` would be an argument of the program; for a shell, write sh -c '..', and for an argument, put its word in quotes"
+    ))
+}
+
 /// A command as a shell would take it, for messages.
 pub(crate) fn joined(words: &[String]) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "-_=+:,./@%".contains(c);
@@ -144,6 +175,34 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn an_unquoted_operator_of_the_shell_is_refused() {
+        for (command, operator) in [
+            ("status | grep -q healthy", Some("|")),
+            ("status && false", Some("&&")),
+            ("status; false", Some(";")),
+            ("status 2>&1", Some("2>")),
+            ("status >{{ node.data }}/out", Some(">")),
+            ("load <dump.sql", Some("<")),
+            ("echo 'a'|grep b", Some("|")),
+            ("true&&false", Some("&&")),
+            ("printf <%s> a", None),
+            ("serve &", Some("&")),
+            ("test -n $(status)", Some("$(")),
+            ("echo '|' a|b \"&&\" \\;", None),
+            ("curl http://node/?a=1&b=2", None),
+            (
+                "sh -c 'status | grep {{ a | replace('b', ' > ') }} > out'",
+                None,
+            ),
+            ("get {{ key | base64 }}{% if a > 1 %} -x{% endif %}", None),
+        ] {
+            let error = check_operators(command).err();
+            let found = error.as_ref().and_then(|it| it.split('`').nth(1));
+            assert_eq!(found, operator, "{command}");
+        }
+    }
 
     proptest! {
         #[test]

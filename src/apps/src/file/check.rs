@@ -40,6 +40,7 @@ use super::{
     vocabulary::{Scope, Vocabulary},
 };
 use crate::{
+    data::escape::check_operators,
     data::template::{self, Variables},
     file::{
         placement::{locate, render_words},
@@ -252,6 +253,7 @@ impl<'a> Checker<'a> {
         Ok(match raw.get_ref() {
             RawArgument::One(text) => Argument::One(text.clone()),
             RawArgument::Words { words } => {
+                check_operators(words).map_err(|error| self.at(raw.span(), error))?;
                 let split = render_words(words, &self.variables);
                 split.map_err(|error| self.at(raw.span(), error.to_string()))?;
                 Argument::Words(words.clone())

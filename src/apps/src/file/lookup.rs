@@ -133,6 +133,7 @@ impl AppFile {
     /// # Errors
     /// The first unknown one, with the nearest known one.
     pub fn check_command(&self, text: &str) -> Result<(), String> {
+        data::escape::check_operators(text)?;
         let names = template::variables_in(&data::without_comments(text));
         let names = names.map_err(|error| template::explain(&error))?;
         let is_word = |c: char| c.is_alphanumeric() || c == '_';

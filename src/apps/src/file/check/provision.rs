@@ -21,8 +21,6 @@ use crate::{
     request::{Request, RequestKind},
 };
 
-/// Operators of a shell.
-const SHELL_WORDS: [&str; 5] = [">", ">>", "<", "&&", "||"];
 /// The default of `stop.within`.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
@@ -119,12 +117,6 @@ impl Checker<'_> {
         self.template(&text, span, Scope::CommandLine)?;
         let words = render_words(&text, &self.variables);
         let words = words.map_err(|error| invalid(&error.to_string()))?;
-        if let Some(word) = words.iter().find(|it| SHELL_WORDS.contains(&it.as_str())) {
-            let error = invalid(&format!(
-                "there is no shell, so {word} would be an argument"
-            ));
-            return Err(error.with_help("write run sh -c '..'"));
-        }
         Ok(InitCommand {
             program: words.first().and_then(|word| self.installed(word)),
             text,
