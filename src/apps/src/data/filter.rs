@@ -233,6 +233,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_filter_reads_no_field_that_several_lines_have() {
+        let lines = "cart:7\nuser:1\nuser:3\n";
+        for (code, expected) in [
+            (".cart", Some(7)),
+            (r#"split("\n") | length"#, Some(3)),
+            (".user", None),
+            ("keys | length", None),
+        ] {
+            let filter = Filter::new(code).unwrap();
+            let result = filter.apply(lines, TextForm::Table, DONE_WITHIN).await;
+            assert_eq!(result.ok(), expected.map(Value::from), "{code}");
+        }
+    }
+
+    #[tokio::test]
     async fn only_a_null_of_the_answer_is_a_value() {
         for (code, expected) in [
             (".leader", "null"),

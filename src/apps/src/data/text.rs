@@ -1,6 +1,6 @@
 //! Texts that nodes and commands print: their limit, their values, and their form in messages.
 
-use std::sync::LazyLock;
+use std::{collections::HashMap, sync::LazyLock};
 
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -28,22 +28,37 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// The table of a text whose lines are like `role:master`.
+/// The fields of a text whose lines are like `role:master`. The value of a repeated one is unknown.
 pub fn fields_of(value: &Value) -> Option<Value> {
-    parse_text(value.as_str()?).ok().filter(Value::is_object)
+    let mut table = table_of(value.as_str()?).ok()??;
+    for name in table.repeated {
+        table.fields[name] = json::missing();
+    }
+    Some(table.fields)
 }
 
 /// Nodes may print the same fields in different orders, so such lines are compared as a table.
 pub(crate) fn unordered(value: Value) -> Value {
-    let has_lines = value.as_str().is_some_and(|text| text.contains('\n'));
-    has_lines
-        .then(|| fields_of(&value))
-        .flatten()
-        .unwrap_or(value)
+    let lines = value.as_str().filter(|text| text.contains('\n'));
+    let table = lines.and_then(|text| parse_text(text).ok());
+    table.filter(Value::is_object).unwrap_or(value)
 }
 
+/// The table of `text` if that has all of its lines, or else the trimmed text.
 pub(crate) fn parse_text(text: &str) -> Result<Value, String> {
-    let text = text.trim();
+    let table = table_of(text)?.filter(|it| it.repeated.is_empty());
+    Ok(table.map_or_else(|| text.trim().into(), |it| it.fields))
+}
+
+/// Lines such as `role:master`.
+pub(crate) struct Table<'a> {
+    /// Those whose name occurs once.
+    pub(crate) fields: Value,
+    /// The other names.
+    pub(crate) repeated: Vec<&'a str>,
+}
+
+pub(crate) fn table_of(text: &str) -> Result<Option<Table<'_>>, String> {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let mut pairs = Vec::new();
     for line in lines {
@@ -52,31 +67,36 @@ pub(crate) fn parse_text(text: &str) -> Result<Value, String> {
             continue;
         }
         match pair(line) {
-            None => return Ok(text.into()),
+            None => return Ok(None),
             Some(_) if pairs.len() == json::VALUES_MAX => return Err(json::too_many_values()),
             Some(pair) => pairs.push(pair),
         }
     }
     match pairs[..] {
-        [] => Ok(text.into()),
+        [] => return Ok(None),
         // An address, a time or a URL.
         [(key, value)] if !key.contains(char::is_alphabetic) || value.starts_with("//") => {
-            Ok(text.into())
+            return Ok(None);
         }
-        _ => {
-            // The limits apply to the values of all lines together.
-            let values = pairs.iter().map(|(key, value)| match json::read(value) {
-                Err(JsonError::Syntax(_)) => {
-                    format!("{}:{}", Value::from(*key), Value::from(*value))
-                }
-                Err(JsonError::Unreadable(_)) if !value.starts_with(['[', '{']) => {
-                    format!("{}:{}", Value::from(*key), Value::from(*value))
-                }
-                _ => format!("{}:{value}", Value::from(*key)),
-            });
-            json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))
-        }
+        _ => {}
     }
+    let mut counts = HashMap::<&str, usize>::new();
+    for (key, _) in &pairs {
+        *counts.entry(key).or_default() += 1;
+    }
+    counts.retain(|_, count| *count > 1);
+    pairs.retain(|(key, _)| !counts.contains_key(key));
+    let repeated = counts.into_keys().collect();
+    // The limits apply to the values of all lines together.
+    let values = pairs.iter().map(|(key, value)| match json::read(value) {
+        Err(JsonError::Syntax(_)) => format!("{}:{}", Value::from(*key), Value::from(*value)),
+        Err(JsonError::Unreadable(_)) if !value.starts_with(['[', '{']) => {
+            format!("{}:{}", Value::from(*key), Value::from(*value))
+        }
+        _ => format!("{}:{value}", Value::from(*key)),
+    });
+    let fields = json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))?;
+    Ok(Some(Table { fields, repeated }))
 }
 
 fn pair(line: &str) -> Option<(&str, &str)> {
@@ -118,6 +138,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn lines_with_a_repeated_name_are_no_table() {
+        let keys = json!("cart:7\nuser:1\nuser:3");
+        assert_eq!(unordered(keys.clone()), keys);
+        let fields = json!({"cart": 7, "user": json::missing()});
+        assert_eq!(fields_of(&keys), Some(fields));
+    }
 
     #[test]
     fn only_lines_of_pairs_are_fields() {

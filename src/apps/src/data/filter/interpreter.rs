@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::data::{
     json,
-    text::{BYTES_MAX, TextForm, parse_text, shortened},
+    text::{BYTES_MAX, TextForm, shortened, table_of},
 };
 
 /// Replaces each `null` of an answer, to see where the filter puts it.
@@ -151,6 +151,9 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
         Regex::new(r#"\.[A-Za-z_"\[]|\b(?:has|keys\w*|\w+_entries)\b"#)
             .expect("the expression is valid")
     });
+    static READS_ALL_FIELDS: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\.\[\]|\b(?:keys\w*|\w+_entries)\b").expect("the expression is valid")
+    });
     let parse = |json: &str| read::parse_single(json.as_bytes()).map_err(|error| error.to_string());
     if json::check_syntax(text).is_ok() {
         return Ok((parse(text)?, None));
@@ -159,11 +162,16 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
         return Ok((text.to_owned().into(), None));
     }
     let whole: Val = text.trim().to_owned().into();
-    let fields = parse_text(text)?;
-    if !fields.is_object() {
+    let Some(table) = table_of(text)? else {
         return Ok((whole, None));
+    };
+    let fields = parse(&json::json_text(&table.fields))?;
+    if !table.repeated.is_empty() {
+        // The table lacks those lines, so it serves only a filter that names other fields.
+        let names_repeated = table.repeated.iter().any(|name| code.contains(name));
+        let is_enough = ASKS_FOR_FIELD.is_match(code) && !READS_ALL_FIELDS.is_match(code);
+        return Ok((whole, (is_enough && !names_repeated).then_some(fields)));
     }
-    let fields = parse(&json::json_text(&fields))?;
     // One such line is often a time or a token. For several, a filter such as `length` means their fields.
     let has_lines = text.trim().contains('\n') && code.trim() != ".";
     Ok(if has_lines || ASKS_FOR_FIELD.is_match(code) {
