@@ -31,6 +31,7 @@ const SHOWN_CHARS_MAX: usize = 1_000;
 
 const NUMBER_KEY: &str = "$trellis::number";
 const DIGITS_KEY: &str = "$trellis::digits";
+const VERBATIM_KEY: &str = "$trellis::json";
 const MISSING_KEY: &str = "$trellis::missing";
 
 /// A text that gives no value.
@@ -129,6 +130,16 @@ pub(crate) fn digits(text: &str) -> Value {
 /// The string of a value that [`digits`] has made.
 pub(crate) fn digits_text(value: &Value) -> Option<&str> {
     reserved(value, DIGITS_KEY)?.as_str()
+}
+
+/// The result of `tojson`, which is inserted as it is.
+pub(crate) fn verbatim(text: &str) -> Value {
+    json!({ VERBATIM_KEY: text })
+}
+
+/// The JSON of a value that [`verbatim`] has made.
+pub(crate) fn verbatim_text(value: &Value) -> Option<&str> {
+    reserved(value, VERBATIM_KEY)?.as_str()
 }
 
 /// A decimal number within the limits.

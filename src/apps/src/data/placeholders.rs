@@ -33,6 +33,9 @@ pub fn placeholder(value: &Value) -> String {
     if let Some(digits) = json::digits_text(value) {
         return format!("{MARK}d{}{MARK}", hex::encode(digits));
     }
+    if let Some(text) = json::verbatim_text(value) {
+        return format!("{MARK}j{}{MARK}", hex::encode(text));
+    }
     match value {
         Value::String(text) => format!("{MARK}s{}{MARK}", hex::encode(text)),
         other => format!("{MARK}j{}{MARK}", hex::encode(json::json_text(other))),

@@ -289,8 +289,18 @@ fn computed(
             .iter()
             .map(|name| (name.clone(), read(&recorded[name])));
         let variables: Variables = variables.collect();
-        let text = template::render(&format!("{{{{ ({expression}) | tojson }}}}"), &variables);
-        json::parse_json(&text.map_err(|error| template::explain(&error))?)
+        // `tojson` marks its result as safe.
+        let both = format!(
+            "[{{{{ ({expression}) | tojson }}}},{{{{ (({expression}) is safe) | tojson }}}}]"
+        );
+        let text = template::render(&both, &variables);
+        let mut both = json::parse_json(&text.map_err(|error| template::explain(&error))?)?;
+        Ok(match both[0].take() {
+            Value::String(text) if both[1] == true && expression.contains("tojson") => {
+                json::verbatim(&text)
+            }
+            value => value,
+        })
     };
     let plain = compute(|it| json::digits_text(it).map_or_else(|| operand(it), Into::into));
     if plain.is_err()
@@ -327,5 +337,6 @@ fn operand(value: &Value) -> minijinja::Value {
 }
 
 fn text_of(value: &Value) -> Option<&str> {
-    value.as_str().or_else(|| json::digits_text(value))
+    let text = value.as_str().or_else(|| json::digits_text(value));
+    text.or_else(|| json::verbatim_text(value))
 }

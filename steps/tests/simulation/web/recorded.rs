@@ -212,3 +212,21 @@ fn the_name_of_a_watch_or_a_request_records_its_body() {
         check("requests.status = 'GET /cart'", &steps, Pass, "");
     }
 }
+
+#[test]
+fn the_result_of_tojson_is_json_except_inside_a_string() {
+    let app = r#"phrases.'the cart has no {sku}' = ['the answer has `all(.items[]; .sku != {{ sku | tojson }})`']"#;
+    for (claim, verdict) in [
+        ("the answer has `.note != {{ note | tojson }}`", Violation),
+        ("the answer has /note = {{ note | tojson }}", Pass),
+        ("the answer has `.id == {{ id | tojson }}`", Pass),
+        (
+            r#"the answer has `.note == ("{{ note | tojson }}" | fromjson)`"#,
+            Pass,
+        ),
+        (r#"the cart has no "tea""#, Violation),
+        (r#"the cart has no "ham""#, Pass),
+    ] {
+        check(app, &format!("{READ_CART}\nThen {claim}"), verdict, "");
+    }
+}
