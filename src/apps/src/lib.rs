@@ -16,10 +16,7 @@ mod watch;
 pub use data::{
     difference::{OtherFields, first_difference, json_with_values},
     json::{json_text, parse_json, shown, written_number},
-    placeholders::{
-        digits::{has_untyped_in_filter, with_fitting_digits},
-        with_resolved_link,
-    },
+    placeholders::{digits::with_fitting_digits, with_resolved_link},
     recorded::{Form, Tag, Text, is_name},
     template::{SEQUENCE, Variables, check_functions},
     text::fields_of,

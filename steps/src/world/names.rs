@@ -8,8 +8,8 @@ use std::{
 use readable::joined;
 use serde_json::Value;
 use trellis_apps::{
-    Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, has_untyped_in_filter,
-    json_with_values, with_fitting_digits, with_resolved_link,
+    Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, json_with_values,
+    with_fitting_digits, with_resolved_link,
 };
 use trellis_sessions::{StepError, StepResult};
 
@@ -69,13 +69,7 @@ pub(crate) fn condition_of(
     let text = world
         .extension_mut::<ValueState>()
         .with_placeholders(written, false)?;
-    let condition = Condition::with_values(&text).map_err(StepError::mistake)?;
-    if has_untyped_in_filter(&text) {
-        world.report(&format!(
-            "note: the digits of a cell, a header or a cookie are a string in the filter of {condition}, except beside `==` or `<`; for a number, add `| int` inside its double braces, or give the column the type int"
-        ));
-    }
-    Ok(condition)
+    Condition::with_values(&text).map_err(StepError::mistake)
 }
 
 impl ValueState {

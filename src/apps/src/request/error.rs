@@ -6,6 +6,8 @@ use rustix::io::Errno;
 use thiserror::Error;
 use trellis_domain::VerdictKind;
 
+use crate::data::placeholders::digits::TWO_READINGS;
+
 /// A request or command that produced no answer.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -63,7 +65,7 @@ pub enum RequestError {
         source: std::io::Error,
     },
     /// The jq filter failed on the answer.
-    #[error("the filter of {request:?} failed: {problem}")]
+    #[error("{}", filter_failure(request, problem))]
     Filter {
         /// The request.
         request: String,
@@ -95,6 +97,7 @@ impl RequestError {
         match self {
             _ if self.is_local() => VerdictKind::Environment,
             Self::FilterBusy(_) => VerdictKind::Environment,
+            Self::Filter { problem, .. } if problem.contains(TWO_READINGS) => VerdictKind::Mistake,
             Self::Template { .. }
             | Self::UnknownPort { .. }
             | Self::InvalidPath(_)
@@ -134,4 +137,12 @@ impl RequestError {
         let mut numbers = causes.filter_map(|it| Errno::from_io_error(it.downcast_ref()?));
         matches!(self, Self::FilterBusy(_)) || numbers.any(|it| LACKS.contains(&it))
     }
+}
+
+fn filter_failure(request: &str, problem: &str) -> String {
+    // The request then has both readings of the filter, which the user has not written.
+    if problem.contains(TWO_READINGS) {
+        return format!("the filter failed: {problem}");
+    }
+    format!("the filter of {request:?} failed: {problem}")
 }

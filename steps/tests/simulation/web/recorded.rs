@@ -230,3 +230,35 @@ fn the_result_of_tojson_is_json_except_inside_a_string() {
         check(app, &format!("{READ_CART}\nThen {claim}"), verdict, "");
     }
 }
+
+#[test]
+fn digits_in_a_filter_must_give_one_result() {
+    for (filter, verdict, text) in [
+        (
+            "[.items[].count] | index({word}) == null",
+            Mistake,
+            "a number or a string",
+        ),
+        (
+            "[.items[].count] | index({{ word | int }}) == null",
+            Violation,
+            "",
+        ),
+        (r#"[.items[].count] | index("{word}") == null"#, Pass, ""),
+        ("[.items[].sku] | index({word}) == null", Pass, ""),
+        (".note | contains({word}) | not", Pass, ""),
+        (
+            ".items[].count | select(IN({word}))",
+            Mistake,
+            "a number or a string",
+        ),
+    ] {
+        let app = format!("phrases.'it lacks {{word}}' = ['the answer has `{filter}`']");
+        check(
+            &app,
+            &format!("{READ_CART}\nThen it lacks 2"),
+            verdict,
+            text,
+        );
+    }
+}

@@ -14,8 +14,28 @@ static BOUNDARY: LazyLock<Regex> = LazyLock::new(|| {
         .expect("the expression is valid")
 });
 
-/// `condition`, in whose filter such digits get the type of what they are compared with.
+/// The error of a filter whose result depends on the type of such digits.
+pub(crate) const TWO_READINGS: &str = "the result depends on whether the digits of a cell, a word, a header or a cookie are a number or a string";
+
+/// `condition`, whose filter gives its result for such digits whatever their type, or else fails.
 pub fn with_fitting_digits(condition: &str) -> String {
+    let fitted = with_fitting_comparisons(condition);
+    let (reference, test) = split_reference(&fitted);
+    let filter = split_at_filter(reference).filter(|_| has_untyped(reference));
+    let Some((name, code)) = filter.and_then(|(name, it)| Some((name, it.strip_suffix('`')?)))
+    else {
+        return fitted;
+    };
+    let numeric = without_quotes_for_digits(code);
+    let advice = "for a number, write {{ name | int }} or give the parameter the type int, and for a string, put it in double quotes";
+    // The code may end in a comment.
+    format!(
+        "{name}`(try [{numeric}\n] catch null) as $numeric | [{code}\n] | if $numeric == null or $numeric == . then .[] else error(\"{TWO_READINGS}; {advice}\") end`{test}"
+    )
+}
+
+/// `condition`, in whose filter such digits get the type of what they are compared with.
+fn with_fitting_comparisons(condition: &str) -> String {
     static COMPARISON: LazyLock<Regex> = LazyLock::new(|| {
         let operator = r"\s*(?:[=!<>]=|[<>])\s*";
         let digits = r"\x00d[0-9a-f]+\x00";
@@ -53,14 +73,7 @@ pub fn with_fitting_digits(condition: &str) -> String {
     fitted + &condition[done..]
 }
 
-/// Whether the filter of `condition` still gets such digits, as a string.
-pub fn has_untyped_in_filter(condition: &str) -> bool {
-    let fitted = with_fitting_digits(condition);
-    let (reference, _) = split_reference(&fitted);
-    split_at_filter(reference).is_some() && has_untyped(reference)
-}
-
-/// `condition` for a message, where quotes would make such digits look like a string.
+/// `condition` with numbers for such digits. In a message, quotes would make them look like a string.
 pub(crate) fn without_quotes_for_digits(condition: &str) -> String {
     static DIGITS: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\x00d((?:3[0-9]|2[de])+)\x00").expect("the expression is valid")
