@@ -51,7 +51,7 @@ pub use subject::Subject;
 pub(crate) use subject::{CHAIN, FAUCET, KEY_VALUE, VALUE, unsupported};
 pub use table::rows_of;
 pub(crate) use table::{cell, cells_of, table_of};
-pub(crate) use template::{Template, Unrecorded};
+pub(crate) use template::Template;
 pub(crate) use topic::Topic;
 pub(crate) use value_parameters::{
     CommandText, ConditionText, NodesRef, RequestText, SearchedText, ValueText,

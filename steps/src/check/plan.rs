@@ -205,9 +205,6 @@ impl Planner<'_> {
         }
         match meaning {
             Ok(meaning) => {
-                if definition.is_assertion {
-                    self.check_doubtful_names(&meaning, step);
-                }
                 for path in &meaning.uploads {
                     self.check_upload(path, step);
                 }
@@ -313,7 +310,7 @@ impl Planner<'_> {
             }
             Effect::OpensWallet(name, account, home) => self.open_wallet(name, account, home, step),
             Effect::UsesWallet(name) => self.use_wallet(&name, step),
-            Effect::Records(kind, name) => self.record_in_time(kind, name, step),
+            Effect::Records(kind, name) => self.record(kind, name),
             Effect::QueriesMetrics => self.require_prometheus(step),
             Effect::Reads(reads) => self.check_reads(&reads, step),
             Effect::Recalls(kind, name) => self.recall(kind, &name, step),

@@ -8,20 +8,18 @@ use trellis_domain::Operation;
 
 use super::{
     Amount, ChainEffect, Count, Effect, EffectClaim, KindEffect, NodeRef, Percent, Recorded,
-    SnapshotEffect, Template, Within, template::Unrecorded,
+    SnapshotEffect, Template, Within,
 };
 
 #[derive(Default)]
 pub(crate) struct Meaning {
     /// In the order in which the check follows them.
     pub(crate) effects: Vec<Effect>,
-    /// The names in its templates, each with what happens unless a step has recorded it.
-    pub(crate) names: Vec<(String, Unrecorded)>,
     pub(crate) uploads: Vec<String>,
     /// Whether it passes if its texts match nothing.
-    pub(crate) denies: bool,
+    pub(super) denies: bool,
     mentioned: Vec<NodeRef>,
-    templates: Vec<Template>,
+    pub(crate) templates: Vec<Template>,
 }
 
 /// The type of a parameter of a step definition.
@@ -63,21 +61,19 @@ impl Meaning {
     /// # Errors
     /// A template that would let a claim of absence pass.
     pub(crate) fn finish(mut self) -> Result<Self, String> {
+        let mut names = Vec::new();
         for template in &self.templates {
-            self.names.extend(template.names(self.denies)?);
+            names.extend(template.names(self.denies)?);
         }
-        self.denies |= self.templates.iter().any(|it| it.denies);
         let mut mentioned = std::mem::take(&mut self.mentioned);
         let mut handled: Vec<NodeRef> = self.effects.iter().filter_map(node_of).collect();
         handled.dedup();
         for node in &handled {
             forget(&mut mentioned, node);
         }
-        let required = self
-            .names
-            .iter()
-            .filter(|(_, it)| *it == Unrecorded::Refused);
-        let recalls = required.map(|(name, _)| Effect::Recalls(Recorded::Value, name.clone()));
+        let recalls = names
+            .into_iter()
+            .map(|name| Effect::Recalls(Recorded::Value, name));
         let needs: Vec<Effect> = mentioned
             .into_iter()
             .map(Effect::Mentions)

@@ -1,4 +1,4 @@
-//! The texts of a step that insert recorded values, and what becomes of a name that no step has recorded.
+//! The texts of a step that insert recorded values, and the names that earlier steps must have recorded.
 
 use trellis_apps::{Form, SEQUENCE, Tag, Text, check_functions};
 
@@ -9,49 +9,18 @@ use super::invisible_in;
 pub(crate) struct Template {
     text: Text,
     place: Place,
-    /// The tags that begin before this byte are code, because they are in a filter or outside quotes.
-    code_end: usize,
     /// Whether it is a condition with `!=`.
-    pub(super) denies: bool,
+    denies: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     /// A part of a request or a command, which also has the variables of the application file.
     Request,
-    /// A filter, a pointer, or an unquoted value of a condition.
-    Code,
-    /// A text to compare with or to look for.
+    /// A condition, or a text to compare with or to look for.
     Plain,
     /// A key or a value of a store, which may have any braces.
     Data,
-}
-
-/// What becomes of a tag whose name no step has recorded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Unrecorded {
-    Refused,
-    /// It is refused if it resembles a recorded name, or is recorded later. Otherwise it is text, with a note.
-    Doubtful,
-    /// It is text, with a note.
-    Noted,
-    /// It is left as it is.
-    Ignored,
-}
-
-impl Unrecorded {
-    /// The table in `reference/requests.md`.
-    fn of(form: Form, place: Place, denies: bool) -> Self {
-        match (form, place, denies) {
-            (_, Place::Data, _) => Self::Ignored,
-            (Form::Name, ..) | (_, Place::Code, _) | (Form::Field, Place::Plain, true) => {
-                Self::Refused
-            }
-            (_, Place::Request, _) => Self::Ignored,
-            (_, Place::Plain, true) => Self::Doubtful,
-            (_, Place::Plain, false) => Self::Noted,
-        }
-    }
 }
 
 impl Template {
@@ -70,7 +39,6 @@ impl Template {
     /// A condition, or a value without an operator.
     pub(super) fn of_condition(text: Text, denies: bool) -> Self {
         Self {
-            code_end: text.end_of_code(),
             denies,
             ..Self::plain(text)
         }
@@ -80,32 +48,34 @@ impl Template {
         Self {
             text,
             place,
-            code_end: 0,
             denies: false,
         }
     }
 
-    /// The names in its tags, in a step that `denies` or not.
+    /// The names in all of its tags.
+    pub(crate) fn inserted(&self) -> impl Iterator<Item = String> {
+        self.text.tags().iter().flat_map(|tag| tag.names.clone())
+    }
+
+    /// The recorded values that it needs, in a step that `denies` or not.
     ///
     /// # Errors
     /// An unknown function in a request, or a text that is absent whatever the nodes do.
-    pub(crate) fn names(&self, denies: bool) -> Result<Vec<(String, Unrecorded)>, String> {
+    pub(crate) fn names(&self, denies: bool) -> Result<Vec<String>, String> {
         let denies = denies || self.denies;
         match self.place {
             Place::Request => check_functions(self.text.as_str())?,
             Place::Plain if denies => check_can_occur(&self.text)?,
             _ => {}
         }
-        let mut names = Vec::new();
-        for tag in self.text.tags() {
-            let is_code = tag.start() < self.code_end;
-            let place = if is_code { Place::Code } else { self.place };
-            let fate = Unrecorded::of(tag.form, place, denies);
-            let is_given = |name: &&String| place == Place::Request && *name == SEQUENCE;
-            let own = tag.names.iter().filter(|name| !is_given(name));
-            names.extend(own.map(|name| (name.clone(), fate)));
-        }
-        Ok(names)
+        let is_needed = |tag: &&Tag| match self.place {
+            // The engine computes its other tags, and fails on an unknown name without a default.
+            Place::Request => tag.form == Form::Name && tag.content != SEQUENCE,
+            Place::Plain => true,
+            Place::Data => false,
+        };
+        let tags = self.text.tags().iter().filter(is_needed);
+        Ok(tags.flat_map(|tag| tag.names.clone()).collect())
     }
 }
 
@@ -116,6 +86,12 @@ fn check_can_occur(text: &Text) -> Result<(), String> {
     if let Some(tag) = text.tags().iter().find(is_unfilled) {
         return Err(format!(
             "{{{{ {} }}}} is filled in only in requests and commands, so the step would pass; record the value, or write it out",
+            tag.content
+        ));
+    }
+    if let Some(tag) = text.tags().iter().find(|it| it.is_malformed()) {
+        return Err(format!(
+            "{{{{ {} }}}} is no expression, so the step would pass; correct it, or put text with braces between {{% raw %}} and {{% endraw %}}",
             tag.content
         ));
     }
@@ -137,28 +113,21 @@ fn check_can_occur(text: &Text) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Unrecorded::*, *};
+    use super::*;
 
     #[test]
-    fn an_unrecorded_name_is_refused_or_stays_text() {
-        let plain = |text: &str| Template::plain(text);
-        let condition = |text: &str| Template::of_condition(text.into(), false);
-        for (template, denies, expected) in [
-            (plain("{{ a }}"), false, Some(Refused)),
-            (condition(r#"`.b == "{{ a[0] }}"`"#), false, Some(Refused)),
-            (condition("/b = {{ a[0] }}"), false, Some(Refused)),
-            (plain("{{ a.b }}"), true, Some(Refused)),
-            (plain("{{ a[0] }}"), true, Some(Doubtful)),
-            (plain("{{ a.b }}"), false, Some(Noted)),
-            (condition(r#"/b = "{{ a[0] }}""#), false, Some(Noted)),
-            (plain("{% raw %}{{ a }}{% endraw %}"), true, None),
-            (Template::of_request("{{ a }}"), false, Some(Refused)),
-            (Template::of_request("{{ a.b }}"), true, Some(Ignored)),
-            (Template::of_request("{{ sequence }}"), false, None),
-            (Template::lenient("{{ a }}"), false, Some(Ignored)),
+    fn each_name_of_an_assertion_must_be_recorded() {
+        for (template, is_needed) in [
+            (Template::plain("{{ a }}"), true),
+            (Template::plain("{{ a[0] | lower }}"), true),
+            (Template::plain("{% raw %}{{ a }}{% endraw %}"), false),
+            (Template::of_request("{{ a }}"), true),
+            (Template::of_request("{{ a | default(1) }}"), false),
+            (Template::of_request("{{ sequence }}"), false),
+            (Template::lenient("{{ a }}"), false),
         ] {
-            let expected = Vec::from_iter(expected.map(|it| ("a".to_owned(), it)));
-            assert_eq!(template.names(denies), Ok(expected), "{template:?}");
+            let expected = Vec::from_iter(is_needed.then(|| "a".to_owned()));
+            assert_eq!(template.names(false), Ok(expected), "{template:?}");
         }
     }
 }

@@ -7,11 +7,7 @@ use serde_json::Value;
 use trellis_apps::{Tag, Text, untyped};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{
-    TrellisWorld,
-    names::{ValueState, note_unrecorded},
-    records::recorded_transaction,
-};
+use super::{TrellisWorld, names::ValueState, records::recorded_transaction};
 use crate::phrase::Template;
 
 /// A value that is recorded under a hidden name before a step runs.
@@ -85,9 +81,6 @@ impl Source {
 
 impl TrellisWorld {
     pub(crate) fn record_argument(&mut self, variable: &Variable) -> StepResult {
-        for template in variable.source.templates() {
-            note_unrecorded(self, &template.names(false).unwrap_or_default());
-        }
         let value = self.value_of(&variable.source)?;
         let state = self.extension_mut::<ValueState>();
         state.recorded.insert(variable.name.clone(), value);

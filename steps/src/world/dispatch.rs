@@ -14,7 +14,7 @@ use trellis_sessions::{StepError, StepResult, background_failure};
 use super::{
     Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
-    names::{filled, note_unrecorded},
+    names::filled,
     stated_time,
 };
 use crate::phrase::{Absence, Effect, Meaning, NodeRef, StepArguments, parsed_steps};
@@ -213,9 +213,6 @@ impl TrellisWorld {
         if settled + marks.waited() >= NOTED_DELAY_MIN {
             let seconds = begun.elapsed().as_secs_f64();
             self.report(&format!("note: {:?} began {seconds:.1} s late, because Trellis waited for the nodes to respond", step.value));
-        }
-        if definition.is_assertion {
-            note_unrecorded(self, &meaning.names);
         }
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
         let windows = &mut self.attempt.steps.windows;

@@ -14,7 +14,7 @@ use trellis_apps::{
 use trellis_sessions::{StepError, StepResult};
 
 use super::{Extension, TrellisWorld};
-use crate::phrase::{ConditionText, Unrecorded, ValueText};
+use crate::phrase::{ConditionText, ValueText};
 
 /// The arguments of an own phrase are recorded under names that begin like this.
 pub(crate) const ARGUMENT_PREFIX: &str = "_argument_";
@@ -46,19 +46,6 @@ pub(crate) fn fill(world: &TrellisWorld, text: &str) -> StepResult<String> {
 /// The same, but if that fails, the text stays as it is.
 pub(crate) fn filled(world: &TrellisWorld, text: &str) -> String {
     fill(world, text).unwrap_or_else(|_| text.to_owned())
-}
-
-/// Tells the user about each of these names that stays text.
-pub(crate) fn note_unrecorded(world: &TrellisWorld, names: &[(String, Unrecorded)]) {
-    let state = world.extension::<ValueState>();
-    for (name, fate) in names {
-        let is_recorded = state.is_some_and(|it| it.recorded.contains_key(name));
-        if !is_recorded && matches!(fate, Unrecorded::Doubtful | Unrecorded::Noted) {
-            world.report(&format!(
-                "note: no step has recorded {name:?}, so the expression with it is plain text"
-            ));
-        }
-    }
 }
 
 /// The condition of a step, with its recorded values.
@@ -142,17 +129,25 @@ impl ValueState {
         Ok(data::without_comments(&self.with_placeholders(text, true)?))
     }
 
-    /// The check has not seen the steps that a step in Rust runs, so their names may be unknown.
+    /// Refuses an unknown name. The check has not seen the steps that a step in Rust runs.
+    pub(crate) fn require<'a>(&self, names: impl IntoIterator<Item = &'a String>) -> StepResult {
+        let Some(name) = names
+            .into_iter()
+            .find(|it| !self.recorded.contains_key(*it))
+        else {
+            return Ok(());
+        };
+        let known = known_names(self.recorded.keys());
+        Err(StepError::mistake(format!(
+            "unknown recorded value {name:?}; known: {known}"
+        )))
+    }
+
     fn with_placeholders(&self, text: &Text, is_template: bool) -> StepResult<String> {
-        for tag in text.tags().iter().filter(|it| it.form == Form::Name) {
-            let name = &tag.content;
-            if !(self.recorded.contains_key(name) || is_template && name == SEQUENCE) {
-                let known = known_names(self.recorded.keys());
-                return Err(StepError::mistake(format!(
-                    "unknown recorded value {name:?}; known: {known}"
-                )));
-            }
-        }
+        let tags = text.tags().iter();
+        let needed =
+            tags.filter(|it| !is_template || it.form == Form::Name && it.content != SEQUENCE);
+        self.require(needed.flat_map(|it| &it.names))?;
         let filled = text.with_placeholders(&self.recorded, is_template);
         filled.map_err(StepError::mistake)
     }

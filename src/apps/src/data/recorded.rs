@@ -11,7 +11,7 @@ use super::{
     fill_text, json, placeholder,
     template::{self, ROOTS, SEQUENCE, Variables, changing::is_called_in},
     text::fields_of,
-    value::{decimal, split_at_filter},
+    value::decimal,
 };
 
 /// A raw block, whose content is the group `raw`, or an expression in double braces, which is the group `name`.
@@ -84,14 +84,6 @@ impl Text {
     /// In their order.
     pub fn tags(&self) -> &[Tag] {
         &self.tags
-    }
-
-    /// In a condition, the end of the filter, or else the first quote.
-    pub fn end_of_code(&self) -> usize {
-        let filter = split_at_filter(&self.written).and_then(|(_, rest)| rest.split_once('`'));
-        let after_filter = filter.map_or(0, |(_, rest)| self.written.len() - rest.len());
-        let quote = self.written.find('"').unwrap_or(self.written.len());
-        quote.max(after_filter)
     }
 
     /// The text with the result of `replace` for each tag, which also gets the tag as it is written.
@@ -176,9 +168,9 @@ impl Tag {
         }
     }
 
-    /// Its first byte in its text.
-    pub fn start(&self) -> usize {
-        self.range.start
+    /// Whether it is no expression, such as `{{ item name }}`.
+    pub fn is_malformed(&self) -> bool {
+        self.form != Form::Raw && paths_in(&format!("{{{{ {} }}}}", self.content)).is_err()
     }
 
     /// Its result, if it uses only `recorded` values.

@@ -23,23 +23,17 @@ use crate::data::{
 const CONTENT_TYPE: &str = "content-type";
 
 impl Request {
-    /// The names in double braces in its filter. Those that are not recorded stay text, since a filter may look for a template that was not rendered.
-    #[doc(hidden)]
-    pub fn named_in_filter(&self) -> BTreeSet<String> {
-        let filters = self.forms().filter_map(|it| it.filter.as_ref());
-        let texts: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
-        let names = texts.iter().flat_map(Text::tags).flat_map(|tag| &tag.names);
-        names
-            .filter(|name| !recorded::is_built_in(name))
-            .cloned()
-            .collect()
-    }
-
-    /// The recorded values that a request of a file needs.
+    /// The recorded values that a request of a file needs, also in its filter.
     #[doc(hidden)]
     pub fn recalled(&self) -> BTreeSet<String> {
+        let filters = self.forms().filter_map(|it| it.filter.as_ref());
+        let filters: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
+        let tags = filters.iter().flat_map(Text::tags);
+        let in_filters = tags.flat_map(|tag| tag.names.clone());
         let templates = self.forms().flat_map(Self::templates);
-        templates.flat_map(recorded::names_in).collect()
+        let mut names: BTreeSet<_> = templates.flat_map(recorded::names_in).collect();
+        names.extend(in_filters.filter(|name| !recorded::is_built_in(name)));
+        names
     }
 
     /// Sends the cookies of `jar`, which also gets those of its responses.
@@ -93,7 +87,7 @@ impl Request {
     /// An expression that cannot be computed.
     #[doc(hidden)]
     pub fn with_recorded(self, recorded: &BTreeMap<String, Value>) -> Result<Self, String> {
-        let needed = &self.recalled() | &self.named_in_filter();
+        let needed = self.recalled();
         let mut used = recorded.clone();
         used.retain(|name, _| needed.contains(name));
         let insert =

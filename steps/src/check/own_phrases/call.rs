@@ -10,7 +10,7 @@ use super::{
     columns::{self, Row},
 };
 use crate::{
-    phrase::{Effect, Meaning, Recorded, StepArguments, arguments},
+    phrase::{Effect, Meaning, Recorded, StepArguments, Template, arguments},
     world::{Definitions, Found, arguments::Variable},
 };
 
@@ -165,7 +165,11 @@ impl Filled {
             return self;
         }
         let meaning = meaning_of(&self.step).unwrap_or_default();
-        let mut needed: HashSet<String> = meaning.names.into_iter().map(|(name, _)| name).collect();
+        let mut needed: HashSet<String> = meaning
+            .templates
+            .iter()
+            .flat_map(Template::inserted)
+            .collect();
         needed.extend(meaning.effects.into_iter().filter_map(|it| match it {
             Effect::Recalls(Recorded::Value, name) => Some(name),
             _ => None,
@@ -174,8 +178,7 @@ impl Filled {
         while let Some(variable) = self.variables.pop() {
             if needed.contains(&variable.name) {
                 let templates = variable.source.templates();
-                let names = templates.iter().flat_map(|it| it.names(false)).flatten();
-                needed.extend(names.map(|(name, _)| name));
+                needed.extend(templates.iter().flat_map(Template::inserted));
                 kept.push(variable);
             } else {
                 write_back(&mut self.step, &variable);

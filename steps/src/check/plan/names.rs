@@ -9,7 +9,7 @@ use trellis_sessions::chain::{AccountRef, ChainFeature, NamedWallet, WalletRegis
 
 use super::Planner;
 use crate::{
-    phrase::{Meaning, Recorded, Unrecorded},
+    phrase::Recorded,
     world::{SuiteApp, arguments::Variable, names::known_names},
 };
 
@@ -18,10 +18,6 @@ use crate::{
 pub(super) struct Names {
     wallets: WalletRegistry,
     recorded: BTreeMap<Recorded, BTreeSet<String>>,
-    /// The names in earlier expressions and filters that were not recorded then.
-    unfilled: BTreeSet<String>,
-    /// The names in the expressions of each argument of an own phrase.
-    in_arguments: BTreeMap<String, Vec<String>>,
     /// Whether a step or a load has named a transaction.
     pub(super) has_transactions: bool,
 }
@@ -89,77 +85,36 @@ impl Planner<'_> {
     pub(super) fn record_argument(&mut self, variable: &Variable, step: &Step) {
         let templates = variable.source.templates();
         let names = templates.iter().flat_map(|it| it.names(false));
-        let mut names: Vec<_> = names.flatten().collect();
-        for (required, _) in names.extract_if(.., |(_, fate)| *fate == Unrecorded::Refused) {
-            self.recall(Recorded::Value, &required, step);
-        }
-        let names = names.into_iter().map(|(name, _)| name).collect();
-        self.names.in_arguments.insert(variable.name.clone(), names);
-        self.record(Recorded::Value, variable.name.clone());
-    }
-
-    /// Checks the expressions with which a misspelt name would let the step pass.
-    pub(super) fn check_doubtful_names(&mut self, meaning: &Meaning, step: &Step) {
-        for (name, fate) in &meaning.names {
-            if *fate == Unrecorded::Doubtful {
-                self.use_or_quote(name.clone(), step);
-            }
-            let within = self
-                .names
-                .in_arguments
-                .remove(name)
-                .filter(|_| meaning.denies);
-            for name in within.unwrap_or_default() {
-                self.use_or_quote(name, step);
-            }
-        }
-    }
-
-    /// Notes a name in such an expression, or in the filter of a request. Unless it is recorded it is text, so only one that is nearly so is refused.
-    pub(super) fn use_or_quote(&mut self, name: String, step: &Step) {
-        let mut known = self
-            .names
-            .recorded
-            .get(&Recorded::Value)
-            .into_iter()
-            .flatten();
-        if known.any(|known| strsim::osa_distance(&known.to_lowercase(), &name.to_lowercase()) <= 1)
-        {
+        for name in names.flatten() {
             self.recall(Recorded::Value, &name, step);
-        } else if !self.uncertain {
-            self.names.unfilled.insert(name);
         }
+        self.record(Recorded::Value, variable.name.clone());
     }
 
     /// `command` with a sample for each tag of recorded values. The `order.id` of such a tag is no variable of the file.
     pub(super) fn with_samples(&self, command: &str) -> String {
-        let known = self.names.recorded.get(&Recorded::Value);
-        let is_known = |name: &String| known.is_some_and(|it| it.contains(name));
+        let is_known = |name: &String| self.is_recorded(Recorded::Value, name);
         Text::from(command).replaced(|tag, written| {
             let is_recorded = tag.is_closed && tag.names.iter().all(is_known);
             if is_recorded { "0" } else { written }.to_owned()
         })
     }
 
-    /// Refuses a value that is recorded only after a step has used it.
-    pub(super) fn record_in_time(&mut self, kind: Recorded, name: String, step: &Step) {
-        if kind == Recorded::Value && self.names.unfilled.remove(&name) {
-            let message = format!(
-                "{name:?} is recorded too late: an earlier step, or the filter of its request, uses it"
-            );
-            self.problem(step, message, None);
-        }
-        self.record(kind, name);
-    }
-
     /// Refuses a name that no earlier step has recorded.
     pub(super) fn recall(&mut self, kind: Recorded, name: &str, step: &Step) {
-        let known = self.names.recorded.get(&kind);
-        if self.uncertain || known.is_some_and(|known| known.contains(name)) {
+        if self.uncertain || self.is_recorded(kind, name) {
             return;
         }
-        let known = known_names(known.into_iter().flatten());
+        let known = known_names(self.names.recorded.get(&kind).into_iter().flatten());
         let message = format!("unknown {kind} {name:?}; known: {known}");
-        self.problem(step, message, None);
+        let help = (kind == Recorded::Value).then(|| {
+            "record it in an earlier step; if you mean the braces as text, put them between {% raw %} and {% endraw %}".to_owned()
+        });
+        self.problem(step, message, help);
+    }
+
+    fn is_recorded(&self, kind: Recorded, name: &str) -> bool {
+        let known = self.names.recorded.get(&kind);
+        known.is_some_and(|known| known.contains(name))
     }
 }

@@ -55,9 +55,6 @@ impl Planner<'_> {
         for name in request.recalled() {
             self.recall(Recorded::Value, &name, step);
         }
-        for name in request.named_in_filter() {
-            self.use_or_quote(name, step);
-        }
     }
 
     /// Refuses a file that is missing, unless an earlier step or a node may write it.

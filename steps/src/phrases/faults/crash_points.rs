@@ -23,8 +23,8 @@ use crate::{
     phrase::{
         Companion, Declaration,
         Effect::{self, Does, DoesToAll},
-        NodeRef, Position, Template, Topic, Unrecorded, Within, parameter, phrase, plain_argument,
-        require, unescape,
+        NodeRef, Position, Template, Topic, Within, parameter, phrase, plain_argument, require,
+        unescape,
     },
     phrases::{lifecycle::check_log_text, values::background::confirm_commands_to},
     world::{TrellisWorld, member_nodes},
@@ -335,9 +335,8 @@ fn crashes(node: NodeRef, ending: Ending) -> Vec<Effect> {
 fn check_line(text: &str) -> Result<(), String> {
     check_log_text(text)?;
     let names = Template::plain(text).names(true)?;
-    let is_template = names.iter().any(|(_, it)| *it == Unrecorded::Refused);
     require(
-        !is_template,
+        names.is_empty(),
         "this text cannot use recorded values; write it out",
     )
 }

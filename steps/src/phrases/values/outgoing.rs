@@ -18,7 +18,6 @@ pub(super) fn request_of(
     body: Option<&Step>,
 ) -> StepResult<Request> {
     let values = world.values()?;
-    let cluster = world.cluster()?.clone();
     let state = world.extension_mut::<ValueState>();
     let text = state.request(written)?;
     let mut request = values
@@ -26,14 +25,7 @@ pub(super) fn request_of(
         .request(&text)
         .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
     if !text.contains(' ') {
-        let names = request.named_in_filter().into_iter();
-        for name in names.filter(|name| !state.recorded.contains_key(name)) {
-            let note = format!(
-                "note: no step has recorded {name:?}, so {{{{ {name} }}}} is plain text in the filter of {text}"
-            );
-            cluster.progress().note(&note);
-            cluster.journal().note(note);
-        }
+        state.require(&request.recalled())?;
         request = request
             .with_recorded(&state.recorded)
             .map_err(StepError::mistake)?;

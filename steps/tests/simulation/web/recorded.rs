@@ -54,7 +54,8 @@ fn a_misspelt_name_in_an_expression_proves_no_absence() {
             ("note", Violation, ""),
             ("ntoe", Mistake, "\"ntoe\"; known: id, note"),
             ("NOTE", Mistake, "known: id, note"),
-            ("later", Mistake, "is recorded too late"),
+            ("later", Mistake, "\"later\""),
+            ("title", Mistake, "{% raw %}"),
         ] {
             let claim = claim.replace("NAME", name);
             let late = r#"When I record /id of the answer as "later""#;
@@ -123,42 +124,23 @@ fn the_filter_of_a_step_needs_each_of_its_names() {
 }
 
 #[test]
-fn a_template_that_must_be_present_may_resemble_a_recorded_name() {
-    let app = r#"phrases.'the page shows {string}' = ['the answer contains "{string}"']"#;
-    for claim in ["the answer contains", "the page shows"] {
-        let steps = format!(
-            r#"Given a cluster of 1 node
-            When I send GET /page to NODE_1
-            And I record / of the answer as "user"
-            Then {claim} "{{{{ users | upper }}}}"
-            When I record / of the answer as "users""#
-        );
-        for (page, verdict) in [("Dear {{ users | upper }}", Pass), ("ANN", Violation)] {
-            let outcome = play(&steps, app, move |_| Response::ok(page));
-            assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
-        }
-    }
-}
-
-#[test]
-fn an_assertion_can_look_for_a_template_that_was_not_rendered() {
-    for (text, has_note) in [
-        ("{{ customer | upper }}", true),
-        ("{% raw %}{{ user | upper }}{% endraw %}", false),
+fn only_a_raw_block_looks_for_a_template_that_was_not_rendered() {
+    let unrendered = "Dear {{ user | upper }}";
+    let raw = "{% raw %}{{ user | upper }}{% endraw %}";
+    for (claim, text, page, verdict) in [
+        ("does not contain", raw, "ANN", Pass),
+        ("does not contain", raw, unrendered, Violation),
+        ("does not contain", "{{ customer | upper }}", "ANN", Mistake),
+        ("does not contain", "{{ user name }}", "ANN", Mistake),
+        ("contains", "{{ user | upper }}", unrendered, Mistake),
     ] {
         let steps = format!(
             r#"Given a cluster of 1 node
             When I send GET /page to NODE_1
-            And I record / of the answer as "user"
-            Then the answer does not contain "{text}""#
+            Then the answer {claim} "{text}""#
         );
-        let unrendered = "Dear {{ customer | upper }}, {{ user | upper }}";
-        for (page, verdict) in [("ANN", Pass), (unrendered, Violation)] {
-            let outcome = play(&steps, "", move |_| Response::ok(page));
-            assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
-            let is_noted = outcome.events.iter().any(|it| it.contains("is plain text"));
-            assert_eq!(is_noted, has_note, "{text}");
-        }
+        let outcome = play(&steps, "", move |_| Response::ok(page));
+        assert_eq!(outcome.verdict, verdict, "{steps}: {}", outcome.message);
     }
 }
 
@@ -169,30 +151,18 @@ fn a_misspelt_name_in_the_filter_of_a_named_request_proves_no_absence() {
         ("note", Violation, "it is true"),
         ("ntoe", Mistake, "\"ntoe\""),
         ("ntoe.text", Mistake, "\"ntoe\""),
+        ("customer", Mistake, "\"customer\""),
     ] {
         let app = format!(r#"requests.noted = 'GET /cart | .note == "{{{{ {name} }}}}"'"#);
         check(&app, &steps, verdict, text);
     }
     let late = r#"requests.noted = 'GET /cart | .note == "{{ later }}"'"#;
     let steps_and_late = format!("{steps}\nWhen I record / of the answer as \"later\"");
-    check(late, &steps_and_late, Mistake, "is recorded too late");
+    check(late, &steps_and_late, Mistake, "\"later\"");
     let bare = r#"requests.noted = 'GET /cart | .id != ("{{ id }}" | tonumber)'"#;
     check(bare, &steps, Pass, "");
     let raw = r#"requests.noted = 'GET /cart | "{% raw %}{{ a }}{% endraw %}" | length != 7'"#;
     check(raw, &steps, Pass, "");
-}
-
-#[test]
-fn other_braces_in_such_a_filter_are_text_with_a_note() {
-    let app = r#"requests.rendered = 'GET /page | contains("{{ customer }}") | not'"#;
-    let steps = "Given a cluster of 1 node
-        When I send rendered to NODE_1
-        Then the answer has / = true";
-    for (page, verdict) in [("\"Ann\"", Pass), ("\"{{ customer }}\"", Violation)] {
-        let outcome = play(steps, app, move |_| Response::ok(page));
-        assert_eq!(outcome.verdict, verdict, "{}", outcome.message);
-        assert!(outcome.events.iter().any(|it| it.contains("is plain text")));
-    }
 }
 
 #[test]
@@ -215,7 +185,7 @@ fn the_name_of_a_watch_or_a_request_records_its_body() {
 
 #[test]
 fn the_result_of_tojson_is_json_except_inside_a_string() {
-    let app = r#"phrases.'the cart has no {sku}' = ['the answer has `all(.items[]; .sku != {{ sku | tojson }})`']"#;
+    let app = r#"phrases.'the cart has no {sku:string}' = ['the answer has `all(.items[]; .sku != {{ sku | tojson }})`']"#;
     for (claim, verdict) in [
         ("the answer has `.note != {{ note | tojson }}`", Violation),
         ("the answer has /note = {{ note | tojson }}", Pass),
@@ -248,7 +218,7 @@ fn digits_in_a_filter_must_give_one_result() {
         ("[.items[].sku] | index({word}) == null", Pass, ""),
         (".note | contains({word}) | not", Pass, ""),
         (
-            ".items[].count | select(IN({word}))",
+            ".items[].count | select([.] == [{word}])",
             Mistake,
             "a number or a string",
         ),
