@@ -40,8 +40,8 @@ pub(crate) enum Source {
 pub(crate) struct Operand {
     pub(crate) name: String,
     pub(crate) source: Source,
-    /// Whether a recorded value of that name comes first, as it did before arguments were variables.
-    pub(crate) gives_way: bool,
+    /// Whether a recorded value of that name could be meant instead.
+    pub(crate) is_doubtful: bool,
 }
 
 /// The text before an `env(` that begins a word, and the rest. Within a tag, `env` is the function of templates.
@@ -63,6 +63,16 @@ impl Variable {
 }
 
 impl Source {
+    /// The arguments that it uses, and that could be taken for recorded values.
+    pub(crate) fn doubtful_names(&self) -> Vec<&str> {
+        let Self::Expression(_, operands) = self else {
+            return Vec::new();
+        };
+        let own = operands.iter().filter(|it| it.is_doubtful);
+        let within = operands.iter().flat_map(|it| it.source.doubtful_names());
+        own.map(|it| it.name.as_str()).chain(within).collect()
+    }
+
     /// The texts whose names must be looked up for its value.
     pub(crate) fn templates(&self) -> Vec<Template> {
         match self {
@@ -122,20 +132,8 @@ impl TrellisWorld {
         let known = tag.names.iter().filter_map(|it| recorded.get_key_value(it));
         let mut values: BTreeMap<_, _> =
             known.map(|(name, it)| (name.clone(), it.clone())).collect();
-        for Operand {
-            name,
-            source,
-            gives_way,
-        } in operands
-        {
-            if *gives_way && values.contains_key(name) {
-                self.report(&format!(
-                    "note: {{{{ {} }}}} uses the recorded value {name:?}; to use the argument, rename one of them",
-                    tag.content
-                ));
-            } else {
-                values.insert(name.clone(), self.value_of(source)?);
-            }
+        for Operand { name, source, .. } in operands {
+            values.insert(name.clone(), self.value_of(source)?);
         }
         let value = tag.value(&values).map_err(StepError::mistake)?;
         let value = value.ok_or_else(|| {

@@ -296,7 +296,7 @@ impl Filling<'_> {
             let operands = used.map(|it| Operand {
                 name: it.parameter.name.clone(),
                 source: it.source(),
-                gives_way: it.parameter.is_in_braces && !it.parameter.is_transaction(),
+                is_doubtful: it.parameter.is_in_braces && !it.parameter.is_transaction(),
             });
             let operands: Vec<Operand> = operands.collect();
             if operands.is_empty() {

@@ -88,6 +88,14 @@ impl Planner<'_> {
         for name in names.flatten() {
             self.recall(Recorded::Value, &name, step);
         }
+        for name in variable.source.doubtful_names() {
+            if self.is_recorded(Recorded::Value, name) {
+                let message =
+                    format!("{{{{ {name} }}}} could be the argument or the recorded value");
+                let help = "rename the parameter of the phrase, or the recorded value";
+                self.problem(step, message, Some(help.to_owned()));
+            }
+        }
         self.record(Recorded::Value, variable.name.clone());
     }
 
