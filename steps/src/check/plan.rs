@@ -1,6 +1,7 @@
 //! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
 pub(super) mod against;
+mod answers;
 mod chains;
 mod checkpoints;
 mod companions;
@@ -41,7 +42,7 @@ use super::{
 use crate::{
     phrase::{Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole},
     phrases::{cluster::already_in_cluster, values::stubs::lacks_stub},
-    world::{Definition, Found, PlannedSecret, ScenarioPlan, ScenarioRef, StepKey, Windows},
+    world::{Definition, Found, ScenarioPlan, ScenarioRef, StepKey, Windows},
 };
 
 /// The simulated state of a scenario's cluster.
@@ -82,8 +83,7 @@ struct Planner<'a> {
     snapshots: PlannedSnapshots,
     /// The number of the current step, from 1.
     step_number: u64,
-    /// That of the last step that got an answer.
-    answer_step: u64,
+    answers: answers::Answers,
     /// The programs that it needs and that this machine lacks.
     lacks: Vec<Program>,
     /// A step is undefined or malformed, so there may be unknown nodes.
@@ -127,7 +127,7 @@ pub(crate) fn plan(
         chain: PlannedChain::default(),
         snapshots: PlannedSnapshots::default(),
         step_number: 0,
-        answer_step: 0,
+        answers: answers::Answers::default(),
         lacks: Vec::new(),
         uncertain: false,
         origin: None,
@@ -200,6 +200,7 @@ impl Planner<'_> {
             // It may cut the power without having declared that.
             self.plan.loses_writes = true;
             self.kinds.clear();
+            self.answers.forget_wait();
             self.unread_damage.clear();
             self.snapshots.follow(SnapshotEffect::Unknown, step);
         }
@@ -328,11 +329,10 @@ impl Planner<'_> {
             Effect::Injects(name) => self.check_declared(&name, false, step),
             Effect::Heals(name) => self.check_declared(&name, true, step),
             Effect::InjectsRandom(faults) => self.check_random(&faults.kinds, step),
-            Effect::GetsAnswer => self.answer_step = self.step_number,
-            Effect::RecordsSecret(value) => self.plan.secrets.push(PlannedSecret {
-                value,
-                steps: self.answer_step..self.step_number,
-            }),
+            Effect::GetsAnswer => self.answers.get(self.step_number),
+            Effect::SkipsAnswer => self.answers.skip(step),
+            Effect::ReadsAnswer => self.read_answer(step),
+            Effect::RecordsSecret(value) => self.record_secret(value),
             Effect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
             Effect::NamesTransactions => self.names.has_transactions = true,
             Effect::CountsTransactions => self.require_transactions(step),

@@ -152,6 +152,12 @@ pub enum Effect {
     /// Replaces the last answer.
     #[doc(hidden)]
     GetsAnswer,
+    /// Waits for a response of one node, and does not keep it.
+    #[doc(hidden)]
+    SkipsAnswer,
+    /// Reads the last answer.
+    #[doc(hidden)]
+    ReadsAnswer,
     /// Records this value of the last answer as a secret.
     #[doc(hidden)]
     RecordsSecret(ValueText),

@@ -174,16 +174,20 @@ fn a_note_says_when_a_declared_error_meets_a_wait_that_is_not_about_it() {
 }
 
 #[test]
-fn a_note_names_the_answer_that_a_wait_has_not_replaced() {
-    for (expected, notes) in [("200", 1), ("status = 200", 0)] {
-        let steps = format!(
-            "{CHANGE}\nThen NODE_1 answers GET /it with {expected} within 2 seconds
-            And the answer has status = 200
-            And the answer does not contain 'password'"
-        );
-        let events = check("", [HEALTHY; 2], &steps, Pass).events;
-        let is_note = |it: &&String| it.contains("still that to POST /change");
-        assert_eq!(events.iter().filter(is_note).count(), notes, "{events:?}");
+fn the_answer_after_a_wait_on_one_node_has_one_reading() {
+    for (wait, expected) in [
+        ("NODE_1 answers GET /it with 200", Mistake),
+        (r#""true" succeeds on NODE_1"#, Mistake),
+        ("NODE_1 answers GET /it with status = 200", Pass),
+        ("every node answers GET /it with 200", Pass),
+    ] {
+        for reading in [
+            "the answer has status = 200",
+            r#"I record status of the answer as "code""#,
+        ] {
+            let steps = format!("{CHANGE}\nThen {wait} within 2 seconds\nAnd {reading}");
+            check("", [HEALTHY; 2], &steps, expected);
+        }
     }
 }
 

@@ -18,7 +18,9 @@ use super::{
     },
 };
 use crate::{
-    phrase::{ConditionText, Declaration, Denies, SearchedText, Template, Topic, phrase, require},
+    phrase::{
+        ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, phrase, require,
+    },
     world::{TrellisWorld, Verdict, names::condition_of},
 };
 
@@ -61,7 +63,7 @@ fn rows_of_answer(step: &Step) -> Result<Vec<Template>, String> {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer has /total = 12
 /// ```
-#[phrase(check = check_of_answer(&condition))]
+#[phrase(check = check_of_answer(&condition), effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer has {condition}")]
 async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
     check_answer(world, &[condition]).await
@@ -76,7 +78,7 @@ async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdi
 ///   | /status = paid |
 ///   | /total >= 10   |
 /// ```
-#[phrase(effect = rows_of_answer(step)?)]
+#[phrase(effect = rows_of_answer(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer has:")]
 async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let conditions = conditions(step).map_err(StepError::mistake)?;
@@ -91,7 +93,7 @@ async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer contains "paid"
 /// ```
-#[phrase(check = check_part(&text))]
+#[phrase(check = check_part(&text), effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer contains {string}")]
 async fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Contains, &text).await
@@ -103,7 +105,7 @@ async fn answer_contains(world: &mut TrellisWorld, text: SearchedText) -> Verdic
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer does not contain "cancelled"
 /// ```
-#[phrase(check = check_part(&text), effect = Denies(true))]
+#[phrase(check = check_part(&text), effect = Denies(true), effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer does not contain {string}")]
 async fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Lacks, &text).await
@@ -116,7 +118,7 @@ async fn answer_lacks(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
 /// When I send GET /ping to NODE_1
 /// Then the answer is "pong"
 /// ```
-#[phrase]
+#[phrase(effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer is {string}")]
 async fn answer_is_text(world: &mut TrellisWorld, text: SearchedText) -> Verdict {
     check_text(world, Relation::Is, &text).await
@@ -130,7 +132,7 @@ async fn answer_is_text(world: &mut TrellisWorld, text: SearchedText) -> Verdict
 /// When I send GET /orders/7 to NODE_1
 /// Then the header "Content-Type" of the answer is "application/json"
 /// ```
-#[phrase]
+#[phrase(effect = Effect::ReadsAnswer)]
 #[then(expr = "the header {string} of the answer is {string}")]
 fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> Verdict {
     let (expected, shown) = expected_text(world, &expected)?;
@@ -162,7 +164,7 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> 
 ///   {"id": 7, "status": "paid", "total": 12}
 ///   """
 /// ```
-#[phrase(effect = expected_json(step)?)]
+#[phrase(effect = expected_json(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer is:")]
 async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default().trim();
@@ -185,7 +187,7 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
 ///   ["tea", "coffee"]
 ///   """
 /// ```
-#[phrase(effect = expected_json(step)?)]
+#[phrase(effect = expected_json(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer is, in any order:")]
 async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
@@ -213,7 +215,7 @@ async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdic
 ///   {"status": "paid"}
 ///   """
 /// ```
-#[phrase(check = check_some_fields(step), effect = expected_json(step)?)]
+#[phrase(check = check_some_fields(step), effect = expected_json(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer includes:")]
 async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {

@@ -14,7 +14,7 @@ use super::{
     effects::{check_of_answer, input},
     exchanges::fetch,
     last_answer::keep_answer,
-    waits::{await_response, await_status},
+    waits::{await_response, await_status, skips_answer},
 };
 use crate::{
     phrase::{
@@ -150,7 +150,7 @@ async fn run_command(
 /// ```gherkin
 /// Then "redis-cli -p {{ node.client.port }} ping" succeeds on every node within 10 seconds
 /// ```
-#[phrase(check = nodes.check_awaitable())]
+#[phrase(check = nodes.check_awaitable(), effect = skips_answer(&nodes))]
 #[then(expr = "{string} succeeds on {nodes} within {duration}")]
 async fn succeeds(
     world: &mut TrellisWorld,

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use quick_async_trait::async_trait;
 use serde_json::Value;
-use trellis_apps::{Ending as Rest, Part, Request, Response, Section, ValueRef};
+use trellis_apps::{Ending as Rest, Part, Response, Section, ValueRef};
 use trellis_domain::VerdictKind;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
@@ -23,8 +23,6 @@ struct LastAnswer {
     /// The same, once a step has claimed that the answer lacks something.
     failure_of_absence: Option<(VerdictKind, String)>,
     is_read: OnceLock<()>,
-    /// The request of a later wait that has not replaced it, until a note has said so.
-    skipped: Mutex<Option<String>>,
 }
 
 #[async_trait]
@@ -127,17 +125,7 @@ pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
     let missing = "there is no answer yet; send a request to one node or run a command before, or await one with `the answer arrives`";
     let last = world.extension::<LastAnswer>();
     let response = last.and_then(|it| it.response.clone());
-    let response = response.ok_or_else(|| StepError::mistake(missing))?;
-    if let Some(skipped) = last.and_then(|it| it.skipped.lock().ok()?.take()) {
-        let judged = response.request.text();
-        world.report(&format!("note: `the answer` is still that to {judged}; to judge the response of the wait for {skipped}, write `with status = ..` there"));
-    }
-    Ok(response)
-}
-
-/// For a wait that does not keep the response to `request`, although a later step may seem to be about that.
-pub(super) fn note_skipped_response(world: &mut TrellisWorld, request: &Request) {
-    world.extension_mut::<LastAnswer>().skipped = Some(request.text().to_owned()).into();
+    response.ok_or_else(|| StepError::mistake(missing))
 }
 
 /// For a step that accepts an error with a successful status as the last answer. Such an error still proves no absence.

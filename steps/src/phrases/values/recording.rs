@@ -27,7 +27,7 @@ const PHRASE: Declaration = Topic::Values.phrase().passive();
 /// And I record /id of the answer as "order"
 /// And I send GET /orders/{{ order }} to NODE_2
 /// ```
-#[phrase(effect = records(name)?)]
+#[phrase(effect = records(name)?, effect = Effect::ReadsAnswer)]
 #[when(expr = "I record {value} of the answer as {string}")]
 async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     record(world, &value, name, false).await
@@ -43,7 +43,7 @@ async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String)
 ///   | header        | value              |
 ///   | Authorization | Bearer {{ token }} |
 /// ```
-#[phrase(effect = records(name)?, effect = Effect::RecordsSecret(value))]
+#[phrase(effect = records(name)?, effect = Effect::RecordsSecret(value), effect = Effect::ReadsAnswer)]
 #[when(expr = "I record {value} of the answer as secret {string}")]
 async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     expect_secret(world);
@@ -59,7 +59,7 @@ async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String)
 /// When I send GET /orders/7 to NODE_1
 /// And I record the header "ETag" of the answer as "version"
 /// ```
-#[phrase(effect = records(name)?)]
+#[phrase(effect = records(name)?, effect = Effect::ReadsAnswer)]
 #[when(expr = "I record the header {string} of the answer as {string}")]
 async fn record_header(world: &mut TrellisWorld, header: String, name: String) -> StepResult {
     let Ok(value) = format!("headers/{header}").parse();

@@ -10,10 +10,7 @@ use super::{
     await_claim,
     effects::check_of_answer,
     exchanges::keep_polled,
-    last_answer::{
-        forget_answer, keep_answer, keep_rest, note_skipped_response,
-        require_reading_before_absence,
-    },
+    last_answer::{forget_answer, keep_answer, keep_rest, require_reading_before_absence},
     outgoing::{body, request_of},
 };
 use crate::{
@@ -29,14 +26,19 @@ fn polls(request: &RequestText) -> Option<Effect> {
     has_method.then(|| request.repeated())
 }
 
+/// After a wait on one node, a reader takes `the answer` for the response of that node.
+pub(super) fn skips_answer(nodes: &NodesRef) -> Option<Effect> {
+    matches!(nodes.quantifier(), Ok(Quantifier::Node(_))).then_some(Effect::SkipsAnswer)
+}
+
 /// Repeats a GET or HEAD request until the nodes respond with this status.
-/// The responses are not kept, so `the answer` still means the response before this step.
+/// The responses are not kept. To judge the response of one node with `the answer`, write `with status = 200`.
 /// If you expect a successful status from a named request that has a filter, the filter must also give neither `false` nor `null`.
 ///
 /// ```gherkin
 /// Then every node answers GET /health with 200 within 10 seconds
 /// ```
-#[phrase(check = nodes.check_awaitable(), effect = request.repeated())]
+#[phrase(check = nodes.check_awaitable(), effect = request.repeated(), effect = skips_answer(&nodes))]
 #[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
@@ -48,9 +50,6 @@ async fn answer_within(
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let request = request_of(world, &request, None)?;
-    if matches!(nodes, Quantifier::Node(_)) {
-        note_skipped_response(world, &request);
-    }
     let claim = Claim::answers(
         nodes,
         request,

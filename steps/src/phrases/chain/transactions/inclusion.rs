@@ -15,7 +15,7 @@ use super::node_names;
 use crate::{
     phrase::{
         Declaration,
-        Effect::{Mentions, Recalls, RecallsPrefix, Records},
+        Effect::{Mentions, ReadsAnswer, Recalls, RecallsPrefix, Records},
         NodeRef, Recorded, Topic, ValueText, Within, phrase,
     },
     phrases::{
@@ -40,7 +40,7 @@ const PHRASE: Declaration = Topic::Chains.phrase();
 /// And I record /hash of the answer as transaction "payment"
 /// Then transaction "payment" is included on NODE_1 in 30 seconds
 /// ```
-#[phrase(passive, effect = Records(Recorded::Transaction, alias))]
+#[phrase(passive, effect = ReadsAnswer, effect = Records(Recorded::Transaction, alias))]
 #[when(expr = "I record {value} of the answer as transaction {string}")]
 async fn record_id(world: &mut TrellisWorld, value: ValueText, alias: String) -> StepResult {
     let found = required_value(world, &value, false).await?;
