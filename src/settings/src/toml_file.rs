@@ -68,7 +68,9 @@ impl TomlError {
 /// # Errors
 /// A file that cannot be read.
 pub fn read_text(file: &Path) -> Result<String, TomlError> {
-    fs::read_to_string(file).map_err(|error| TomlError {
+    // The parser would keep the carriage returns in multi-line strings.
+    let text = fs::read_to_string(file).map(|text| text.replace("\r\n", "\n"));
+    text.map_err(|error| TomlError {
         message: format!("cannot read {}: {error}", file.display()),
         help: None,
         text: None,

@@ -15,6 +15,7 @@ mod crash_states;
 mod culprits;
 mod damage;
 mod debugging;
+mod defaults;
 mod dependencies;
 mod durability;
 mod ecosystem;
