@@ -54,6 +54,24 @@ fn sqlite_needs_no_server() {
 }
 
 #[test]
+fn the_personal_settings_of_sqlite_change_nothing() {
+    if !has(&["sqlite3", "--version"], "apt-get install sqlite3") {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "sqlite"]);
+    // sqlite3 finds the real file through the password database. A later `-init` replaces this one.
+    trellis.write("sqliterc", ".headers on\n.mode column\n");
+    let file = fs::read_to_string(trellis.path("apps/sqlite.toml")).unwrap();
+    let personal = "run sqlite3 -init {{ app.dir }}/../sqliterc ";
+    trellis.write("apps/sqlite.toml", &file.replace("run sqlite3 ", personal));
+    let steps = r#"Given a cluster of 1 node
+        When I write "blue" to key "k"
+        Then key "k" reads "blue" on NODE_1"#;
+    super::assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn sentinels_replace_the_master_of_redis() {
     if has(
         &["redis-server", "--version"],
