@@ -23,7 +23,6 @@ mod prepare;
 mod recording;
 mod run;
 mod screen;
-mod signals;
 mod situation;
 pub(crate) mod states;
 mod subset;

@@ -244,6 +244,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-manual",
             "trellis-network",
             "trellis-observation",
+            "trellis-os",
             "trellis-publish",
             "trellis-report",
             "trellis-runtime",

@@ -1,6 +1,6 @@
 //! The program, limits and signals of this process.
 
-use std::{env, io, path::PathBuf, ptr, thread, time::Duration};
+use std::{env, io, path::PathBuf, thread, time::Duration};
 
 use rustix::process::{
     Resource, Rlimit, Signal, getpid, getppid, getrlimit, kill_process, setrlimit,
@@ -47,15 +47,4 @@ pub fn end_with_parent() {
         }
         kill_process(getpid(), Signal::TERM)
     });
-}
-
-/// Whether it ignores `SIGHUP`, as under `nohup`.
-#[expect(unsafe_code, reason = "rustix cannot read the action of a signal")]
-pub fn ignores_hangups() -> bool {
-    // SAFETY: zeros are a valid action. Without a new action, the call only writes the current one to it.
-    unsafe {
-        let mut action: libc::sigaction = std::mem::zeroed();
-        libc::sigaction(libc::SIGHUP, ptr::null(), &raw mut action);
-        action.sa_sigaction == libc::SIG_IGN
-    }
 }

@@ -9,6 +9,7 @@ use std::{
 
 use readable::counted;
 use serde_json::json;
+use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_domain::AppName;
 use trellis_scenario::Publishing;
@@ -23,7 +24,6 @@ use super::{
     recording::Recording,
     run,
     screen::Screen,
-    signals::Signals,
     subset::LastFailed,
     summary,
     tracker::Outcome,
@@ -251,8 +251,7 @@ impl Harness {
         let cancel = context.suite.cancel.clone();
         let (outcome, ended) = {
             let _inside = runtime.enter();
-            let signals = Signals::install().map_err(HarnessError::Runtime)?;
-            runtime.spawn(signals.handle(cancel.clone(), screen.clone()));
+            cancel_on_signal(&cancel, screen).map_err(HarnessError::Runtime)?;
             let is_exported = !options.run.standard_otlp_endpoints().is_empty();
             let publishing = publisher.filter(|_| is_exported || options.run.publishes());
             let publishing = publishing.map(|publisher| {
@@ -285,6 +284,19 @@ impl Harness {
         ended.map_err(HarnessError::Broken)?;
         Ok(exit_code(&outcome, cancel.is_cancelled(), is_vacuous))
     }
+}
+
+/// After a second signal, the nodes are killed with the process.
+fn cancel_on_signal(cancel: &CancellationToken, screen: &Screen) -> std::io::Result<()> {
+    let cancel = cancel.clone();
+    let [first, second] = [screen.clone(), screen.clone()];
+    trellis_os::on_signals(
+        move || {
+            first.line("stopping: shutting down nodes and writing reports; press Ctrl-C again to exit at once");
+            cancel.cancel();
+        },
+        move || second.line("stopped at once; `trellis clean` removes the leftovers"),
+    )
 }
 
 /// Applies `--shard` and `--last-failed`, in this order, so that a shard can run its own failures again.

@@ -17,7 +17,6 @@ use super::{
     StateArguments, Trellis, block_on,
     console::print_progress,
     exit::{FAILED, Failure, INTERRUPTED, NO_TARGET, OTHER_NETWORK},
-    signals::Signals,
 };
 
 /// Waits until local nodes follow the chain of a majority of public peers.
@@ -63,11 +62,12 @@ pub(crate) fn run(
 
     let mut output = Progress::new(arguments.json);
     let report = block_on(async {
-        let mut signals = Signals::install()?;
+        let (stop, stopped) = tokio::sync::oneshot::channel();
+        trellis_os::on_signals(move || _ = stop.send(()), || {})?;
         tokio::select! {
             report = check.conclude(|progress| output.print(progress)) => Ok(Some(report)),
             Some(advice) = mismatch => Err(Failure::usage(readable::line(&advice))),
-            () = signals.next() => Ok(None),
+            _ = stopped => Ok(None),
         }
     })??;
     let Some(Conclusion {

@@ -1,6 +1,10 @@
 //! What a run does with default settings, if the project is not as its features assume.
 
-use super::{SLEEPER, assert_steps, with_file};
+use std::process::{Command, Stdio};
+
+use test_support::trellis_command::signal;
+
+use super::{SLEEPER, assert_steps, eventually, with_file};
 
 const BOOT: &str = "Given a cluster of 1 node";
 
@@ -10,4 +14,32 @@ fn the_line_ends_of_a_file_do_not_reach_its_strings() {
     let trellis = with_file(&format!("{SLEEPER}{size}").replace('\n', "\r\n"));
     let steps = format!("{BOOT}\nWhen I send size to NODE_1\nThen the answer has / = 4");
     assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn nohup_keeps_a_cluster_and_a_doubled_signal_ends_it_with_its_cleanup() {
+    let trellis = with_file(SLEEPER);
+    let plain = trellis.command(&["up", "mine", "--nodes", "1"]);
+    let mut command = Command::new("nohup");
+    command.arg(plain.get_program()).args(plain.get_args());
+    command.envs(
+        plain
+            .get_envs()
+            .filter_map(|(name, value)| Some((name, value?))),
+    );
+    command.current_dir(trellis.path("")).stdin(Stdio::null());
+    let mut up = command.stdout(Stdio::null()).spawn().unwrap();
+    eventually("the cluster", || {
+        trellis.ok(&["status"]).contains("running")
+    });
+    let pid = up.id().to_string();
+
+    signal(&pid, "HUP");
+    trellis.ok(&["restart", "NODE_1"]);
+    // A stopped process gets both at once.
+    for name in ["STOP", "INT", "TERM", "CONT"] {
+        signal(&pid, name);
+    }
+    assert_eq!(up.wait().unwrap().code(), Some(0));
+    trellis.assert_clean();
 }
