@@ -67,6 +67,7 @@ impl Api {
             .merge(operations::routes(&self))
             .fallback(async |uri: Uri| ApiError::not_found(format!("unknown path {}", uri.path())))
             .with_state(self);
+        let router = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
         let served = axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned());
         if let Err(error) = served.await {
             tracing::error!(%error, "the HTTP server ended");

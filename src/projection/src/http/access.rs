@@ -1,6 +1,6 @@
 //! Access: the tokens of tenants and of the operator.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use axum::http::{HeaderMap, StatusCode, header};
 use sha2::{Digest, Sha256};
@@ -56,6 +56,16 @@ impl Access {
             None if self.open.is_some() => Ok(()),
             None => Err(refused("this node accepts no operator; set operator_token")),
         }
+    }
+
+    /// Checks that the operator at `peer` may decide. A decision can drop events, so an open node takes it only from its own machine.
+    pub(super) fn decider(&self, peer: IpAddr) -> Result<(), ApiError> {
+        if self.operator.is_some() || peer.to_canonical().is_loopback() {
+            return Ok(());
+        }
+        Err(refused(
+            "without operator_token, this node takes decisions only from the loopback address",
+        ))
     }
 }
 
@@ -115,6 +125,19 @@ mod tests {
         });
         assert!(several.tenant(&HeaderMap::new()).is_err());
         assert!(several.operator(&HeaderMap::new()).is_err());
+    }
+
+    #[test]
+    fn without_a_token_only_the_own_machine_decides() {
+        for (peer, is_own) in [
+            ("127.0.0.1", true),
+            ("::ffff:127.0.0.1", true),
+            ("192.0.2.1", false),
+        ] {
+            let peer = peer.parse().unwrap();
+            assert_eq!(access(None, &[]).decider(peer).is_ok(), is_own);
+            assert!(access(Some("secret"), &[]).decider(peer).is_ok());
+        }
     }
 
     #[test]

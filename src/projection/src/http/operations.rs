@@ -1,10 +1,10 @@
 //! The operator endpoints. Any node answers for the whole cluster.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use axum::{
     Json, Router,
-    extract::{Path, Request, State},
+    extract::{ConnectInfo, Path, Request, State},
     http::{HeaderMap, Method},
     middleware::{self, Next},
     response::Response,
@@ -61,8 +61,10 @@ async fn projections(State(api): State<Api>) -> Json<BTreeMap<ViewType, ViewPlan
 
 async fn decide(
     State(api): State<Api>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Json(decision): Json<Decision>,
 ) -> Result<Json<ViewPlan>, ApiError> {
+    api.access.decider(peer.ip())?;
     Ok(Json(api.node.decide(decision).await?))
 }
 
