@@ -135,12 +135,14 @@ pub(crate) fn decompress(gzip: &[u8], bytes_max: usize) -> (Vec<u8>, io::Result<
 }
 
 pub(crate) fn is_gzip(headers: &HeaderMap) -> Result<bool, BodyError> {
-    match headers.get(CONTENT_ENCODING) {
-        Some(encoding) if encoding == "gzip" => Ok(true),
-        Some(encoding) if encoding != "identity" => Err(BodyError::Compressed {
-            encoding: String::from_utf8_lossy(encoding.as_bytes()).into_owned(),
-        }),
-        _ => Ok(false),
+    let Some(encoding) = headers.get(CONTENT_ENCODING) else {
+        return Ok(false);
+    };
+    // RFC 9110, 8.4.1.
+    match String::from_utf8_lossy(encoding.as_bytes()).to_ascii_lowercase() {
+        encoding if encoding == "gzip" || encoding == "x-gzip" => Ok(true),
+        encoding if encoding == "identity" => Ok(false),
+        encoding => Err(BodyError::Compressed { encoding }),
     }
 }
 

@@ -200,12 +200,15 @@ async fn a_body_is_decompressed_and_limited() {
     };
     let router = Router::new()
         .route("/gzip", encoded("gzip", 100))
+        .route("/alias", encoded("X-GZIP", 100))
         .route("/bomb", encoded("gzip", 101))
         .route("/br", encoded("br", 1))
         .route("/long", any("a".repeat(101)));
     let (node, kept) = (serve(router).await, Connections::default());
-    let body = get(&kept, &format!("{node}/gzip")).await;
-    assert_eq!(body.unwrap(), "a".repeat(100));
+    for path in ["gzip", "alias"] {
+        let body = get(&kept, &format!("{node}/{path}")).await;
+        assert_eq!(body.unwrap(), "a".repeat(100));
+    }
     for (path, part) in [("bomb", "larger"), ("long", "larger"), ("br", "with br")] {
         let error = get(&kept, &format!("{node}/{path}")).await.unwrap_err();
         assert!(error.contains(part), "{error}");
