@@ -11,7 +11,9 @@ use trellis_domain::{ClusterName, NodeName};
 use crate::{
     Action, ActionReport, ClientError, ClusterPart, ClusterStatus, KnownClusters, NetworkAction,
     Released, known_clusters,
-    registry::{check_cluster_version, check_ledgers, control_socket, run_folder},
+    registry::{
+        check_cluster_version, check_ledgers, control_socket, is_of_this_project, run_folder,
+    },
 };
 
 /// A cluster that is up.
@@ -24,7 +26,7 @@ pub struct ClusterClient {
 }
 
 impl ClusterClient {
-    /// The cluster `name` in the state folder `state`, or the only one there. The supervisor reports requests as those of `client`.
+    /// The cluster `name` in the state folder `state`, or the only one of this project. The supervisor reports requests as those of `client`.
     ///
     /// # Errors
     /// There is no such cluster, its supervisor was killed, or there are several and none is named.
@@ -35,9 +37,14 @@ impl ClusterClient {
     ) -> Result<Self, ClientError> {
         let KnownClusters { up, mut killed } = known_clusters(state)?;
         let is_wanted = |cluster: &ClusterName| name.is_none_or(|name| name == cluster);
-        let mut matches = up.iter().filter(|(cluster, _)| is_wanted(cluster));
+        let mut matches = up.iter().filter(|(cluster, run)| {
+            name.map_or_else(|| is_of_this_project(state, run), |name| name == cluster)
+        });
         let names = || up.iter().map(|(cluster, _)| cluster.clone()).collect();
         let Some((name, run)) = matches.next() else {
+            if name.is_none() && !up.is_empty() {
+                return Err(ClientError::OfOtherProjects { up: names() });
+            }
             killed.retain(|(cluster, _)| is_wanted(cluster));
             match killed.last() {
                 Some((_, run)) => check_cluster_version(state, run.run())?,

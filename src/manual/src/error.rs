@@ -66,6 +66,15 @@ pub enum ClientError {
         /// Clusters that are up.
         up: Vec<ClusterName>,
     },
+    /// No cluster was named, and only other projects have one.
+    #[error(
+        "no cluster of this project is up; name that of another one with --cluster: {}",
+        list(up)
+    )]
+    OfOtherProjects {
+        /// Clusters that are up.
+        up: Vec<ClusterName>,
+    },
     /// The supervisor was killed.
     #[error(
         "the supervisor of {name} was killed, and its nodes with it; `trellis clean` removes the leftovers"

@@ -17,9 +17,13 @@ use std::{
 use trellis_bootstrap::{AbandonedRun, LedgerError, known_runs, newer_runs};
 use trellis_domain::{ClusterName, NameError, RunId};
 use trellis_os::SocketPath;
+use trellis_settings::project_folder;
 
 pub use version::check_cluster_version;
 pub(crate) use version::check_ledgers;
+
+/// The file with the path of the project that has started a cluster.
+const PROJECT: &str = "project";
 
 /// The clusters of a state folder.
 #[derive(Debug, Default)]
@@ -74,7 +78,22 @@ pub(crate) fn run_folder(state: &Path, run: &RunId) -> PathBuf {
 
 /// Creates the folder of a run. Only the user may enter it, and so open the control socket.
 pub(crate) fn create_run_folder(folder: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(folder)?;
+    fs::write(
+        folder.join(PROJECT),
+        project_folder()?.as_os_str().as_encoded_bytes(),
+    )
+}
+
+/// Whether `run` was started in the project of this process.
+pub(crate) fn is_of_this_project(state: &Path, run: &RunId) -> bool {
+    let recorded = fs::read(run_folder(state, run).join(PROJECT));
+    recorded.is_ok_and(|recorded| {
+        project_folder().is_ok_and(|own| own.as_os_str().as_encoded_bytes() == recorded)
+    })
 }
 
 pub(crate) fn control_socket(folder: &Path) -> io::Result<SocketPath> {

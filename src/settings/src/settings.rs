@@ -210,6 +210,17 @@ fn folder_of(file: &Path) -> &Path {
     file.parent().unwrap_or(Path::new(""))
 }
 
+/// The folder of the project in which this process runs: that of the nearest `trellis.toml`, or else the current one.
+///
+/// # Errors
+/// The current folder is gone.
+pub fn project_folder() -> std::io::Result<PathBuf> {
+    let current = std::env::current_dir()?;
+    let mut folder = nearest_file(&current).unwrap_or_else(|| current.join(FILE_NAME));
+    folder.pop();
+    Ok(folder)
+}
+
 /// The search ends at the root of the cargo workspace, so that a project never uses the settings of the folder that it is checked out in.
 fn nearest_file(folder: &Path) -> Option<PathBuf> {
     for folder in std::path::absolute(folder).ok()?.ancestors() {

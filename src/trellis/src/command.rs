@@ -133,7 +133,7 @@ impl StateArguments {
 
 #[derive(Debug, Args)]
 struct ClusterArguments {
-    /// Name of the cluster; needed if several are up
+    /// Name of the cluster; needed if several are up, or if it is that of another project
     #[arg(short, long, value_name = "NAME", global = true)]
     cluster: Option<ClusterName>,
 }

@@ -71,7 +71,7 @@ impl<E: Error + 'static> From<E> for Failure {
         }
         let code = match error.downcast_ref() {
             Some(ClientError::NotUp { .. } | ClientError::Killed { .. }) => NOT_FOUND,
-            Some(ClientError::Ambiguous { .. }) => USAGE,
+            Some(ClientError::Ambiguous { .. } | ClientError::OfOtherProjects { .. }) => USAGE,
             _ if error.is::<SpecError>()
                 || error.is::<FindError>()
                 || error.is::<clap::Error>() =>

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use test_support::trellis_command::signal;
+use test_support::trellis_command::{Printed, signal};
 
 use super::{SLEEPER, assert_steps, eventually, with_file};
 
@@ -42,4 +42,25 @@ fn nohup_keeps_a_cluster_and_a_doubled_signal_ends_it_with_its_cleanup() {
     }
     assert_eq!(up.wait().unwrap().code(), Some(0));
     trellis.assert_clean();
+}
+
+#[test]
+fn a_cluster_of_another_project_must_be_named() {
+    let trellis = with_file(SLEEPER);
+    trellis.write("trellis.toml", "");
+    trellis.write("other/trellis.toml", "");
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    let call_in = |folder, arguments: &[&str]| {
+        let output = trellis
+            .command(arguments)
+            .current_dir(trellis.path(folder))
+            .output();
+        Printed::from(output.unwrap())
+    };
+    for arguments in [&["down"][..], &["kill", "NODE_1"]] {
+        call_in("other", arguments).assert(2, &["--cluster: mine"]);
+    }
+    call_in("other", &["logs", "NODE_1", "--cluster", "mine"]).assert(0, &["up"]);
+    call_in("apps", &["down"]).assert(0, &[]);
+    up.wait();
 }
