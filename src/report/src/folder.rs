@@ -1,6 +1,6 @@
 //! The run folder, with a folder for each attempt of a scenario.
 //!
-//! A new run removes the oldest runs, except running ones, those of later versions, and folders without the marker file.
+//! A new run removes the oldest runs, except running ones, those with the latest failure of a scenario, those of later versions, and folders without the marker file.
 
 use std::{
     fmt::{self, Write as _},
@@ -13,6 +13,8 @@ use std::{
 
 use readable::masked_own;
 use thiserror::Error;
+
+use crate::rerun::{folders_by_age, with_open_failures};
 
 /// The file that marks a run folder. A running run holds a lock on it.
 pub(crate) const MARKER: &str = ".trellis-run";
@@ -168,19 +170,11 @@ fn link_latest(root: &Path, id: &str) -> io::Result<()> {
 }
 
 fn remove_oldest(root: &Path) {
-    let Ok(entries) = fs::read_dir(root) else {
-        return;
-    };
-    // The names begin with the time, so they sort by age.
-    let mut runs: Vec<PathBuf> = entries
-        .filter_map(Result::ok)
-        .map(|entry| entry.path())
-        .filter(|path| !path.is_symlink() && path.join(MARKER).is_file())
-        .filter(|path| !crate::version::is_newer(path))
-        .collect();
-    runs.sort();
-    let surplus = runs.len().saturating_sub(RUNS_MAX);
-    for run in &runs[..surplus] {
+    let mut runs = folders_by_age(root);
+    runs.retain(|path| !crate::version::is_newer(path));
+    runs.truncate(runs.len().saturating_sub(RUNS_MAX));
+    let needed = with_open_failures(root, &runs);
+    for run in runs.iter().filter(|it| !needed.contains(*it)) {
         let marker = run.join(MARKER);
         let Ok(lock) = File::open(&marker) else {
             continue;

@@ -3,7 +3,7 @@
 use std::{
     collections::{HashMap, HashSet},
     fs,
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use trellis_gherkin::Document;
@@ -20,10 +20,30 @@ type Name = (String, String);
 /// The cells of an example row and the texts of its steps, which tell scenarios of the same name apart; its id, if the run lacks the text of its file.
 type Content = Vec<String>;
 
+/// A scenario without a pass.
+#[derive(Debug)]
+struct Unsuccessful {
+    scenario: SelectedScenario,
+    content: Content,
+    /// The folder of its last run.
+    run: PathBuf,
+    /// Whether a later run had its file without its name.
+    is_gone: bool,
+}
+
+/// A run of features.
+struct ReadRun {
+    folder: PathBuf,
+    command: String,
+    results: RunResults,
+    /// The text of each feature file.
+    sources: HashMap<String, String>,
+}
+
 /// The results of the kept runs that had the same options.
 #[derive(Debug, Default)]
 pub struct EarlierRuns {
-    unsuccessful: HashMap<Name, Vec<(SelectedScenario, Content)>>,
+    unsuccessful: HashMap<Name, Vec<Unsuccessful>>,
     passed: HashSet<Name>,
     runs: usize,
     other_command: Option<String>,
@@ -35,27 +55,13 @@ impl EarlierRuns {
     /// # Errors
     /// Events that cannot be read.
     pub fn read(out: &Path, command: &str) -> Result<Self, EventReadError> {
-        let folders = fs::read_dir(out).into_iter().flatten().flatten();
-        let folders = folders.map(|it| it.path()).filter(|it| !it.is_symlink());
-        // Names have the time only to the second.
-        let began = |folder: &Path| folder.join(MARKER).metadata().ok()?.modified().ok();
-        let mut folders: Vec<_> = folders.filter_map(|it| Some((began(&it)?, it))).collect();
-        folders.sort();
         let mut earlier = Self::default();
-        for (_, folder) in folders {
-            let (mut events, mut results) = (EventReader::open(&folder)?, RunResults::default());
-            let (mut invoked, mut sources) = (None, HashMap::new());
-            while let Some(recorded) = events.next_event()? {
-                match recorded.event {
-                    Event::Invoked { command } => invoked = Some(command),
-                    Event::FeatureSource { file, text } => _ = sources.insert(file, text),
-                    _ => _ = results.apply(recorded),
+        for folder in folders_by_age(out) {
+            match ReadRun::of(folder)? {
+                Some(run) if run.command == command => earlier.add(run),
+                Some(run) if !run.results.totals().is_green() => {
+                    earlier.other_command = Some(run.command);
                 }
-            }
-            match invoked {
-                Some(invoked) if invoked == command => earlier.add(results, &sources),
-                Some(other) if !results.totals().is_green() => earlier.other_command = Some(other),
-                // A run of `trellis run` or `up` has no command.
                 _ => {}
             }
         }
@@ -65,7 +71,7 @@ impl EarlierRuns {
     /// The scenarios that failed, were interrupted or did not run, and have not passed since; by file and line.
     pub fn unsuccessful(&self) -> Vec<&SelectedScenario> {
         let all = self.unsuccessful.values().flatten();
-        let mut all: Vec<_> = all.map(|(scenario, _)| scenario).collect();
+        let mut all: Vec<_> = all.map(|it| &it.scenario).collect();
         all.sort_by_key(|it| (&it.file, it.line));
         all
     }
@@ -85,10 +91,10 @@ impl EarlierRuns {
         self.other_command.as_deref()
     }
 
-    fn add(&mut self, results: RunResults, sources: &HashMap<String, String>) {
+    fn add(&mut self, run: ReadRun) {
         self.runs += 1;
         let mut by_name: HashMap<Name, Vec<_>> = HashMap::new();
-        for it in results.features.into_iter().flat_map(|it| it.scenarios) {
+        for it in run.results.features.into_iter().flat_map(|it| it.scenarios) {
             let name = (it.selected.file.clone(), it.selected.name.clone());
             if it.status() != ScenarioStatus::Skipped {
                 by_name
@@ -97,7 +103,15 @@ impl EarlierRuns {
                     .push((it.status(), it.selected));
             }
         }
-        let written = written_scenarios(sources);
+        let written = written_scenarios(&run.sources);
+        for (name, open) in &mut self.unsuccessful {
+            if run.sources.contains_key(&name.0) {
+                let is_gone = !written.contains_key(name);
+                for scenario in open {
+                    scenario.is_gone = is_gone;
+                }
+            }
+        }
         for (name, scenarios) in by_name {
             let written = written.get(&name);
             let content = |it: &SelectedScenario| {
@@ -108,17 +122,80 @@ impl EarlierRuns {
             let has_all = written.is_some_and(|all| all.len() == scenarios.len());
             let open = self.unsuccessful.entry(name.clone()).or_default();
             // The result of one row says nothing about another one.
-            open.retain(|(_, it)| !has_all && !ran.contains(it));
+            open.retain(|it| !has_all && !ran.contains(&it.content));
             for (status, scenario) in scenarios {
                 if matches!(status, ScenarioStatus::Passed | ScenarioStatus::Flaky) {
                     self.passed.insert(name.clone());
                 } else {
-                    let content = content(&scenario);
-                    open.push((scenario, content));
+                    open.push(Unsuccessful {
+                        content: content(&scenario),
+                        scenario,
+                        run: run.folder.clone(),
+                        is_gone: false,
+                    });
                 }
             }
         }
     }
+}
+
+impl ReadRun {
+    /// `None` for a run of `trellis run` or `up`, which has no command.
+    fn of(folder: PathBuf) -> Result<Option<Self>, EventReadError> {
+        let mut events = EventReader::open(&folder)?;
+        let mut results = RunResults::default();
+        let mut invoked = None;
+        let mut sources = HashMap::new();
+        while let Some(recorded) = events.next_event()? {
+            match recorded.event {
+                Event::Invoked { command } => invoked = Some(command),
+                Event::FeatureSource { file, text } => _ = sources.insert(file, text),
+                _ => _ = results.apply(recorded),
+            }
+        }
+        Ok(invoked.map(|command| Self {
+            folder,
+            command,
+            results,
+            sources,
+        }))
+    }
+}
+
+/// Those of the `old` runs in `out` that hold the latest result of a scenario without a pass.
+pub(crate) fn with_open_failures(out: &Path, old: &[PathBuf]) -> HashSet<PathBuf> {
+    let read = |folder: PathBuf| ReadRun::of(folder).ok().flatten();
+    // Most old runs are green, and then the others need not be read.
+    if old
+        .iter()
+        .cloned()
+        .filter_map(read)
+        .all(|it| it.results.totals().is_green())
+    {
+        return HashSet::new();
+    }
+    let mut by_command = HashMap::<String, EarlierRuns>::new();
+    for run in folders_by_age(out).into_iter().filter_map(read) {
+        by_command.entry(run.command.clone()).or_default().add(run);
+    }
+    let open = by_command
+        .into_values()
+        .flat_map(|it| it.unsuccessful.into_values());
+    open.flatten()
+        .filter(|it| !it.is_gone)
+        .map(|it| it.run)
+        .collect()
+}
+
+/// The oldest comes first.
+pub(crate) fn folders_by_age(out: &Path) -> Vec<PathBuf> {
+    let folders = fs::read_dir(out).into_iter().flatten().flatten();
+    let folders = folders.map(|it| it.path()).filter(|it| !it.is_symlink());
+    // Names have the time only to the second.
+    let began = |folder: &Path| folder.join(MARKER).metadata().ok()?.modified().ok();
+    let mut folders: Vec<_> = folders.filter_map(|it| Some((began(&it)?, it))).collect();
+    folders.sort();
+    folders.into_iter().map(|(_, folder)| folder).collect()
 }
 
 /// The scenarios in the feature files of a run, selected or not, by name and line. A file that masking has made invalid has none.

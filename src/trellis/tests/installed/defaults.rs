@@ -64,3 +64,26 @@ fn a_cluster_of_another_project_must_be_named() {
     call_in("apps", &["down"]).assert(0, &[]);
     up.wait();
 }
+
+#[test]
+fn a_run_stays_until_its_failures_have_run_again() {
+    let trellis = with_file(SLEEPER);
+    let feature = |claim| format!("Feature: F\nScenario: S\n{BOOT}\nThen {claim}\n");
+    trellis.write("features/a.feature", &feature("5 nodes are running"));
+    trellis.write("features/b.feature", &feature("NODE_1 is running"));
+    trellis.call(&["test"]).assert(1, &["1 passed, 1 failed"]);
+    let first = trellis
+        .path("target/trellis/latest")
+        .canonicalize()
+        .unwrap();
+    for _ in 0..11 {
+        trellis.ok(&["test", "features/b.feature"]);
+    }
+    assert!(first.exists());
+
+    trellis.write("features/a.feature", &feature("NODE_1 is running"));
+    let again = trellis.call(&["test", "--last-failed"]);
+    again.assert(0, &["a.feature", "1 passed"]);
+    trellis.ok(&["test", "features/b.feature"]);
+    assert!(!first.exists());
+}
