@@ -64,5 +64,5 @@ fn main() -> ExitCode {
         .app_files(described)
         .attach_providers(|_| vec![Arc::new(Signals)])
         .target_dir(Path::new(env!("CARGO_TARGET_TMPDIR")).join("../trellis"))
-        .main()
+        .run_with(test_support::machine::harness_arguments())
 }

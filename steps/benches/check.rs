@@ -43,6 +43,7 @@ fn main() {
         cluster_files: None,
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 12,
+        backend_names: vec!["local"],
         missing_is_error: true,
         snapshots: None,
         confined_by: None,

@@ -44,6 +44,8 @@ pub use problem::Problem;
 pub struct SuiteFacts {
     /// The applications; the first is the default.
     pub apps: Vec<AppFacts>,
+    /// The names by which features call the backend.
+    pub backend_names: Vec<&'static str>,
     /// The capabilities of the backend.
     pub backend: CapabilitySet,
     /// The attach providers, with their capabilities for nodes that are opted in.

@@ -1,6 +1,6 @@
 //! Programs and services that tests need. A test is skipped without them, and fails in CI.
 
-use std::{env, process::Command};
+use std::{env, ffi::OsString, process::Command};
 
 use trellis_network::{LocalNetwork, Namespaces};
 
@@ -22,6 +22,15 @@ pub fn has(probe: &[&str], install: &str) -> bool {
         skip(&format!("`{}` fails; try: {install}", probe.join(" ")));
     }
     succeeds && is_selected()
+}
+
+/// The arguments of this program for a harness. Outside CI, it skips scenarios whose program is missing.
+pub fn harness_arguments() -> Vec<OsString> {
+    let mut arguments: Vec<OsString> = env::args_os().collect();
+    if env::var_os("CI").is_none() {
+        arguments.insert(1, "--missing=skip".into());
+    }
+    arguments
 }
 
 /// Whether the search path has the program `name`.

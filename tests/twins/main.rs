@@ -111,7 +111,7 @@ fn harness() -> ExitCode {
         .app_files(root().join("tests/twins/apps"))
         .attach_providers(|_| vec![Arc::new(Signals)])
         .command("cargo test --features twins --test twins --")
-        .main()
+        .run_with(test_support::machine::harness_arguments())
 }
 
 fn this_program() -> PathBuf {

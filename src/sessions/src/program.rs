@@ -14,8 +14,8 @@ use std::{
 pub struct Program {
     name: PathBuf,
     install: String,
-    /// Whether it is a permission; then `install` has the reason and the remedy.
-    is_denied: bool,
+    /// What is wrong with it, if it is no program; then `install` has the reason and the remedy.
+    problem: Option<&'static str>,
 }
 
 impl Program {
@@ -24,15 +24,27 @@ impl Program {
         Self {
             name: name.into(),
             install: install.into(),
-            is_denied: false,
+            problem: None,
         }
     }
 
     /// Something other than a program that this machine denies, such as namespaces. `advice` has the reason and the remedy.
     pub fn denied(subject: &str, advice: String) -> Self {
         Self {
-            is_denied: true,
+            problem: Some("is denied"),
             ..Self::named(subject, advice)
+        }
+    }
+
+    /// The backend that a scenario names, in a run on another one.
+    #[doc(hidden)]
+    pub fn other_backend(name: &str) -> Self {
+        Self {
+            problem: Some("is not the backend of this run"),
+            ..Self::named(
+                name,
+                "choose it with --on, or remove the step `deployer is`",
+            )
         }
     }
 
@@ -49,11 +61,7 @@ impl Program {
 
     /// The message if it is missing.
     pub fn missing_message(&self) -> String {
-        let problem = if self.is_denied {
-            "is denied"
-        } else {
-            "is not on this machine"
-        };
+        let problem = self.problem.unwrap_or("is not on this machine");
         format!("{} {problem}", self.name.display())
     }
 
@@ -62,7 +70,7 @@ impl Program {
         if self.install.is_empty() {
             return "install it, or correct its name in the application".to_owned();
         }
-        let label = if self.is_denied {
+        let label = if self.problem.is_some() {
             ""
         } else {
             "to install it: "

@@ -41,6 +41,7 @@ pub fn harness(features: impl Into<PathBuf>) -> Harness {
     let mut harness = Harness::new(features)
         .applications(crate::applications())
         .attach_providers(attach_providers)
+        .deployer_aliases(&[("compose", "docker"), ("k8s", "kubernetes")])
         .share_paused(trellis_manual::share);
     for (name, make) in DEPLOYERS {
         harness = harness.deployer(name, make);

@@ -297,6 +297,11 @@ impl Planner<'_> {
                 }
             }
             Effect::Lacks(program) => self.lacks.push(program),
+            Effect::RunsOn(backend) => {
+                let is_other = backend != self.facts.backend_name;
+                self.lacks
+                    .extend(is_other.then(|| Program::other_backend(&backend)));
+            }
             Effect::Mentions(node) => self.mention(&node, step),
             Effect::MentionsAny(node) => {
                 if !self.is_foreign(&node) {

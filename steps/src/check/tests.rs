@@ -75,6 +75,7 @@ pub(super) fn facts() -> SuiteFacts {
         cluster_files: None,
         settings: Arc::new(Settings::empty(|_| None)),
         budget: 5,
+        backend_names: vec!["local"],
         missing_is_error: true,
         snapshots: None,
         confined_by: None,

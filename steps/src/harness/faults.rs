@@ -45,7 +45,7 @@ pub(super) async fn check(
             plain.check().await.map_err(refused)?;
             entry.insert(match deployer.check().await {
                 Ok(()) => None,
-                Err(error) if options.missing() == Missing::Fail => return Err(refused(error)),
+                Err(error) if options.missing == Missing::Fail => return Err(refused(error)),
                 Err(ProviderError::Backend { detail, .. }) => Some(detail),
                 Err(error) => Some(in_one_line(&error)),
             });

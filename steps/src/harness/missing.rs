@@ -1,4 +1,4 @@
-//! Missing programs: scenarios whose application lacks one on this machine are skipped with the reason. The check finds them, and cucumber never gets them.
+//! Missing programs: with `--missing skip`, scenarios whose application lacks one on this machine are skipped with the reason. The check finds them, and cucumber never gets them.
 
 use std::collections::{BTreeMap, HashMap};
 

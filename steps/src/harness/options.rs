@@ -119,9 +119,10 @@ pub(crate) struct HarnessOptions {
     /// Tag expression for scenarios that --retry repeats [default: all]
     #[arg(long, value_name = "EXPRESSION", help_heading = "Running")]
     pub(crate) retry_tag_filter: Option<TagFilter>,
-    /// Scenarios whose application lacks a program on this machine [default: fail if CI is set, else skip]
-    #[arg(long, value_enum, value_name = "ACTION", help_heading = "Running")]
-    missing: Option<Missing>,
+    /// Scenarios whose application lacks a program on this machine, or that name another deployer
+    #[arg(long, value_enum, default_value = "fail")]
+    #[arg(value_name = "ACTION", help_heading = "Running")]
+    pub(crate) missing: Missing,
     /// Runs the harness itself in the cluster of --on, and fetches its results
     #[arg(long, help_heading = "Running")]
     pub(crate) inside: bool,
@@ -294,16 +295,6 @@ impl HarnessOptions {
     pub(crate) fn is_output_colored(&self) -> bool {
         let is_forced = self.run.color == Some(ColorChoice::Always);
         is_forced || (self.run.is_colored() && io::stdout().is_terminal())
-    }
-
-    /// The handling of missing programs. In CI, a skipped scenario would go unnoticed.
-    pub(crate) fn missing(&self) -> Missing {
-        let default = if is_ci() {
-            Missing::Fail
-        } else {
-            Missing::Skip
-        };
-        self.missing.unwrap_or(default)
     }
 
     /// Whether a failure pauses the run. Some CI jobs have a terminal, but none has a user who presses Enter.

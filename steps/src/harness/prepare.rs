@@ -169,6 +169,7 @@ impl Harness {
         };
         let facts = SuiteFacts {
             apps: self.apps.loaded().map(facts).collect(),
+            backend_name: backend.name,
             backend: backend.deployer.capabilities(),
             attach: backend
                 .attach
@@ -178,7 +179,7 @@ impl Harness {
             cluster_files: self.cluster_files.clone(),
             settings: Arc::clone(settings),
             budget: backend.budget,
-            missing_is_error: options.missing() == Missing::Fail,
+            missing_is_error: options.missing == Missing::Fail,
             snapshots: options.snapshots.clone(),
             confined_by: (!backend.deployer.exports_data()).then_some(backend.name),
             against: self.against.clone(),

@@ -67,7 +67,7 @@ pub enum Effect {
     Capacity(usize),
     /// Configures this node, which a later step must start.
     Configures(NodeName),
-    /// A required program is missing, so the scenario is skipped.
+    /// A required program is missing, so the scenario is refused, or skipped with `--missing skip`.
     Lacks(Program),
     /// These files describe the cluster: one, or several with `:` between them.
     Describes(String),
@@ -149,6 +149,9 @@ pub enum Effect {
     /// Works only on a stub.
     #[doc(hidden)]
     NeedsStub,
+    /// Names the backend of its scenario.
+    #[doc(hidden)]
+    RunsOn(String),
     /// Replaces the last answer.
     #[doc(hidden)]
     GetsAnswer,

@@ -89,7 +89,7 @@ impl SuiteApp {
         self.inner.with_chain(chain).into()
     }
 
-    /// Declares an external program that its nodes need. If it is missing, scenarios that start a node are skipped, or refused with `--missing fail`.
+    /// Declares an external program that its nodes need. If it is missing, scenarios that start a node are refused, or skipped with `--missing skip`.
     #[must_use]
     pub fn needs(self, program: Program) -> Self {
         self.inner.needs(program).into()

@@ -87,3 +87,26 @@ fn a_run_stays_until_its_failures_have_run_again() {
     trellis.ok(&["test", "features/b.feature"]);
     assert!(!first.exists());
 }
+
+#[test]
+fn a_scenario_that_cannot_run_here_is_skipped_only_on_request() {
+    let declared = "Given the application is \"devchain\"\nAnd deployer is \"compose\"\nAnd topology has 1 validators\nWhen run scenario\nThen scenario should succeed";
+    for (steps, reason) in [
+        (
+            "Given a cluster of 1 new node",
+            "not-built is not on this machine",
+        ),
+        (declared, "add --on docker"),
+    ] {
+        let trellis = with_file(&format!(
+            "{SLEEPER}[kinds.old]\n[kinds.new]\nprogram = './not-built'"
+        ));
+        trellis.write_scenario(&format!(
+            "Given a cluster of 1 old node\nScenario: Other\n{steps}"
+        ));
+        let output = trellis.command(&["test"]).env_remove("CI").output();
+        Printed::from(output.unwrap()).assert(2, &[reason, "--missing skip"]);
+        let skipped = trellis.call(&["test", "--missing", "skip"]);
+        skipped.assert(0, &[reason, "1 passed, 0 failed, 1 skipped"]);
+    }
+}

@@ -59,7 +59,8 @@ pub(crate) struct Declared {
 impl Extension for Declared {}
 
 /// Names the deployer of a declared scenario.
-/// The step has no effect, because `--on` chooses the backend of a run.
+/// `--on` chooses the backend of a run, so the check refuses a scenario for another one, unless you pass `--missing skip`.
+/// The names `compose` and `k8s` stand for Docker and Kubernetes.
 ///
 /// ```gherkin
 /// Given deployer is "local"
@@ -67,14 +68,17 @@ impl Extension for Declared {}
 /// When run scenario
 /// Then scenario should succeed
 /// ```
-#[phrase(companions(&[(Position::Later, RUN)]))]
+#[phrase(companions(&[(Position::Later, RUN)]), effect = Effect::RunsOn(name.to_lowercase()))]
 #[given(expr = "deployer is {string}")]
 fn deployer(world: &mut TrellisWorld, name: String) {
-    note_deployer(world, &format!("the deployer {name:?}"));
+    let backend = world.suite.run.backend();
+    world
+        .journal()
+        .note(format!("the deployer {name:?} is the backend {backend}"));
 }
 
 /// States that the command line chooses the deployer.
-/// The step has no effect, because `--on` always chooses the backend of a run.
+/// That is always so: `--on` chooses the backend of a run.
 ///
 /// ```gherkin
 /// Given we have a CLI deployer specified
@@ -85,15 +89,10 @@ fn deployer(world: &mut TrellisWorld, name: String) {
 #[phrase]
 #[given(expr = "we have a CLI deployer specified")]
 fn cli_deployer(world: &mut TrellisWorld) {
-    note_deployer(world, "the CLI deployer");
-}
-
-fn note_deployer(world: &TrellisWorld, deployer: &str) {
     let backend = world.suite.run.backend();
-    world.no_effect(
-        deployer,
-        &format!("--on chooses the backend, which is {backend}"),
-    );
+    world
+        .journal()
+        .note(format!("the deployer is the backend {backend}"));
 }
 
 /// Declares a scenario with this many nodes, which all connect to the first node.
