@@ -1,12 +1,13 @@
 //! The registry of applications: those in Rust, those of files, and those that ship with Trellis.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+use readable::joined;
 use thiserror::Error;
 use trellis_apps::FileApp;
 use trellis_settings::{TomlError, suggest};
@@ -45,6 +46,14 @@ pub enum FindError {
     /// None was named, and there is no default.
     #[error("there is no application; describe one in apps/NAME.toml, which `trellis init` writes")]
     NoDefault,
+    /// None was named, and several could be the default.
+    #[error(
+        "several applications could be meant: {known}; choose one with --app, or write app = \"NAME\" below [run] in trellis.toml"
+    )]
+    Ambiguous {
+        /// Their names.
+        known: String,
+    },
     /// Its file is invalid.
     #[error(transparent)]
     File(#[from] TomlError),
@@ -132,12 +141,42 @@ impl AppRegistry {
 
     /// Like [`AppRegistry::find`]; without a name, the default application.
     pub fn choose(&self, name: Option<&str>) -> Result<ScenarioApp, FindError> {
+        self.find(name.map_or_else(|| self.default_name(), Ok)?)
+    }
+
+    /// The first application in Rust, or the only file that is neither a variant nor a dependency of another.
+    #[doc(hidden)]
+    pub fn default_name(&self) -> Result<&str, FindError> {
         let first = self
             .entries
             .first()
-            .filter(|entry| entry.source != AppSource::Shipped);
-        let name = name.or(first.map(|entry| entry.name.as_str()));
-        self.find(name.ok_or(FindError::NoDefault)?)
+            .filter(|it| it.source != AppSource::Shipped);
+        let first = first.ok_or(FindError::NoDefault)?;
+        let entries = self.entries.iter();
+        let files: Vec<&Entry> = entries
+            .take_while(|it| it.source == AppSource::Folder)
+            .collect();
+        if files.len() < 2 {
+            return Ok(&first.name);
+        }
+        let apps = files.iter().map(|it| self.open(it));
+        let apps: Vec<ScenarioApp> = apps.collect::<Result<_, _>>()?;
+        let own: BTreeSet<PathBuf> = apps.iter().filter_map(|it| sources_of(it).next()).collect();
+        let needed = apps.iter().flat_map(ScenarioApp::needed_nodes);
+        let needed: BTreeSet<PathBuf> = needed.flat_map(|(_, it)| sources_of(it)).collect();
+        let is_product = |app: &ScenarioApp| {
+            let mut sources = sources_of(app);
+            !sources.next().is_some_and(|it| needed.contains(&it))
+                && !sources.any(|it| own.contains(&it))
+        };
+        let names = || files.iter().map(|it| it.name.as_str());
+        let products = names().zip(&apps).filter(|(_, app)| is_product(app));
+        let known = match products.map(|(name, _)| name).collect::<Vec<_>>() {
+            products if products.len() == 1 => return Ok(products[0]),
+            products if products.is_empty() => joined(names(), ", "),
+            products => joined(products, ", "),
+        };
+        Err(FindError::Ambiguous { known })
     }
 
     /// The application of `file`.
@@ -227,6 +266,12 @@ impl AppRegistry {
             self.entries.insert(index, new);
         }
     }
+}
+
+/// Its file, and each that this extends.
+fn sources_of(app: &ScenarioApp) -> impl Iterator<Item = PathBuf> {
+    let sources = app.file.iter().flat_map(|it| it.file().sources());
+    sources.map(|it| it.canonicalize().unwrap_or_else(|_| it.clone()))
 }
 
 fn is_toml(file: &Path) -> bool {

@@ -39,7 +39,7 @@ pub struct RunSettings {
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub retry_after: Option<Duration>,
-    /// Application of scenarios that name none [default: the first that is registered]
+    /// Application of scenarios that name none [default: the only one of the project]
     #[arg(long, env = "TRELLIS_APP", value_name = "NAME")]
     pub app: Option<String>,
     /// Folder with files that describe applications

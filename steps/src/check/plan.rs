@@ -42,7 +42,7 @@ use super::{
 use crate::{
     phrase::{Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole},
     phrases::{cluster::already_in_cluster, values::stubs::lacks_stub},
-    world::{Definition, Found, ScenarioPlan, ScenarioRef, StepKey, Windows},
+    world::{Definition, Found, ScenarioPlan, ScenarioRef, StepKey, SuiteApp, Windows},
 };
 
 /// The simulated state of a scenario's cluster.
@@ -393,10 +393,6 @@ impl Planner<'_> {
 
     fn problem_at(&mut self, line: usize, message: String, help: Option<String>) {
         let problem = Problem::new(&self.loaded.text, line, message);
-        let help = help
-            .into_iter()
-            .chain(self.default_note())
-            .reduce(|help, note| format!("{help}\n{note}"));
         let label = self.origin.as_deref().unwrap_or("in this step");
         self.problems.add(problem.with_label(label).with_help(help));
     }
@@ -417,10 +413,17 @@ impl Planner<'_> {
         self.plan.nodes_max = self.plan.nodes_max.max(self.managed.len());
         self.plan.nodes.extend(self.managed.iter().cloned());
         self.plan.app.clone_from(&self.app);
-        if self.lacks_app() && !self.uncertain {
-            let help = "or name one with `the application is \"..\"`".to_owned();
-            self.problems
-                .add(at(FindError::NoDefault.to_string()).with_help(help));
+        if self.lacks_app() {
+            let first = self
+                .facts
+                .apps
+                .first()
+                .and_then(|it| it.registered.as_ref());
+            let error = first.and_then(SuiteApp::ambiguity);
+            if let Some(error) = error.or((!self.uncertain).then_some(FindError::NoDefault)) {
+                let help = "or name one with `the application is \"..\"`".to_owned();
+                self.problems.add(at(error.to_string()).with_help(help));
+            }
         }
         if let Some(name) = self.app_without_program() {
             let message = format!(

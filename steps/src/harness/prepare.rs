@@ -167,9 +167,16 @@ impl Harness {
                 ..app.clone()
             }),
         };
+        let aliases = self
+            .deployer_aliases
+            .iter()
+            .filter(|(_, name)| *name == backend.name);
         let facts = SuiteFacts {
             apps: self.apps.loaded().map(facts).collect(),
-            backend_name: backend.name,
+            backend_names: aliases
+                .map(|(alias, _)| *alias)
+                .chain([backend.name])
+                .collect(),
             backend: backend.deployer.capabilities(),
             attach: backend
                 .attach
@@ -268,12 +275,6 @@ impl Harness {
         ));
         if let Some(cluster) = options.against.as_ref().filter(|_| !options.allow_changes) {
             screen.line(format_args!("note: {cluster} keeps the data of earlier scenarios and runs, which can make a scenario fail; --allow-changes runs `reset` before each"));
-        }
-        if let Some(variant) = default.filter(|it| it.sources().len() > 1)
-            && options.run.app.is_none()
-            && plans.values().any(|it| it.app.is_none())
-        {
-            screen.line(format_args!("warning: {} is the default only because its name comes first; choose with --app, or with `Given the application is \"NAME\"`", variant.description()));
         }
         let keep = options.run.keep.unwrap_or_default();
         let board = Board::new(screen.clone());

@@ -11,7 +11,7 @@ use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::Application;
 use trellis_domain::{AppName, KindName};
 use trellis_sessions::{
-    Program, ScenarioApp,
+    FindError, Program, ScenarioApp,
     chain::ChainApp,
     kv::{KvFeature, ReplicatedKv},
 };
@@ -25,8 +25,8 @@ pub struct SuiteApp {
     pub(crate) inner: ScenarioApp,
     /// Whether scenarios get it only by its name, never as the default.
     pub(crate) must_be_named: bool,
-    /// A warning for scenarios that get it as the default.
-    pub(crate) default_note: Option<String>,
+    /// The applications that could be the default, if it is the first only by its name.
+    pub(super) rivals: Option<String>,
     /// The programs that each kind needs and this machine lacks; set for the check.
     pub(crate) missing_of_kinds: BTreeMap<KindName, BTreeSet<Program>>,
 }
@@ -42,7 +42,7 @@ impl From<ScenarioApp> for SuiteApp {
         Self {
             inner,
             must_be_named: false,
-            default_note: None,
+            rivals: None,
             missing_of_kinds: BTreeMap::new(),
         }
     }
@@ -101,6 +101,13 @@ impl SuiteApp {
             Some(app) => Arc::clone(app.file()),
             None => Arc::new(AppFile::without_file(self.name().clone())),
         }
+    }
+
+    /// Why it is not the default, although it comes first.
+    pub(crate) fn ambiguity(&self) -> Option<FindError> {
+        self.rivals
+            .clone()
+            .map(|known| FindError::Ambiguous { known })
     }
 
     /// Its file in the project, and each that this extends.

@@ -31,8 +31,13 @@ impl SuiteApps {
                 _ => own.push(registry.find(name)?.into()),
             }
         }
-        if let (None, [default, others @ ..]) = (chosen, &mut own[..]) {
-            default.default_note = note_if_needed(default, others);
+        if chosen.is_none() {
+            match registry.default_name() {
+                Ok(name) => own.sort_by_key(|it| it.name().as_str() != name),
+                Err(FindError::Ambiguous { known }) => own[0].rivals = Some(known),
+                Err(FindError::NoDefault) => {}
+                Err(error) => return Err(error),
+            }
         }
         Ok(Self {
             registry,
@@ -69,7 +74,8 @@ impl SuiteApps {
     /// The application called `name`, or the default one.
     pub(crate) fn get(&self, name: Option<&str>) -> Result<&SuiteApp, FindError> {
         let Some(name) = name else {
-            return self.own.first().ok_or(FindError::NoDefault);
+            let first = self.own.first().ok_or(FindError::NoDefault)?;
+            return first.ambiguity().map_or(Ok(first), Err);
         };
         self.load_shipped(|shipped| shipped == name)?;
         let found = self.loaded().find(|app| app.name().as_str() == name);
@@ -78,19 +84,4 @@ impl SuiteApps {
             known: self.registry.names().collect::<Vec<_>>().join(", "),
         })
     }
-}
-
-/// The default is the first application by name, which may be only the database of the one that was meant.
-fn note_if_needed(default: &SuiteApp, others: &[SuiteApp]) -> Option<String> {
-    let name = default.name();
-    let needs_it = |app: &&SuiteApp| {
-        app.inner
-            .needed_nodes()
-            .iter()
-            .any(|(_, needed)| needed.name() == name)
-    };
-    let other = others.iter().find(needs_it)?.name();
-    Some(format!(
-        "{name} is the default application only because its name comes first; to test {other}, which needs it, write app = \"{other}\" below [run] in trellis.toml"
-    ))
 }

@@ -38,13 +38,6 @@ impl TrellisWorld {
         }
         self.attempt.plan.nodes.extend(names.iter().cloned());
         let app = self.app()?.clone();
-        if let Some(note) = app
-            .default_note
-            .as_ref()
-            .filter(|_| self.draft.app.is_none())
-        {
-            self.report(&format!("note: {note}"));
-        }
         let snapshot = if names.is_empty() {
             None
         } else {

@@ -110,3 +110,19 @@ fn a_scenario_that_cannot_run_here_is_skipped_only_on_request() {
         skipped.assert(0, &[reason, "1 passed, 0 failed, 1 skipped"]);
     }
 }
+
+#[test]
+fn the_default_application_does_not_depend_on_the_order_of_names() {
+    let trellis = with_file(&format!("{SLEEPER}needs.db = 'db.toml'"));
+    trellis.write("apps/db.toml", SLEEPER);
+    trellis.write("apps/mine-safe.toml", "extends = 'mine.toml'");
+    assert_steps(&trellis, BOOT, 0, &["with mine:", "1 passed"]);
+
+    trellis.write("apps/another.toml", SLEEPER);
+    let refusal = ["could be meant: another, mine;"];
+    assert_steps(&trellis, BOOT, 2, &refusal);
+    let named = format!("Given the application is \"mine\"\n{BOOT}");
+    assert_steps(&trellis, &named, 0, &["1 passed"]);
+    trellis.write("trellis.toml", "run.app = 'another'");
+    assert_steps(&trellis, BOOT, 0, &["with another:"]);
+}

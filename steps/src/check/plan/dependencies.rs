@@ -60,10 +60,4 @@ impl Planner<'_> {
             format!("{name} is a dependency, and this step is only for the members of the cluster")
         })
     }
-
-    /// The advice for a scenario that may have got the wrong application by default.
-    pub(super) fn default_note(&self) -> Option<String> {
-        let app = self.app_facts().filter(|_| self.app.is_none())?;
-        app.registered.as_ref()?.default_note.clone()
-    }
 }

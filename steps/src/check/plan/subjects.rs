@@ -109,7 +109,11 @@ impl Planner<'_> {
                         .iter()
                         .all(|it| *it.application().name() != app.name)
                 })
-                .filter(|app| !app.registered.as_ref().is_some_and(|app| app.must_be_named)),
+                .filter(|app| {
+                    !app.registered
+                        .as_ref()
+                        .is_some_and(|app| app.must_be_named || app.ambiguity().is_some())
+                }),
         }
     }
 }
