@@ -22,8 +22,12 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
     );
     let tags = selection.tags.as_ref();
     filters.extend(tags.map(|tags| format!("--tags '{}'", shown(tags))));
-    let name = selection.name.as_ref();
-    filters.extend(name.map(|name| format!("--name '{name}'")));
+    filters.extend(
+        selection
+            .names
+            .iter()
+            .map(|name| format!("--name '{name}'")),
+    );
     let text = format!("no scenario matches {}", filters.join(" with "));
     let unknown = unknown_tags(&tags.map(tags_of).unwrap_or_default(), features);
     [vec![text], unknown].concat().join("; ")
@@ -45,13 +49,18 @@ pub(crate) fn unmatched(
     let filters = filters.map(|filter| format!("no scenario matches {filter:?}"));
     let skips = selection.skips.iter().filter(|skip| !matches(skip));
     let skips = skips.map(|skip| format!("no scenario matches --skip {skip:?}"));
+    let names = selection.names.iter().filter(|name| {
+        let mut scenarios = features.iter().flat_map(ScenarioRef::all);
+        !scenarios.any(|it| name.is_match(&it.scenario.name))
+    });
+    let names = names.map(|name| format!("no scenario matches --name '{name}'"));
     let tags = selection.tags.iter();
     let wanted = tags.flat_map(|tags| wanted_tags(tags, true));
     let wanted: Vec<&str> = wanted
         .chain(retries.into_iter().flat_map(tags_of))
         .collect();
     let unknown = unknown_tags(&wanted, features);
-    let parts: Vec<String> = filters.chain(skips).chain(unknown).collect();
+    let parts: Vec<String> = filters.chain(skips).chain(names).chain(unknown).collect();
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 

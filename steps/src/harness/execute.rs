@@ -49,9 +49,6 @@ impl Harness {
         if let Some(word) = &options.steps {
             return self.list_phrases(options, settings, word, screen);
         }
-        for warning in options.dropped_filters() {
-            screen.error_line(readable::line(&format!("warning: {warning}")));
-        }
         let mut selection = options.selection(&self.features);
         let last = options
             .last_failed

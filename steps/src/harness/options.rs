@@ -17,11 +17,12 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
     parser::ValueSource,
 };
+use cucumber::gherkin::tagexpr::TagOperation;
 use regex::Regex;
 use trellis_os::is_in_background;
 use trellis_settings::{ColorChoice, RunSettings, Settings, TomlError, ignore_empty_variables};
 
-use self::filters::{TAGS_VARIABLE, Written};
+use self::filters::TAGS_VARIABLE;
 use super::subset::Shard;
 use crate::check::{Selection, TagFilter};
 
@@ -73,18 +74,16 @@ pub(crate) struct HarnessOptions {
     /// Feature files, a folder or a glob; may be repeated
     #[arg(short, long = "input", value_name = "FILE|FOLDER|GLOB[:LINE]")]
     inputs: Vec<String>,
-    /// Tag expression, such as '@smoke and not @slow'
+    /// Tag expression, such as '@smoke and not @slow'; if repeated, all must hold
     #[arg(short, long, env = TAGS_VARIABLE, value_name = "EXPRESSION")]
     tags: Vec<TagFilter>,
     #[arg(skip)]
-    written_tags: Vec<Written>,
+    written_filters: Vec<String>,
     #[arg(skip)]
     tags_are_from_command_line: bool,
-    /// Regular expression for scenario names
+    /// Regular expression for scenario names; if repeated, one must match
     #[arg(short, long, value_name = "REGEX", visible_alias = "scenario-name")]
     name: Vec<Regex>,
-    #[arg(skip)]
-    written_names: Vec<Written>,
     /// Skips scenarios with this text in their full name
     #[arg(long, value_name = "FILTER")]
     skip: Vec<String>,
@@ -226,8 +225,7 @@ impl HarnessOptions {
         options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
-        options.written_tags = Written::tags(&matches);
-        options.written_names = Written::given(&matches, "name");
+        options.written_filters = filters::written(&matches);
         let format = options.libtest.format.as_deref().filter(|_| options.list);
         if let Some(format) = format.filter(|it| !["pretty", "terse", "json"].contains(it)) {
             let text = format!("--list has no format {format:?}; use pretty, terse or json");
@@ -252,13 +250,14 @@ impl HarnessOptions {
         let positional = self.positional.iter().cloned();
         let (inputs, filters): (Vec<String>, Vec<String>) =
             positional.partition(|text| Selection::is_input(text, root));
+        let tags = self.tags.iter().cloned().filter_map(TagFilter::expression);
         Selection {
             inputs: [self.inputs.clone(), inputs].concat(),
             filters,
             skips: self.skip.clone(),
             exact: self.exact,
-            tags: self.tags.last().cloned().and_then(TagFilter::expression),
-            name: self.name.last().cloned(),
+            tags: tags.reduce(|all, next| TagOperation::And(all.into(), next.into())),
+            names: self.name.clone(),
             allow_empty: self.allow_empty,
         }
     }

@@ -67,7 +67,7 @@ fn a_misspelt_folder_of_applications_is_refused() {
 }
 
 #[test]
-fn a_filter_that_is_replaced_or_that_leaves_scenarios_out_is_named() {
+fn repeated_filters_combine_and_are_named() {
     let trellis = project();
     let check = |variable: &str, arguments: &[&str]| {
         let mut command = trellis.command(&[&["test", "--dry-run"], arguments].concat());
@@ -78,18 +78,14 @@ fn a_filter_that_is_replaced_or_that_leaves_scenarios_out_is_named() {
                 .unwrap(),
         )
     };
-    check("", &["-t", "not @slow", "-t", "@slow"]).assert(
+    check("", &["-t", "not @slow", "-t", "@slow or @quick"]).assert(
         0,
-        &[
-            "warning: --tags '@slow' replaces --tags 'not @slow'",
-            "'(not @slow) and (@slow)'",
-            "1 scenario left out by --tags '@slow'",
-        ],
+        &["1 scenario left out by --tags 'not @slow' and --tags '@slow or @quick'"],
     );
-    check("", &["-n", "quick", "-n", "one"])
-        .assert(0, &["replaces --name 'quick'", "checked 2 scenarios"]);
+    check("", &["-n", "quick", "-n", "slow"]).assert(0, &["checked 2 scenarios"]);
+    check("", &["-n", "quick", "-n", "sloow"]).assert(2, &["matches --name 'sloow'"]);
     check("@slow", &[]).assert(0, &["1 scenario left out by CUCUMBER_FILTER_TAGS='@slow'"]);
-    check("@slow", &["-t", "@quick"]).assert(0, &["replaces CUCUMBER_FILTER_TAGS='@slow'"]);
+    check("@slow", &["-t", "@quick"]).assert(0, &["1 scenario left out by --tags '@quick'"]);
     let unchanged = check("not @wip", &["-t", "not @wip"]);
     assert!(
         unchanged.out.starts_with("checked 2") && unchanged.err.is_empty(),

@@ -58,8 +58,8 @@ pub struct Selection {
     pub exact: bool,
     /// A tag expression.
     pub tags: Option<TagOperation>,
-    /// A regular expression for scenarios' names.
-    pub name: Option<Regex>,
+    /// Regular expressions for scenarios' names; one must match.
+    pub names: Vec<Regex>,
     /// Whether an input that selects nothing is skipped instead of refused.
     pub allow_empty: bool,
 }
@@ -68,10 +68,7 @@ impl Selection {
     /// Whether the name and tags of a scenario match; `title` returns its full name.
     pub(crate) fn matches(&self, pickle: &Pickle<'_>, title: impl Fn() -> String) -> bool {
         self.matches_full_name(title)
-            && self
-                .name
-                .as_ref()
-                .is_none_or(|name| name.is_match(&pickle.name()))
+            && (self.names.is_empty() || self.names.iter().any(|it| it.is_match(&pickle.name())))
             && self.tags.as_ref().is_none_or(|expression| {
                 let names = pickle.tags().map(|tag| tag.name.trim_start_matches('@'));
                 expression.eval(names.collect::<Vec<_>>())

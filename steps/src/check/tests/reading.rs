@@ -95,7 +95,7 @@ fn a_scenario_without_steps_takes_none_of_the_rule_after_it() {
     assert!(text.contains("a.feature:4:"), "{text}");
     let features = Features::new(&[("a.feature", feature)]);
     let checked = features.check(&Selection {
-        name: Some("^Full".parse().unwrap()),
+        names: vec!["^Full".parse().unwrap()],
         ..Selection::default()
     });
     assert!(checked.problems.is_empty(), "{:?}", checked.problems);
