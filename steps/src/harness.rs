@@ -12,6 +12,7 @@ mod execute;
 mod faults;
 mod glue;
 mod hooks;
+mod known;
 mod log_lines;
 mod memory;
 mod missing;
@@ -78,6 +79,7 @@ pub struct Harness {
     apps: SuiteApps,
     app_files: Option<PathBuf>,
     deployers: Vec<(&'static str, MakeDeployer)>,
+    deployer_aliases: &'static [(&'static str, &'static str)],
     launcher: Option<Launcher>,
     attach: Vec<MakeProviders>,
     cluster_files: Option<Arc<dyn ClusterFiles>>,
@@ -143,6 +145,7 @@ impl Harness {
             registry: AppRegistry::default(),
             app_files: None,
             deployers: Vec::new(),
+            deployer_aliases: &[],
             launcher: None,
             attach: Vec::new(),
             cluster_files: None,
@@ -188,6 +191,13 @@ impl Harness {
         make: impl Fn(&RunSettings) -> Arc<dyn Deployer> + 'static,
     ) -> Self {
         self.deployers.push((name, Box::new(make)));
+        self
+    }
+
+    /// Sets other names that `deployer is` accepts, each with that of its backend.
+    #[doc(hidden)]
+    pub fn deployer_aliases(mut self, aliases: &'static [(&'static str, &'static str)]) -> Self {
+        self.deployer_aliases = aliases;
         self
     }
 

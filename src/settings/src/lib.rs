@@ -19,7 +19,7 @@ pub use credential::{CredentialError, CredentialSource, Variables, process_varia
 pub use limits::{Limit, LimitError};
 pub use nodes::{ClusterSettings, NodeSettings, endpoints};
 pub use run::{ColorChoice, RunSettings, ignore_empty_variables};
-pub use settings::{Dialect, LookupError, Settings, project_folder};
+pub use settings::{Dialect, KnownFailure, LookupError, Settings, project_folder};
 pub use toml_file::{
     Scalars, TomlError, deserialize_duration, explain, parse_toml, read_text, render, suggest,
 };

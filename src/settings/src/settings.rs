@@ -18,6 +18,30 @@ use crate::{
 
 const FILE_NAME: &str = "trellis.toml";
 
+/// An entry of `[known_failures]`.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(untagged, deny_unknown_fields)]
+#[serde(expecting = "expected a reason, or { reason = \"..\", error = \"..\" }")]
+pub enum KnownFailure {
+    /// The reason for a violation of the last step.
+    OfLastStep(String),
+    /// Any failure with a certain error.
+    WithError {
+        /// Its reason.
+        reason: String,
+        /// A part of its error.
+        error: String,
+    },
+}
+
+impl KnownFailure {
+    /// Why it is expected.
+    pub fn reason(&self) -> &str {
+        let (Self::OfLastStep(reason) | Self::WithError { reason, .. }) = self;
+        reason
+    }
+}
+
 /// The content of `trellis.toml`.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -34,7 +58,7 @@ pub struct Settings {
     nodes: BTreeMap<NodeName, NodeSettings>,
     /// The tags of scenarios that are expected to fail, each with its reason, such as the link to a bug.
     #[serde(default)]
-    known_failures: BTreeMap<String, String>,
+    known_failures: BTreeMap<String, KnownFailure>,
     #[serde(rename = "version")]
     _version: Option<FileVersion>,
     #[serde(skip)]
@@ -126,10 +150,11 @@ impl Settings {
         }
     }
 
-    /// The entries of `[known_failures]`: each tag without its `@`, and its reason.
-    pub fn known_failures(&self) -> impl Iterator<Item = (&str, &str)> {
+    /// The entries of `[known_failures]`: each tag without its `@`, and its failure.
+    #[doc(hidden)]
+    pub fn known_failures(&self) -> impl Iterator<Item = (&str, &KnownFailure)> {
         let entries = self.known_failures.iter();
-        entries.map(|(tag, reason)| (tag.trim_start_matches('@'), reason.as_str()))
+        entries.map(|(tag, known)| (tag.trim_start_matches('@'), known))
     }
 
     /// `dialect` of `[chain]`.

@@ -13,7 +13,6 @@ use std::{
 use trellis_domain::VerdictKind;
 use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
-use trellis_sessions::Trial;
 
 use super::{
     board::Board,
@@ -143,15 +142,6 @@ impl Context {
         let data = evidence.data.iter().map(|place| format!("\ndata: {place}"));
         report.error.extend(data);
         report
-    }
-
-    /// Words for the entry of `[known_failures]` that applies to a scenario. A search looks for failures, so it knows none.
-    pub(super) fn known_failure(&self, target: ScenarioRef<'_>) -> Option<String> {
-        let mut known = self.suite.settings.known_failures();
-        let (tag, reason) = known.find(|(tag, _)| target.tags().any(|it| it == *tag))?;
-        let reason = Some(format!(", {reason}")).filter(|_| !reason.is_empty());
-        let words = format!("known failure (@{tag}{})", reason.unwrap_or_default());
-        Trial::current().is_none().then_some(words)
     }
 
     pub(super) fn note_failure(&self) {

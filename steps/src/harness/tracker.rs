@@ -21,6 +21,7 @@ use trellis_sessions::Trial;
 
 use super::{
     hooks::{AttemptKey, Context},
+    known::Known,
     recording::Recording,
     transcript::TRIAL_REPORT,
 };
@@ -254,9 +255,9 @@ impl Tracker {
         let running = self.running.remove(key).unwrap_or_else(Running::new);
         let paused = self.context.paused(key).unwrap_or_default();
         let duration_us = micros(running.began.elapsed().saturating_sub(paused));
-        let known = self.context.known_failure(target);
+        let known = Known::of(&self.context.suite.settings, target);
         let (status, reason, kind) = if running.errors.is_empty() {
-            if let Some(known) = known {
+            if let Some(known) = known.first().map(Known::words) {
                 let title = target.full_name();
                 let line = format!(
                     "passed, although it is a {known}: {title}; if the bug is fixed, remove the tag"
@@ -277,8 +278,7 @@ impl Tracker {
                 let step = Event::StepFinished(not_run(background, step));
                 self.recording.add(Some(key), step);
             }
-            let title = target.full_name();
-            let (status, reason, kind) = self.fail(key, title, running, known);
+            let (status, reason, kind) = self.fail(key, target, running, &known);
             (status, Some(reason), kind)
         };
         self.context.board.end(key, status == Status::Failed);
@@ -300,13 +300,17 @@ impl Tracker {
     fn fail(
         &mut self,
         key: &AttemptKey,
-        title: String,
+        target: ScenarioRef,
         running: Running,
-        known: Option<String>,
+        known: &[Known],
     ) -> (Status, Reason, Option<VerdictKind>) {
         let error = running.errors.join("\n");
+        let is_of_last_step = running.failed_step.is_some()
+            && running.errors.len() == 1
+            && running.steps == target.steps().count();
         let (mut report, kind, evidence) =
-            self.context.report(key, title, running.failed_step, error);
+            self.context
+                .report(key, target.full_name(), running.failed_step, error);
         let bundle = evidence.reproduction;
         let message = report.error.clone();
         let kind = kind.filter(|_| !running.interrupted);
@@ -316,6 +320,15 @@ impl Tracker {
         }
         if let Some(Ok(bundle)) = &bundle {
             report.error = format!("{}\napplication: {}", report.error, bundle.application);
+        }
+        // A crash comes before the error of a step, so that error cannot hide it.
+        let first_error = readable::masked(&running.errors[0]);
+        let is_expected = is_of_last_step && kind == Some(VerdictKind::Violation);
+        let excuse = known
+            .iter()
+            .find(|it| kind.is_some() && it.excuses(&first_error, is_expected));
+        if let (Some(known), Some(_), None) = (known.first(), kind, excuse) {
+            report.error = format!("{}\n{}", report.error, known.advice(&first_error));
         }
         let written = report
             .write()
@@ -342,8 +355,7 @@ impl Tracker {
             }
             return (Status::Interrupted, reason, kind);
         }
-        // Any other kind says nothing about the bug.
-        if let Some(known) = known.filter(|_| kind == Some(VerdictKind::Violation)) {
+        if let Some(known) = excuse.map(Known::words) {
             // A line that ends in a colon only introduces the next one.
             let message = reason.message.replacen(":\n", ": ", 1);
             let cause = message.lines().next().unwrap_or_default();

@@ -49,3 +49,26 @@ fn a_pass_is_pointed_out() {
     let printed = suite(PASS, PASS).call(&["test"]);
     printed.assert(0, &["2 passed", "if the bug is fixed, remove the tag"]);
 }
+
+#[test]
+fn only_its_error_excuses_an_earlier_step_or_an_alarm() {
+    let alarm = r#"When I run "sh -c 'echo panic: boom >> {{ node.data }}/said'" on NODE_1
+        Then NODE_1 logs "boom" within 30 seconds"#;
+    for (steps, known, other) in [
+        (format!("{VIOLATION}\n{PASS}"), "not 5", "boom"),
+        (format!("{alarm}\n{VIOLATION}"), "panic: boom", "not 5"),
+    ] {
+        let trellis = suite(&steps, PASS);
+        let speaker = "touch {{ node.data }}/said; echo up; exec tail -f {{ node.data }}/said";
+        trellis.write("apps/mine.toml", &SLEEPER.replace("echo up", speaker));
+        let advice = r#""@bug" = { reason = "ticket 412", error = ""#;
+        trellis.call(&["test"]).assert(1, &[advice]);
+        for (error, code) in [(known, 0), (other, 1)] {
+            let entry = format!("known_failures.bug = {{ reason = '', error = '{error}' }}");
+            trellis.write("trellis.toml", &entry);
+            trellis
+                .call(&["test"])
+                .assert(code, &["known failure (@bug)"]);
+        }
+    }
+}
