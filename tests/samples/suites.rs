@@ -197,6 +197,7 @@ fn data_files_and_caught_exceptions_pass() {
 #[test]
 fn the_same_lines_fail_in_the_output_or_in_an_unnamed_log() {
     let edits = [
+        (SERVER, "'Traceback", "'Exception in thread T:\\nTraceback"),
         (SERVER, ">builds/4.out", ">&3"),
         (SERVER, ">>service.log", ">&3"),
         (SERVER, ">>invoices.jsonl", ">>service.log"),
@@ -292,8 +293,8 @@ fn an_error_with_a_path_or_a_type_is_no_success() {
 }
 
 #[test]
-fn a_wait_for_a_status_keeps_the_earlier_answer() {
-    assert_run("actions/answers", &[], 0, &["1 passed, 0 failed"]);
+fn only_a_wait_with_a_condition_gives_the_answer() {
+    assert_run("actions/answers", &[], 2, &["not the response of the wait"]);
     let edits = [("features/answers.feature", "with 200", "with status = 200")];
     assert_run(
         "actions/answers",
@@ -341,6 +342,17 @@ fn a_rise_during_random_faults_does_not_count_after_them() {
 #[test]
 fn plain_responses_and_arguments_are_text() {
     assert_run("responses/texts", &[], 0, &["4 passed, 0 failed"]);
+    let same_name = [(
+        "apps/tokens.toml",
+        "{name:string}\" = ['I run \"echo {name}",
+        "{user:string}\" = ['I run \"echo {user}",
+    )];
+    assert_run(
+        "responses/texts",
+        &same_name,
+        2,
+        &["the argument or the recorded value"],
+    );
 }
 
 #[test]

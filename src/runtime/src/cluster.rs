@@ -336,7 +336,7 @@ impl Cluster {
             Box::pin(self.confirm_interferences()).await;
             Box::pin(self.show_refused_calls()).await;
             Box::pin(self.read_log_files_for_alarms()).await;
-            self.inner.logs.await_tracebacks(&self.running()).await;
+            self.inner.logs.catch_up().await;
             self.confirm_power_losses();
             self.show_excused_ends();
         }

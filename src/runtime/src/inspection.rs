@@ -50,10 +50,7 @@ impl Cluster {
     #[doc(hidden)]
     pub async fn report_logs(&self) {
         for part in self.all_clusters() {
-            part.inner
-                .logs
-                .report_so_far(part.journal(), &part.running())
-                .await;
+            part.inner.logs.report_so_far(part.journal()).await;
         }
     }
 }

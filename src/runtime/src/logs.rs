@@ -24,7 +24,7 @@ use trellis_domain::{NodeHandle, NodeName};
 use trellis_report::ClusterEvent;
 
 use self::reader::LogReader;
-use crate::{Journal, panics::may_be_hang_up};
+use crate::Journal;
 
 /// The interval between reads.
 const READ_EVERY: Duration = Duration::from_millis(250);
@@ -148,12 +148,11 @@ impl NodeLogs {
     }
 
     /// While the nodes still run: records the alarms so far as incidents, and keeps the summaries.
-    pub(crate) async fn report_so_far(&self, journal: &Journal, running: &[NodeHandle]) {
-        self.await_tracebacks(running).await;
+    pub(crate) async fn report_so_far(&self, journal: &Journal) {
+        self.catch_up().await;
         let digests = self.digests();
         for (node, digest) in &digests {
-            // The final report decides about a traceback without an end.
-            for lines in digest.alarms.iter().filter(|it| !may_be_hang_up(it)) {
+            for lines in &digest.alarms {
                 journal.add_incident(alarm(node, lines));
             }
         }

@@ -13,8 +13,8 @@ const PANICS: &[&str] = &[
     r"^panic: ",
     r"^fatal error: ",
     r"http: panic serving ",
-    // Java.
-    r#"^Exception in thread ""#,
+    // Java and Python. Python prints a traceback for a caught exception too, so that alone is no panic.
+    r"^Exception in thread ",
     r"^java\.lang\.OutOfMemoryError",
     r"A fatal error has been detected by the Java Runtime Environment",
     // C and C++: the standard library, glibc and the sanitizers.
@@ -25,8 +25,8 @@ const PANICS: &[&str] = &[
     r"\*\*\* stack smashing detected \*\*\*",
     r"^==\d+==ERROR: \w+Sanitizer",
     r"pure virtual method called",
-    // Python. The interpreter never indents a traceback, so an indented one is an exception that the program has caught.
-    r"^Traceback \(most recent call last\):",
+    // Python, and an exception that has ended a process of `multiprocessing`.
+    r"^Process \w+-[\d:]+:$",
     r"^Fatal Python error: ",
 ];
 
@@ -34,37 +34,6 @@ const PANICS: &[&str] = &[
 pub(crate) static PANIC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("(?m){}", PANICS.join("|"))).expect("the expressions are valid")
 });
-
-/// Matches the last line of a Python traceback about a peer that hung up, as Trellis does when it abandons a request.
-pub(crate) static HANG_UP: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"(?m)^(?:BrokenPipe|ConnectionReset|ConnectionAborted|ssl\.SSLEOF)Error\b")
-        .expect("the expression is valid")
-});
-
-/// Matches the line with which Python joins the traceback of a caught exception to the next one.
-pub(crate) static CHAIN: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(?m)^(?:During handling of the above exception|The above exception was the direct cause)",
-    )
-    .expect("the expression is valid")
-});
-
-/// Matches the last line of any Python traceback.
-pub(crate) static EXCEPTION: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"^[\w.<>]*[a-z]\w*(?:: |$)").expect("the expression is valid"));
-
-/// Whether `line` is the first frame of an exception that has ended a Python thread.
-pub(crate) fn is_thread_entry(line: &str) -> bool {
-    line.ends_with(", in _bootstrap_inner")
-}
-
-/// Whether `alarm` is a Python traceback that lacks its last line so far, and has not ended a thread.
-pub(crate) fn may_be_hang_up(alarm: &[String]) -> bool {
-    alarm[0].starts_with("Traceback (")
-        && !alarm
-            .iter()
-            .any(|line| EXCEPTION.is_match(line) || is_thread_entry(line))
-}
 
 /// Matches a line that reports an error.
 pub(crate) static ERROR: LazyLock<Regex> = LazyLock::new(|| {
@@ -91,7 +60,8 @@ mod tests {
             "terminate called after throwing an instance of 'std::bad_alloc'",
             "node: block.c:12: connect: Assertion `height > 0' failed.",
             "free(): invalid pointer",
-            "Traceback (most recent call last):",
+            "Exception in thread Thread-1 (work):",
+            "Process ForkProcess-2:",
         ] {
             assert!(PANIC.is_match(line), "{line}");
         }
@@ -105,7 +75,7 @@ mod tests {
             "INFO panicked peers are banned",
             "ERROR cannot bind",
             "assertion checks are enabled",
-            "\tTraceback (most recent call last):",
+            "Traceback (most recent call last):",
         ] {
             assert!(!PANIC.is_match(line), "{line}");
         }

@@ -82,7 +82,7 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
         };
         // The message of a traceback is in its last line.
         let alarm = log.alarms.first().and_then(|lines| match lines.first()? {
-            first if first.starts_with("Traceback") => lines.last(),
+            _ if lines.iter().take(2).any(|it| it.starts_with("Traceback")) => lines.last(),
             first => Some(first),
         });
         if let Some(alarm) = alarm {

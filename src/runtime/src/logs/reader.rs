@@ -16,7 +16,7 @@ use trellis_bootstrap::{
 use trellis_report::{EventLog, LogExcerpt};
 
 use super::{LogDigest, contains_any, times::LogTimes};
-use crate::panics::{CHAIN, ERROR, EXCEPTION, HANG_UP, PANIC, is_thread_entry, may_be_hang_up};
+use crate::panics::{ERROR, PANIC};
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -31,6 +31,9 @@ const ALARM_LINES_MAX: usize = 8;
 /// The maximum number of characters of a line.
 const LINE_CHARS_MAX: usize = 300;
 
+/// The beginning of a stack trace of Python, whose message is in its last line.
+const TRACEBACK: &str = "Traceback (";
+
 /// The read position in a log, and its summary.
 #[derive(Debug, Default)]
 pub(super) struct LogReader {
@@ -44,12 +47,6 @@ pub(super) struct LogReader {
     partial: Vec<u8>,
     /// Whether the next line may belong to the last alarm.
     pub(super) is_open: bool,
-    /// Whether the next traceback continues a chain of exceptions.
-    is_chained: bool,
-    /// The index of the alarm with which the last chain begins.
-    chain_start: usize,
-    /// The number of tracebacks whose last line, which says whether they are alarms, is still to come.
-    pub(super) unfinished: usize,
     /// The number of alarms before the latest start.
     pub(super) earlier: usize,
     /// The number of recorded alarms.
@@ -73,9 +70,6 @@ impl LogReader {
     pub(super) fn forget_alarms(&mut self) {
         self.digest.alarms.clear();
         self.is_open = false;
-        self.is_chained = false;
-        self.chain_start = 0;
-        self.unfinished = 0;
         self.earlier = 0;
         self.recorded = 0;
     }
@@ -85,7 +79,6 @@ impl LogReader {
         self.read_to_end(path, alarms, is_last);
         if self.is_excused {
             self.digest.alarms.truncate(earlier);
-            self.unfinished = 0;
             self.is_open = false;
         }
     }
@@ -105,7 +98,7 @@ impl LogReader {
         if is_last {
             let partial = std::mem::take(&mut self.partial);
             self.scan(&partial, alarms);
-            self.drop_unfinished(alarms);
+            self.is_open = false;
         }
     }
 
@@ -204,23 +197,10 @@ impl LogReader {
             self.scan_output(output, alarms);
             self.has_lost_file |= marker == Some(LOST_FILE) && !alarms.fails.is_empty();
             if let Some(Marker::Start(_)) = marker {
-                self.drop_unfinished(alarms);
+                self.is_open = false;
                 self.earlier = self.digest.alarms.len();
             }
         }
-    }
-
-    /// After the end of a process. A traceback that a kill has cut off may have been about a hang-up, and a crash is reported anyway.
-    fn drop_unfinished(&mut self, alarms: &LogAlarms) {
-        self.is_open = false;
-        for _ in 0..std::mem::take(&mut self.unfinished) {
-            self.withdraw_traceback(alarms);
-        }
-    }
-
-    fn count_last_lines(&mut self, text: &str) {
-        let last_lines = text.lines().filter(|it| EXCEPTION.is_match(it));
-        self.unfinished -= last_lines.take(self.unfinished).count();
     }
 
     fn scan_output(&mut self, lines: &[u8], alarms: &LogAlarms) {
@@ -228,7 +208,7 @@ impl LogReader {
         let text = String::from_utf8_lossy(&lines);
         let mut rest = self.continue_alarm(&text, alarms);
         while let Some((before, line, after)) = next_alarm(rest, alarms) {
-            self.scan_between(before, alarms);
+            self.find_first_error(before);
             rest = after;
             // The rest of an unfinished line may allow it.
             if line.ends_with(UNFINISHED)
@@ -240,18 +220,14 @@ impl LogReader {
             self.digest
                 .alarms
                 .retain(|alarm| !contains_any(alarm, &self.allowed));
-            if !std::mem::take(&mut self.is_chained) {
-                self.chain_start = self.digest.alarms.len();
-            }
             if self.digest.alarms.len() < ALARMS_MAX {
-                let alarm = vec![shown(line)];
-                self.unfinished += usize::from(may_be_hang_up(&alarm));
-                self.digest.alarms.push(alarm);
-                self.is_open = PANIC.find(line).is_some_and(|found| found.start() == 0);
+                self.digest.alarms.push(vec![shown(line)]);
+                self.is_open = line.starts_with(TRACEBACK)
+                    || PANIC.find(line).is_some_and(|found| found.start() == 0);
                 rest = self.continue_alarm(rest, alarms);
             }
         }
-        self.scan_between(rest, alarms);
+        self.find_first_error(rest);
         self.note_last_line(&text);
     }
 
@@ -267,16 +243,10 @@ impl LogReader {
         let mut rest = text;
         while self.is_open && !rest.is_empty() {
             let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
-            self.is_open = line.starts_with(char::is_whitespace) && !line.trim().is_empty();
+            let is_indented = line.starts_with(char::is_whitespace) && !line.trim().is_empty();
+            self.is_open = is_indented || line.starts_with(TRACEBACK);
             if line.trim().is_empty() || PANIC.is_match(line) {
                 return rest;
-            }
-            self.count_last_lines(line);
-            if HANG_UP.is_match(line)
-                && !is_declared(line, alarms)
-                && self.withdraw_traceback(alarms)
-            {
-                return after;
             }
             if let Some(alarm) = self.digest.alarms.last_mut() {
                 // Unless the alarm announces its message, a line without indentation may be about something else.
@@ -294,7 +264,7 @@ impl LogReader {
                 alarm.push(shown(line));
                 // The last line of a long alarm contains its message.
                 if alarm.len() > ALARM_LINES_MAX {
-                    alarm.remove(1 + usize::from(is_thread_entry(&alarm[1])));
+                    alarm.remove(1);
                 }
             }
             rest = after;
@@ -302,34 +272,8 @@ impl LogReader {
         rest
     }
 
-    /// Withdraws the latest traceback to which a hang-up may belong, with the caught exceptions that precede it. Returns whether there is one.
-    fn withdraw_traceback(&mut self, alarms: &LogAlarms) -> bool {
-        let is_wanted = |alarm: &Vec<String>| alarm.iter().any(|line| is_declared(line, alarms));
-        let is_harmless = |alarm: &Vec<String>| may_be_hang_up(alarm) && !is_wanted(alarm);
-        let found = &mut self.digest.alarms;
-        let Some(last) = found.iter().rposition(is_harmless) else {
-            return false;
-        };
-        for index in (self.chain_start.min(last)..=last).rev() {
-            if !is_wanted(&found[index]) {
-                found.remove(index);
-                self.recorded -= usize::from(index < self.recorded);
-            }
-        }
-        self.chain_start = self.chain_start.min(found.len());
-        true
-    }
-
     /// Searches the `text` between two alarms.
-    fn scan_between(&mut self, text: &str, alarms: &LogAlarms) {
-        self.count_last_lines(text);
-        if !self.digest.alarms.is_empty() {
-            self.is_chained |= CHAIN.is_match(text);
-            // Threads mix their lines, which separates a traceback from its last line.
-            for _ in HANG_UP.find_iter(text) {
-                self.withdraw_traceback(alarms);
-            }
-        }
+    fn find_first_error(&mut self, text: &str) {
         if self.digest.first_error.is_none()
             && !self.is_ending
             && let Some(found) = ERROR.find(text)

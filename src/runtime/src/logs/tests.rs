@@ -63,15 +63,13 @@ fn a_panic_includes_the_lines_that_belong_to_it() {
         "up\nthread 'main' panicked at src/main.rs:1:2:\nno quorum\nstack backtrace:\n  0: x\n",
         &[&["thread 'main' panicked at src/main.rs:1:2:", "no quorum"]],
     );
-    check(
-        "Traceback (most recent call last):\n  File \"a.py\", line 1\n    f()\nValueError: x\nbye",
-        &[&[
-            "Traceback (most recent call last):",
-            "  File \"a.py\", line 1",
-            "    f()",
-            "ValueError: x",
-        ]],
-    );
+    let thread = [
+        "Exception in thread Thread-1:",
+        TRACEBACK,
+        "  f()",
+        "ValueError: x",
+    ];
+    check(&format!("{}\nbye", thread.join("\n")), &[&thread]);
     check(
         "panic: boom\n\ngoroutine 1 [running]:\n",
         &[&["panic: boom"]],
@@ -83,55 +81,10 @@ const TRACEBACK: &str = "Traceback (most recent call last):";
 const BROKEN_PIPE: &str = "BrokenPipeError: [Errno 32] Broken pipe";
 
 #[test]
-fn a_client_that_hangs_up_is_no_panic() {
-    let frame = "  File \"a.py\", line 1, in respond";
-    let begin = format!("{TRACEBACK}\n{frame}\n");
-    let hang_up = format!("{begin}{BROKEN_PIPE}\n");
-    check(&hang_up, &[]);
+fn a_traceback_alone_is_no_panic() {
     check(
-        &format!("{begin}GET / 200\n{hang_up}ConnectionResetError\n"),
+        &format!("ERROR:root:retry\n{TRACEBACK}\n f\nKeyError: 1\n"),
         &[],
-    );
-    check(
-        &format!(
-            "{}{begin}KeyError: 1\n{hang_up}{BROKEN_PIPE}\n",
-            hang_up.repeat(ALARMS_MAX)
-        ),
-        &[&[TRACEBACK, frame, "KeyError: 1"]],
-    );
-    let entry = "  File \"threading.py\", line 1, in _bootstrap_inner";
-    check(
-        &format!("{TRACEBACK}\n{entry}\n{}{BROKEN_PIPE}\n", " f\n".repeat(9)),
-        &[&[TRACEBACK, entry, " f", " f", " f", " f", " f", BROKEN_PIPE]],
-    );
-}
-
-#[test]
-fn a_traceback_that_the_end_of_its_process_cuts_off_is_no_panic() {
-    let begin = format!("{TRACEBACK}\n f\n");
-    for end in [String::new(), format!("{}\nup\n", Marker::Start(2))] {
-        check(&format!("{begin}{end}"), &[]);
-        check(&format!("{begin}GET / 200\n{begin}{end}"), &[]);
-        check(
-            &format!("{begin}GET / 200\nKeyError: 1\n{begin}{end}"),
-            &[&[TRACEBACK, " f", "GET / 200"]],
-        );
-    }
-}
-
-#[test]
-fn a_hang_up_while_an_exception_is_handled_is_no_panic() {
-    let caught = format!(
-        "{TRACEBACK}\n f\nURLError: x\n\nDuring handling of the above exception, another exception occurred:\n\n"
-    );
-    let chain = format!("{caught}{caught}{TRACEBACK}\n f\n{BROKEN_PIPE}\n");
-    check(&chain, &[]);
-    let uncaught = format!("{TRACEBACK}\n f\nKeyError: 1\n");
-    let alarm: &[&str] = &[TRACEBACK, " f", "KeyError: 1"];
-    check(&format!("{uncaught}{chain}{uncaught}"), &[alarm, alarm]);
-    check(
-        &format!("{caught}{uncaught}"),
-        &[&[TRACEBACK, " f", "URLError: x"], alarm],
     );
 }
 

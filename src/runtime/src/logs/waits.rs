@@ -3,14 +3,12 @@
 use std::time::Duration;
 
 use trellis_bootstrap::BootstrapError;
-use trellis_clock::{Instant, sleep};
-use trellis_domain::{NodeHandle, NodeName};
+use trellis_clock::sleep;
+use trellis_domain::NodeName;
 
 use super::{NodeLogs, READ_EVERY, contains_any};
 use crate::Journal;
 
-/// The time in which a running node is expected to finish a traceback.
-const TRACEBACK_WITHIN: Duration = Duration::from_secs(5);
 /// The time that a starting node gets after an alarm. Its exit would tell more, and a port conflict leads to another attempt.
 const EXIT_WITHIN: Duration = Duration::from_secs(3);
 
@@ -38,9 +36,9 @@ impl NodeLogs {
         let find = || {
             let allowed = journal.all_allowed_alarms()?;
             let readers = self.readers();
-            let mut meant = readers.iter().filter(|(name, reader)| {
-                node.is_none_or(|it| it == *name) && reader.unfinished == 0
-            });
+            let mut meant = readers
+                .iter()
+                .filter(|(name, _)| node.is_none_or(|it| it == *name));
             meant.find_map(|(name, reader)| {
                 let mut alarms = reader.digest.alarms.iter().skip(reader.earlier);
                 let alarm = alarms.find(|it| !contains_any(it, &allowed))?;
@@ -57,29 +55,6 @@ impl NodeLogs {
             .await;
             if let Some((node, line)) = found.filter(|it| find().as_ref() == Some(it)) {
                 return BootstrapError::alarm(node, line);
-            }
-        }
-    }
-
-    /// Lets the `running` nodes finish their tracebacks. One that does not end in time is an alarm as it is.
-    pub(crate) async fn await_tracebacks(&self, running: &[NodeHandle]) {
-        let deadline = Instant::now() + TRACEBACK_WITHIN;
-        let mut awaited: Vec<&NodeName> = running.iter().map(NodeHandle::name).collect();
-        loop {
-            self.catch_up().await;
-            awaited.retain(|node| {
-                self.readers()
-                    .get(*node)
-                    .is_some_and(|it| it.unfinished > 0)
-            });
-            if awaited.is_empty() || Instant::now() >= deadline {
-                break;
-            }
-            sleep(READ_EVERY).await;
-        }
-        for (node, reader) in self.readers().iter_mut() {
-            if awaited.contains(&node) {
-                reader.unfinished = 0;
             }
         }
     }

@@ -118,7 +118,7 @@ fn one_traceback_can_be_allowed_and_another_is_shown_with_its_message() {
     let file = |error: &str| {
         let log = format!(r"Traceback (most recent call last):\n  File x\n{error}\nup\n");
         format!(
-            "program = 'sh'\nargs = ['-c', 'printf \"{log}\"; exec sleep 1000']\nready = ['log up']\nalarms.allow = ['KeyError: benign']"
+            "program = 'sh'\nargs = ['-c', 'printf \"{log}\"; exec sleep 1000']\nready = ['log up']\nalarms.fail = ['Traceback']\nalarms.allow = ['KeyError: benign']"
         )
     };
     let steps = "Given a cluster of 1 node";
