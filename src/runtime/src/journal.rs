@@ -67,6 +67,8 @@ struct State {
     allows_refusals: bool,
     /// Whether the environment has terminated a node.
     is_disrupted: bool,
+    /// An action of Trellis that the user has not asked for, and that may explain any later violation.
+    doubt: Option<String>,
     /// A folder on the disk that the nodes write to.
     output: Option<PathBuf>,
     logs: BTreeMap<NodeName, LogDigest>,

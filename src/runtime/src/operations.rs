@@ -28,6 +28,7 @@ impl Cluster {
         if grace.is_none() {
             grace = self.operations(&permit)?.own_stop_grace(name).await;
         }
+        let is_stated = grace.is_some();
         let grace = grace.unwrap_or(STOP_GRACE);
         let (report, took) = self
             .execute(&permit, |node| node.stop(&permit, grace))
@@ -43,9 +44,15 @@ impl Cluster {
                 "crashed"
             }
             (None, true) => {
-                self.inner.progress.note(&format!(
+                let text = format!(
                     "{name} did not end within {grace:?} and had to be killed; `stop` in its application file sets the signal and the time"
-                ));
+                );
+                self.inner.progress.note(&text);
+                self.timeline()
+                    .explain_downtime(name, &Operation::Kill.to_string());
+                if !is_stated {
+                    self.inner.journal.set_doubt(text);
+                }
                 "had to be killed"
             }
             (None, false) => "ended",

@@ -123,6 +123,9 @@ impl Deployment {
             if let Some(kind) = error.kind() {
                 *error = error.clone().with_kind(journal.blame(kind));
             }
+            if let Some(doubt) = journal.doubt() {
+                *error = error.with_text(format!("{error}\n{doubt}"));
+            }
         }
         let incidents = journal.failures().into_iter();
         let incidents = incidents.map(|(kind, event)| StepError::of(kind, event.to_string()));

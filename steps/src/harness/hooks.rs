@@ -74,6 +74,8 @@ pub(super) struct Evidence {
     journal: Vec<String>,
     log_lines: Vec<LogLine>,
     bundle: PathBuf,
+    /// What Trellis has done that may explain the failure.
+    doubt: Option<String>,
     /// Where the data of the nodes is kept.
     data: Option<String>,
     seed: Option<u64>,
@@ -139,6 +141,9 @@ impl Context {
         if let Some(situation) = &evidence.situation {
             report.error = situation.inserted_in(&report.error);
         }
+        report
+            .error
+            .extend(evidence.doubt.iter().map(|it| format!("\n{it}")));
         let data = evidence.data.iter().map(|place| format!("\ndata: {place}"));
         report.error.extend(data);
         report

@@ -41,6 +41,16 @@ impl Journal {
         self.add(event, kind, false)
     }
 
+    pub(crate) fn set_doubt(&self, text: String) {
+        self.0.state.send_modify(|state| state.doubt = Some(text));
+    }
+
+    /// Why no violation can be proven any more, if that is so.
+    #[doc(hidden)]
+    pub fn doubt(&self) -> Option<String> {
+        self.0.state.borrow().doubt.clone()
+    }
+
     pub(crate) fn set_output(&self, folder: PathBuf) {
         self.0
             .state
@@ -49,7 +59,7 @@ impl Journal {
 
     /// The kind of a failure that is seen now, and `seems` to have this one.
     ///
-    /// The system is not blamed while the disk of the run is full, or after the environment has terminated a node.
+    /// The system is not blamed while the disk of the run is full, after the environment has terminated a node, or after Trellis has cut its shutdown short.
     pub fn blame(&self, seems: VerdictKind) -> VerdictKind {
         let output = self.0.state.borrow().output.clone();
         let is_disrupted = self.0.state.borrow().is_disrupted;
@@ -57,6 +67,9 @@ impl Journal {
             && (is_disrupted || output.is_some_and(|it| is_disk_full(&it)))
         {
             return VerdictKind::Environment;
+        }
+        if seems == VerdictKind::Violation && self.doubt().is_some() {
+            return VerdictKind::Inconclusive;
         }
         seems
     }

@@ -126,3 +126,13 @@ fn the_default_application_does_not_depend_on_the_order_of_names() {
     trellis.write("trellis.toml", "run.app = 'another'");
     assert_steps(&trellis, BOOT, 0, &["with another:"]);
 }
+
+#[test]
+fn a_node_is_not_blamed_for_a_kill_that_ends_its_stop_at_the_default_time() {
+    let deaf = SLEEPER.replace("echo up", "trap \"\" TERM; echo up");
+    let steps = format!("{BOOT}\nWhen I restart NODE_1\nThen 5 nodes are running");
+    let doubt = ["| NODE_1 did not end within 5s", "kind: inconclusive"];
+    assert_steps(&with_file(&deaf), &steps, 1, &doubt);
+    let limited = with_file(&format!("{deaf}stop.within = '200ms'"));
+    assert_steps(&limited, &steps, 1, &["kind: violation"]);
+}

@@ -292,6 +292,7 @@ impl<'a> LastLook<'a> {
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines,
             bundle: world.attempt.folder.clone(),
+            doubt: world.attempt.journal.doubt(),
             seed: world.used_seed(),
             ..Evidence::default()
         }
