@@ -30,6 +30,7 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
       Examples:
         | true                                                                 | false                                                                  |
         | clock/ms rises by 1 on every node                                    | state/height rises by 1 on every node                                  |
+        | clock/ms rises by 1 on every node                                    | clock/ms rises by exactly 1 on every node                              |
         | every node answers GET /state with 200                               | every node answers GET /missing with 200                               |
         | "puppet --ask {{ node.http.address }} /state" succeeds on every node | "puppet --ask {{ node.http.address }} /missing" succeeds on every node |
 
@@ -50,6 +51,16 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
         | clock/ms rises by 1 on every node                                    |
         | every node answers GET /state with 200                               |
         | "puppet --ask {{ node.http.address }} /state" succeeds on every node |
+
+    # fails with: no usable answer from NODE_2
+    @silent
+    Scenario: A node that hangs shows no exact rise
+      When I send GET /set/height/6 to NODE_1
+      And I send GET /set/height/6 to NODE_2
+      Then state/height rises by exactly 1 on every node within 2 seconds
+      When I send GET /set/height/7 to NODE_1
+      And NODE_2 hangs
+      Then state/height rises by exactly 1 on every node within 2 seconds
 
     Scenario Outline: One of several conditions is not met
       Given every node has all of these within 30 seconds:

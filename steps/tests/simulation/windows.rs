@@ -363,3 +363,17 @@ fn a_stall_may_take_a_share_of_the_stated_time() {
         assert_eq!(play(&stalled).verdict, expected, "{steps}: {stall_ms} ms");
     }
 }
+
+#[test]
+fn an_exact_rise_is_neither_smaller_nor_larger() {
+    let claim = "Then metric orders rises by exactly 2 on NODE_1 within 3 seconds";
+    check(Pass, &format!("When ORDER; And ORDER; {claim}"));
+    check(Violation, &format!("When ORDER; {claim}"));
+    check(
+        Violation,
+        &format!("When ORDER; And ORDER; And ORDER; {claim}"),
+    );
+    // The height passes that number, and goes on.
+    let passing = "Then status/height rises by exactly 1 on NODE_1 within 9 seconds";
+    check(Violation, passing);
+}

@@ -72,8 +72,15 @@ pub enum Comparison {
     Within(usize),
     /// The expected sum.
     AddsUpTo(usize),
-    /// The minimum increase since the first poll.
-    RisesBy(usize, Quantifier),
+    /// An increase since the first poll.
+    RisesBy {
+        /// The minimum.
+        by: usize,
+        /// Whether that is the maximum too.
+        is_limit: bool,
+        /// The nodes that show it.
+        nodes: Quantifier,
+    },
     /// The value never decreases. A metric may reset when its node restarts.
     NeverFalls,
 }
@@ -188,7 +195,14 @@ impl Claim {
             Comparison::Different => format!("every node to have a different {value}"),
             Comparison::Within(max) => format!("{value} to differ by at most {max} between nodes"),
             Comparison::AddsUpTo(sum) => format!("{value} to add up to {sum} over all nodes"),
-            Comparison::RisesBy(by, nodes) => format!("{value} to rise by {by} on {nodes}"),
+            Comparison::RisesBy {
+                by,
+                is_limit,
+                nodes,
+            } => {
+                let exactly = if *is_limit { "exactly " } else { "" };
+                format!("{value} to rise by {exactly}{by} on {nodes}")
+            }
             Comparison::NeverFalls => format!("{value} never to fall on any node"),
         };
         let kind = Kind::Compares(comparison);
@@ -213,7 +227,7 @@ impl Claim {
             Kind::Has(nodes, _)
             | Kind::Answers(nodes, _)
             | Kind::Role(nodes, _)
-            | Kind::Compares(Comparison::RisesBy(_, nodes)) => Some(nodes),
+            | Kind::Compares(Comparison::RisesBy { nodes, .. }) => Some(nodes),
             Kind::Compares(_) => None,
         }
     }

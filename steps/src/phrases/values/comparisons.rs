@@ -5,10 +5,14 @@ use trellis_clock::{Instant, sleep_until};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
-use super::{ValueState, await_claim, effects::check_wait};
+use super::{
+    ValueState, await_claim,
+    effects::{check_wait, takes_time},
+};
 use crate::{
     phrase::{
         Count, Declaration, Effect, EffectClaim, NodesRef, Rise, Topic, ValueText, Within, phrase,
+        require,
     },
     phrases::cluster::kinds::KindRef,
     world::{Marks, TrellisWorld, Verdict},
@@ -146,9 +150,50 @@ async fn rise(
     nodes: NodesRef,
     within: Within,
 ) -> Verdict {
-    let rise = rise_of(&value, &nodes);
+    await_rise(world, &value, (*count, false), &nodes, within).await
+}
+
+/// Asserts that the value rises by this much and no more, counted from [before the preceding `When` and its `And` steps](../explanation/effects.md).
+/// Trellis watches for the whole time, because the value could still rise further.
+///
+/// ```gherkin
+/// When I send POST /orders to NODE_1
+/// Then metric orders_total rises by exactly 1 on NODE_1 within 5 seconds
+/// ```
+#[phrase(
+    check = takes_time(within),
+    check = check_wait(&nodes, within),
+    check = require(*count > 0, "expect at least 1; for a value that must not rise, record it before the action, and compare it afterwards"),
+    effect = value.watched()?,
+    effect = claims_rise(&value, &nodes)
+)]
+#[then(expr = "{value} rises by exactly {count} on {nodes} within {duration}")]
+async fn exact_rise(
+    world: &mut TrellisWorld,
+    value: ValueText,
+    count: Count,
+    nodes: NodesRef,
+    within: Within,
+) -> Verdict {
+    await_rise(world, &value, (*count, true), &nodes, within).await
+}
+
+/// If the rise `is_limit`, the value must not rise further.
+async fn await_rise(
+    world: &mut TrellisWorld,
+    value: &ValueText,
+    (by, is_limit): (usize, bool),
+    nodes: &NodesRef,
+    within: Within,
+) -> Verdict {
+    let rise = rise_of(value, nodes);
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
-    let (values, claim) = claim(world, &value, Comparison::RisesBy(*count, nodes.clone()))?;
+    let comparison = Comparison::RisesBy {
+        by,
+        is_limit,
+        nodes: nodes.clone(),
+    };
+    let (values, claim) = claim(world, value, comparison)?;
     let size = match &kind {
         Some(kind) => world.nodes_of_kind(kind)?.len(),
         None => values.size(),
@@ -156,11 +201,11 @@ async fn rise(
     let mut claim = claim.among(kind);
     let marks = Marks::of_window(world).filter_map(|it| it.values.get(&rise));
     Mark::apply(marks, &mut claim);
-    if !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
+    if !is_limit && !matches!(nodes, Quantifier::Exactly(wanted) if wanted < size) {
         return await_claim(world, &values, claim, *within).await;
     }
     Marks::note_window(world);
-    // The other nodes may still follow, so the number is final only when the time is over.
+    // The value may rise further, or on other nodes, so the number is final only when the time is over.
     let (watcher, end) = (values.watcher(), Instant::now() + *within);
     let proof = async {
         watcher.prove_within(&mut claim, *within).await?;

@@ -115,7 +115,7 @@ impl Claim {
         let Kind::Compares(comparison) = &self.kind else {
             unreachable!("only comparisons get here");
         };
-        if value.is_none() && matches!(comparison, Comparison::RisesBy(..)) {
+        if value.is_none() && matches!(comparison, Comparison::RisesBy { .. }) {
             self.rises.note_missing(name, incarnation);
         }
         // Nodes that all lack a leader do not agree on one.
@@ -129,7 +129,9 @@ impl Claim {
         let baseline = baseline.map(|(_, number)| number.clone());
         let Some(value) = value else {
             return match comparison {
-                Comparison::Same | Comparison::Different | Comparison::RisesBy(..) => Finding::No,
+                Comparison::Same | Comparison::Different | Comparison::RisesBy { .. } => {
+                    Finding::No
+                }
                 Comparison::NeverFalls if baseline.is_some() => Finding::Silent,
                 _ => Finding::NoNumber,
             };
@@ -139,10 +141,16 @@ impl Claim {
             _ if !is_comparable(&value) => {
                 Finding::Incomparable(Incomparable::new(&value, "a known value"))
             }
-            (Comparison::RisesBy(by, nodes), Some(number)) => {
-                self.rises
-                    .judge(name, incarnation, &number, &exact(*by), nodes)
-            }
+            (
+                Comparison::RisesBy {
+                    by,
+                    is_limit,
+                    nodes,
+                },
+                Some(number),
+            ) => self
+                .rises
+                .judge(name, incarnation, &number, (&exact(*by), *is_limit), nodes),
             (Comparison::NeverFalls, Some(number)) => {
                 if baseline.is_some_and(|highest| number < highest) {
                     return Finding::No;
@@ -161,7 +169,7 @@ impl Claim {
             Kind::Has(nodes, _)
             | Kind::Answers(nodes, _)
             | Kind::Role(nodes, _)
-            | Kind::Compares(Comparison::RisesBy(_, nodes)) => self.count(nodes, findings),
+            | Kind::Compares(Comparison::RisesBy { nodes, .. }) => self.count(nodes, findings),
             Kind::Compares(Comparison::NeverFalls) => self.count(&Quantifier::Every, findings),
             Kind::Compares(Comparison::Same) => same(findings),
             Kind::Compares(Comparison::Different) => different(findings),

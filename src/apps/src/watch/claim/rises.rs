@@ -79,7 +79,12 @@ impl Claim {
 
     /// Whether `node`, which is down, counts for an exact number because its marks show the rise.
     pub(crate) fn counts_stopped(&self, node: &NodeName) -> bool {
-        let Kind::Compares(Comparison::RisesBy(by, Quantifier::Exactly(_))) = self.kind else {
+        let Kind::Compares(Comparison::RisesBy {
+            by,
+            is_limit,
+            nodes: Quantifier::Exactly(_),
+        }) = self.kind
+        else {
             return false;
         };
         let rise = self
@@ -88,7 +93,9 @@ impl Claim {
             .get(node)
             .filter(|it| it.start == Start::Known);
         let numbers = rise.and_then(|it| it.last.as_ref().zip(it.from.as_ref()));
-        numbers.is_some_and(|((last, _), from)| last - from >= super::evaluate::exact(by))
+        let by = super::evaluate::exact(by);
+        let risen = numbers.map(|((last, _), from)| last - from);
+        risen.is_some_and(|it| it == by || it > by && !is_limit)
     }
 
     /// A counter that a usable response lacks is 0.
@@ -109,13 +116,13 @@ impl Rises {
         }
     }
 
-    /// Whether `node` has risen `by` so much, now that it has `number`.
+    /// Whether `node` has risen `by` so much, now that it has `number`. If it `is_limit`, the node must not have risen more.
     pub(super) fn judge(
         &mut self,
         node: &NodeName,
         incarnation: u32,
         number: &BigDecimal,
-        by: &BigDecimal,
+        (by, is_limit): (&BigDecimal, bool),
         nodes: &Quantifier,
     ) -> Finding {
         let rise = self.nodes.entry(node.clone()).or_default();
@@ -124,24 +131,25 @@ impl Rises {
         }
         let since_mark = number - rise.from.as_ref().unwrap_or(number);
         let since_claim = number - rise.first.as_ref().unwrap_or(number);
-        let is_possible = &since_mark + &rise.lost >= *by;
+        let highest = &since_mark + &rise.lost;
         let is_exact = matches!(nodes, Quantifier::Exactly(_));
-        let (certain, is_possible) = match rise.start {
-            Start::Known => (since_mark, is_possible),
-            Start::Unknown => (since_mark, true),
+        // The bounds of the rise; `None` if it has no upper one.
+        let (least, most) = match rise.start {
+            Start::Unknown => (since_mark, None),
             // An exact number can claim that the action has stopped a value, or that a node is at rest after its start.
-            Start::Moving { .. } => {
-                let has_stopped = rise.first.as_ref() == Some(number);
-                (since_claim, is_possible && !(is_exact && has_stopped))
+            Start::Moving { .. } if is_exact && rise.first.as_ref() == Some(number) => {
+                (since_claim.clone(), Some(since_claim))
             }
-            Start::Absent => (since_mark, is_possible || self.has_marks && !is_exact),
+            Start::Moving { .. } => (since_claim, Some(highest)),
+            Start::Absent if self.has_marks && !is_exact => (since_mark, None),
+            Start::Known | Start::Absent => (since_mark, Some(highest)),
         };
-        if certain >= *by {
-            Finding::Yes
-        } else if is_possible {
-            Finding::Unmarked
-        } else {
+        if most.as_ref().is_some_and(|it| it < by) || is_limit && least > *by {
             Finding::No
+        } else if least >= *by && (!is_limit || most.as_ref() == Some(by)) {
+            Finding::Yes
+        } else {
+            Finding::Unmarked
         }
     }
 

@@ -148,7 +148,11 @@ fn a_missing_value_is_a_no_only_after_some_node_has_reported_it() {
     let missing = view(&[Some(Value::Null), Some(Value::Null)]);
     assert_eq!(has("no node", "/x").evaluate(&missing), Some(true));
     assert_eq!(has("every node", "/x = 1").evaluate(&missing), Some(false));
-    let mut rises = compares(Comparison::RisesBy(1, Quantifier::Exactly(0)));
+    let mut rises = compares(Comparison::RisesBy {
+        by: 1,
+        is_limit: false,
+        nodes: Quantifier::Exactly(0),
+    });
     assert_eq!(rises.evaluate(&missing), None);
     assert_eq!(rises.evaluate(&view(&[Some(json!(0))])), Some(true));
     assert_eq!(rises.evaluate(&view(&[Some(json!(1))])), Some(false));
@@ -261,14 +265,22 @@ fn only_a_metric_may_start_again_with_its_node() {
     assert_eq!(evaluate(&mut falls, 2, 3), Some(true));
     assert_eq!(evaluate(&mut falls, 2, 3), Some(true));
     assert_eq!(evaluate(&mut falls, 2, 2), Some(false));
-    let mut rises = metric(Comparison::RisesBy(2, Quantifier::Every));
+    let mut rises = metric(Comparison::RisesBy {
+        by: 2,
+        is_limit: false,
+        nodes: Quantifier::Every,
+    });
     assert_eq!(evaluate(&mut rises, 1, 5), Some(false));
     assert_eq!(evaluate(&mut rises, 2, 7), Some(true));
 }
 
 #[test]
 fn values_are_compared_with_earlier_polls() {
-    let mut rises = compares(Comparison::RisesBy(2, Quantifier::Every));
+    let mut rises = compares(Comparison::RisesBy {
+        by: 2,
+        is_limit: false,
+        nodes: Quantifier::Every,
+    });
     assert_eq!(
         rises.evaluate(&view(&[Some(json!("9")), Some(json!(1))])),
         Some(false)
