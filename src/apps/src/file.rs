@@ -8,6 +8,7 @@ mod inheritance;
 pub(crate) mod keys;
 pub(crate) mod kinds;
 pub(crate) mod lookup;
+mod named;
 pub(crate) mod phrases;
 pub(crate) mod placement;
 pub(crate) mod promises;

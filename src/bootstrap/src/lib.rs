@@ -30,6 +30,7 @@ mod orchestrator;
 mod patch;
 mod peers;
 mod preflight;
+mod program_files;
 mod progress;
 mod provider_error;
 mod provisioning;
@@ -82,6 +83,7 @@ pub use patch::{
     merge_yaml,
 };
 pub use preflight::{PlannedOperation, PlannedRefusal, ValidationError};
+pub use program_files::find_program;
 pub use progress::{Progress, Silent};
 pub use provider_error::{NodeAction, ProviderError};
 pub use provisioning::{FailedCheck, InitStage, NodeProfile, Provisioning, assign_kind};

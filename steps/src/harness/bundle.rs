@@ -7,6 +7,7 @@ mod paths;
 mod versions;
 
 use std::{
+    collections::BTreeSet,
     fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
@@ -22,7 +23,7 @@ use trellis_settings::Dialect;
 pub(super) use self::circumstances::Circumstances;
 use self::{files::Project, paths::LocalPaths};
 use super::{hooks::quoted, options::HarnessOptions};
-use crate::world::{ScenarioKey, TrellisWorld};
+use crate::world::{ScenarioKey, ScenarioPlan, SuiteApp, TrellisWorld};
 
 const COMMAND: &str = "trellis test";
 const POWER_LOSSES: &str = "## Crashes\n\nPower losses are simulated: the node is killed, and its writes that no sync had made durable are undone, as far as Linux may lose them.";
@@ -135,12 +136,13 @@ impl Bundler {
         let target = folder.clone();
         let feature = self.base.join(&scenario.feature);
         let sources = app.sources().to_vec();
+        let named = named_files(app, &world.attempt.plan, &feature);
         let project = tokio::task::spawn_blocking(move || {
             circumstances.remove_secret_data(lacks_secret)?;
             let crashes = circumstances.crashes.iter();
             let data: Vec<PathBuf> = crashes.filter_map(|it| it.data.clone()?.ok()).collect();
             logs::mask_below(&target, &data)?;
-            let project = Project::copy(&feature, &sources, lacks_secret, &target)?;
+            let project = Project::copy(&feature, &sources, &named, lacks_secret, &target)?;
             Ok((project, circumstances))
         });
         let schedules = (1..=world.attempt.steps.random).filter_map(|number| {
@@ -257,7 +259,7 @@ impl Bundle {
             again.unwrap_or_default(),
         );
         section(
-            "Beside the files below, the folder has these, which the scenario uses:",
+            "Beside the files below, the folder has these, which they name. It lacks the files that these load in turn, such as the modules of a script:",
             "text",
             &joined(self.others.iter().map(|it| it.display()), "\n"),
         );
@@ -344,6 +346,27 @@ impl Bundle {
             words.chain(fault).collect::<String>()
         )
     }
+}
+
+/// The files of the project that the scenario and its applications name. An installed program or another absolute path is no part of it.
+fn named_files(app: &SuiteApp, plan: &ScenarioPlan, feature: &Path) -> BTreeSet<PathBuf> {
+    let mut named = plan.cluster_files.clone();
+    let needed = app
+        .inner
+        .needed_nodes()
+        .into_iter()
+        .map(|(_, needed)| needed);
+    let texts = fs::read_to_string(feature).into_iter();
+    let texts: Vec<String> = texts.chain(plan.file_texts.iter().cloned()).collect();
+    for file in needed.chain([&app.inner]).filter_map(|it| it.file.as_ref()) {
+        let file = file.file();
+        let of_steps = texts.iter().flat_map(|it| file.files_in(it));
+        let all = file.named_files().into_iter().chain(of_steps);
+        let is_own = |path: &PathBuf| path.is_relative() || path.starts_with(file.folder());
+        named.extend(all.filter(is_own));
+        named.extend(file.sources().iter().filter(|it| it.is_file()).cloned());
+    }
+    named
 }
 
 /// Those that the clusters of a scenario have left in its `folder`.

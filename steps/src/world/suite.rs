@@ -47,6 +47,10 @@ pub(crate) struct ScenarioPlan {
     pub(crate) loses_writes: bool,
     /// The clusters that files describe, by the text that names the files.
     pub(crate) described: BTreeMap<String, DescribedCluster>,
+    /// The paths of those files.
+    pub(crate) cluster_files: BTreeSet<PathBuf>,
+    /// Its commands and uploads, which may name files.
+    pub(crate) file_texts: BTreeSet<String>,
     /// The programs that it would run and this machine does not have.
     pub(crate) missing: Vec<Program>,
     /// The secrets that its steps record, in their order.

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use test_support::trellis_command::{Printed, signal};
 
-use super::{SLEEPER, assert_steps, eventually, with_file};
+use super::{SLEEPER, assert_steps, eventually, texts_below, with_file};
 
 const BOOT: &str = "Given a cluster of 1 node";
 
@@ -135,4 +135,21 @@ fn a_node_is_not_blamed_for_a_kill_that_ends_its_stop_at_the_default_time() {
     assert_steps(&with_file(&deaf), &steps, 1, &doubt);
     let limited = with_file(&format!("{deaf}stop.within = '200ms'"));
     assert_steps(&limited, &steps, 1, &["kind: violation"]);
+}
+
+#[test]
+fn a_failure_copies_only_the_files_that_the_user_has_named() {
+    let file = "program = 'sh'\nargs = ['{{ app.dir }}/my node.sh']\nready = ['log up']";
+    let trellis = with_file(file);
+    let script =
+        "[ -z \"$PRODUCTION\" ] || cat customers.csv ./settings.sh\necho up\nexec sleep 1000";
+    trellis.write("apps/my node.sh", script);
+    trellis.write("check.sh", "exit 1 # NAMED");
+    trellis.write("customers.csv", "PRIVATE");
+    trellis.write("apps/settings.sh", "PRIVATE");
+    let steps = format!("{BOOT}\nWhen I run \"sh check.sh\" on NODE_1");
+    assert_steps(&trellis, &steps, 1, &["kind: violation"]);
+    let kept = texts_below(&trellis.path("target/trellis/latest"));
+    assert!(kept.contains(script) && kept.contains("NAMED"));
+    assert!(!kept.contains("PRIVATE"));
 }

@@ -33,7 +33,7 @@ impl Planner<'_> {
         self.described = Some(described);
     }
 
-    fn read_cluster(&self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
+    fn read_cluster(&mut self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
         let wrong = |text: String| ClusterFileError::Invalid(text.into());
         let Some(reader) = &self.facts.cluster_files else {
             return Err(wrong(
@@ -50,7 +50,9 @@ impl Planner<'_> {
                 ))
             })
         });
-        reader.read(&found.collect::<Result<Vec<_>, _>>()?)
+        let found = found.collect::<Result<Vec<_>, _>>()?;
+        self.plan.cluster_files.extend(found.iter().cloned());
+        reader.read(&found)
     }
 }
 

@@ -50,6 +50,9 @@ impl Planner<'_> {
             reads.missing_in(&app.file())
         };
         self.check_app(lacking, step);
+        if let Reads::Command(command) = reads {
+            self.plan.file_texts.insert(format!("run {command}"));
+        }
         self.may_have_files |= named.is_some() || matches!(reads, Reads::Command(_));
         let Some(request) = named else { return };
         for name in request.recalled() {
@@ -59,6 +62,7 @@ impl Planner<'_> {
 
     /// Refuses a file that is missing, unless an earlier step or a node may write it.
     pub(super) fn check_upload(&mut self, path: &str, step: &Step) {
+        self.plan.file_texts.insert(path.to_owned());
         if !self.may_have_files && !self.uncertain && Path::new(path).is_relative() {
             self.check_app(|app| app.file().check_beside(path).err(), step);
         }

@@ -1,7 +1,7 @@
-//! Copies a feature, its application files, and the files that these name, such as drivers and their modules.
+//! Copies a feature, its application files, and the files that these name, such as scripts and drivers.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet},
     env, fs, io,
     os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
@@ -12,12 +12,9 @@ use readable::masked_source;
 use regex::Regex;
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE};
 
-const FILES_MAX: usize = 200;
 const BYTES_MAX: u64 = 16 << 20;
-/// The endings of the files that can name others.
-const SOURCES: [&str; 13] = [
-    "feature", "toml", "yaml", "yml", "py", "sh", "js", "mjs", "cjs", "ts", "rb", "pl", "lua",
-];
+/// The endings of scripts, which are no data although they are not executable.
+const SCRIPTS: [&str; 9] = ["py", "sh", "js", "mjs", "cjs", "ts", "rb", "pl", "lua"];
 
 /// The copy, in which the files have the same places relative to each other.
 pub(super) struct Project {
@@ -36,6 +33,7 @@ impl Project {
     pub(super) fn copy(
         feature: &Path,
         sources: &[PathBuf],
+        named: &BTreeSet<PathBuf>,
         lacks_secret: bool,
         target: &Path,
     ) -> io::Result<Self> {
@@ -44,46 +42,23 @@ impl Project {
             .into_iter()
             .chain(sources.iter().map(AsRef::as_ref));
         let given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
-        let app = given[given.len() - 1].with_file_name("");
         let usual_mode = given[0].metadata().map_or(0, |it| it.mode());
-        let mut open = VecDeque::from(given.clone());
-        let mut seen = BTreeSet::new();
+        let named: BTreeSet<_> = named.iter().map(|it| normal(&current.join(it))).collect();
+        let others = named
+            .iter()
+            .filter(|it| !given.contains(it) && !it.ends_with("trellis.toml"));
         let mut files = BTreeMap::new();
         let mut left_out = Vec::new();
         let mut room = BYTES_MAX;
-        while let Some(path) = open.pop_front() {
-            if !seen.insert(path.clone())
-                || path.ends_with("trellis.toml")
-                || path.ends_with("__pycache__")
-            {
-                continue;
-            }
-            if seen.len() > FILES_MAX {
-                left_out.push(format!("all after the first {FILES_MAX}"));
-                break;
-            }
-            if let Ok(entries) = fs::read_dir(&path) {
-                open.extend(entries.flatten().take(FILES_MAX).map(|it| it.path()));
-                continue;
-            }
-            match read(
-                &path,
-                room,
-                (!given.contains(&path)).then_some(usual_mode),
-                lacks_secret,
-            ) {
+        for path in given.iter().chain(others) {
+            let usual_mode = (!given.contains(path)).then_some(usual_mode);
+            match read(path, room, usual_mode, lacks_secret) {
                 Ok(bytes) => {
                     room = room.saturating_sub(bytes.len() as u64);
-                    if let Some(text) = str::from_utf8(&bytes)
-                        .ok()
-                        .filter(|_| is_source(&path, &bytes))
-                    {
-                        open.extend(named(text, &path, &app, &current));
-                    }
-                    files.insert(path, bytes);
+                    files.insert(path.clone(), bytes);
                 }
                 Err(reason) => {
-                    left_out.push(format!("{}: {reason}", relative(&path, &current).display()));
+                    left_out.push(format!("{}: {reason}", relative(path, &current).display()));
                 }
             }
         }
@@ -135,8 +110,10 @@ fn read(
     let is_secret = |usual_mode: u32| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let text = String::from_utf8_lossy(&bytes);
-        let is_program =
-            metadata.mode() & 0o100 != 0 || is_source(path, &bytes) && !name.ends_with("ml");
+        let is_program = metadata.mode() & 0o100 != 0
+            || path
+                .extension()
+                .is_some_and(|end| SCRIPTS.iter().any(|it| end == *it));
         // Only a text can be masked.
         let shows_one = str::from_utf8(&bytes).map_or_else(
             |_| masked_source(&text) != text,
@@ -146,7 +123,7 @@ fn read(
             || !is_program
                 && (usual_mode & !metadata.mode() & 0o044 != 0
                     || SECRET.is_match(&name)
-                    || lacks_secret && !is_source(path, &bytes))
+                    || lacks_secret && !name.ends_with(".toml"))
     };
     if usual_mode.is_some_and(is_secret) {
         return Err(io::Error::other("it may be secret"));
@@ -165,68 +142,6 @@ fn write(original: &Path, bytes: &[u8], copy: &Path) -> io::Result<()> {
         Err(_) => fs::write(copy, bytes)?,
     }
     fs::set_permissions(copy, original.metadata()?.permissions())
-}
-
-fn is_source(path: &Path, bytes: &[u8]) -> bool {
-    bytes.starts_with(b"#!")
-        || path
-            .extension()
-            .is_some_and(|it| SOURCES.iter().any(|known| it == *known))
-}
-
-/// The files and folders that the `text` of `file` names by a relative path, or as a module.
-fn named(text: &str, file: &Path, app: &Path, current: &Path) -> BTreeSet<PathBuf> {
-    static PATH: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"(app\.dir\s*\}\}/|\)"?/|\$\{?\w+\}?"?/)?([\w./@+-]+)((?: [\w./@+-]+)*["'])?"#)
-            .expect("the pattern is valid")
-    });
-    let own = file.with_file_name("");
-    let bases = BTreeSet::from([&own, app, current]);
-    let module = file
-        .extension()
-        .and_then(|it| it.to_str())
-        .filter(|it| SOURCES[4..].contains(it));
-    let mut names = BTreeSet::new();
-    for found in text
-        .lines()
-        .filter(|it| !it.trim_start().starts_with('#'))
-        .flat_map(|it| PATH.captures_iter(it))
-    {
-        let rest = found
-            .get(3)
-            .map_or("", |it| it.as_str().trim_end_matches(['"', '\'']));
-        // In quotes, a name may have blanks.
-        let whole = format!("{}{rest}", &found[2]);
-        for word in whole
-            .split(' ')
-            .chain([&*whole])
-            .filter(|it| !it.starts_with('/'))
-        {
-            names.insert((
-                word.to_owned(),
-                found.get(1).is_some() || word.starts_with("./"),
-            ));
-            names.extend(module.map(|it| (format!("{word}.{it}"), false)));
-            if module == Some("py") {
-                let path = word.trim_start_matches('.').replace('.', "/");
-                names.extend([(format!("{path}.py"), false), (path, false)]);
-            }
-        }
-    }
-    let paths = names.iter().flat_map(|(name, is_path)| {
-        bases
-            .iter()
-            .map(move |base| (normal(&base.join(name)), *is_path))
-    });
-    // Many words are also names of folders.
-    let is_part = |path: &Path, is_path| {
-        (is_path && path.is_dir() || path.join("__init__.py").is_file())
-            && !bases.iter().any(|it| it.starts_with(path))
-    };
-    paths
-        .filter(|(path, is_path)| path.is_file() || is_part(path, *is_path))
-        .map(|it| it.0)
-        .collect()
 }
 
 /// An absolute `path` without `..`.

@@ -13,6 +13,7 @@ use std::{
 
 use sha2::{Digest as _, Sha256};
 use tokio::process::Command;
+use trellis_bootstrap::find_program;
 use trellis_clock::timeout;
 
 const PRINTED_WITHIN: Duration = Duration::from_secs(3);
@@ -41,7 +42,7 @@ pub(super) async fn of(
         .filter_map(|(_, line)| shlex::Shlex::new(line).next())
         .collect();
     for program in programs {
-        let Some(path) = found(&program).filter(|_| is_local) else {
+        let Some(path) = find_program(program.as_ref()).filter(|_| is_local) else {
             lines.push(program);
             continue;
         };
@@ -59,12 +60,6 @@ pub(super) async fn of(
         ));
     }
     lines
-}
-
-fn found(program: &str) -> Option<PathBuf> {
-    env::split_paths(&env::var_os("PATH")?)
-        .map(|it| it.join(program))
-        .find(|it| it.is_file())
 }
 
 /// What an installed program prints for `--version`. A script or an own build may ignore its arguments, and start a node.

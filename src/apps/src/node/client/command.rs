@@ -39,7 +39,7 @@ impl AppFile {
     }
 
     /// A program with a relative path is beside the application file, or else in the current folder.
-    pub(in crate::node) fn path_of_command(&self, program: &str) -> PathBuf {
+    pub(crate) fn path_of_command(&self, program: &str) -> PathBuf {
         let beside = program_path(&self.folder, program);
         let is_current = program.contains('/') && !beside.exists() && Path::new(program).exists();
         if is_current { program.into() } else { beside }

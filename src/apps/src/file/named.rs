@@ -1,0 +1,84 @@
+//! The files that an application file names, such as its program and its scripts.
+//!
+//! What those files load in turn is unknown.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use toml::Value;
+use trellis_bootstrap::find_program;
+
+use super::AppFile;
+use crate::data::{
+    escape,
+    recorded::Text,
+    template::{self, Variables},
+};
+
+/// The keys whose files a node reads at its start.
+const OF_START: [&str; 6] = ["program", "args", "env", "files", "values", "nodes"];
+
+impl AppFile {
+    /// The files that it names, in all kinds.
+    #[doc(hidden)]
+    pub fn named_files(&self) -> BTreeSet<PathBuf> {
+        self.files_of_keys(|_| true)
+    }
+
+    /// Those from which its nodes start.
+    pub(crate) fn files_of_start(&self) -> BTreeSet<PathBuf> {
+        self.files_of_keys(|key| OF_START.contains(&key))
+    }
+
+    /// The files that `template` names: as a whole, after `{{ app.dir }}`, or as a word of a command after `run`.
+    #[doc(hidden)]
+    pub fn files_in(&self, template: &str) -> BTreeSet<PathBuf> {
+        let variables = self.variables(None, &Variables::new());
+        // A value that only a node or a scenario has ends a path.
+        let text = Text::from(template).replaced(|_, tag| {
+            template::render(tag, &variables).unwrap_or_else(|_| "\n".to_owned())
+        });
+        let mut paths = vec![self.folder.join(&text)];
+        if let Some(folder) = self.folder.to_str().filter(|it| !it.is_empty()) {
+            for rest in text.split(&format!("{folder}/")).skip(1) {
+                // In quotes, a name may have blanks.
+                let quoted = rest.split(['"', '\'', '\n']).next().unwrap_or_default();
+                let word = quoted.split([' ', '\t', '\r', ',', ';', ':', ')']).next();
+                paths.extend(
+                    [quoted]
+                        .into_iter()
+                        .chain(word)
+                        .map(|it| self.folder.join(it)),
+                );
+            }
+        }
+        let words = text.strip_prefix("run ").map(escape::words);
+        if let Some((program, arguments)) = words.as_ref().and_then(|it| it.split_first()) {
+            paths.extend(find_program(&self.path_of_command(program)));
+            paths.extend(
+                arguments
+                    .iter()
+                    .filter(|it| Path::new(it).is_relative())
+                    .map(PathBuf::from),
+            );
+        }
+        paths.into_iter().filter(|it| it.is_file()).collect()
+    }
+
+    fn files_of_keys(&self, is_wanted: impl Fn(&str) -> bool) -> BTreeSet<PathBuf> {
+        let mut found = BTreeSet::new();
+        for (_, file) in self.with_kinds() {
+            found.extend(file.program.as_deref().and_then(find_program));
+            let fields = file.written.fields.iter().filter(|(key, _)| is_wanted(key));
+            let mut values: Vec<&Value> = fields.map(|(_, value)| value).collect();
+            while let Some(value) = values.pop() {
+                values.extend(value.as_array().into_iter().flatten());
+                values.extend(value.as_table().into_iter().flat_map(toml::Table::values));
+                found.extend(value.as_str().into_iter().flat_map(|it| file.files_in(it)));
+            }
+        }
+        found
+    }
+}
