@@ -19,6 +19,8 @@ use crate::{
 pub(crate) struct System {
     pub(crate) application: String,
     pub(crate) files: Vec<PathBuf>,
+    /// The programs and scripts that those name.
+    pub(crate) named_files: Vec<PathBuf>,
     /// The managed nodes of the scenario.
     pub(crate) nodes: Vec<String>,
     pub(crate) has_leader: bool,
@@ -78,7 +80,14 @@ impl Subject {
         // Both add steps to each trial.
         let during = arguments.during.as_deref().unwrap_or_default();
         let steps = template.steps() + during + if arguments.catches_up { CATCH_UP } else { "" };
+        let mut build = Vec::new();
+        for path in &system.named_files {
+            // The folders differ between machines.
+            let name = path.file_name().unwrap_or_default().display().to_string();
+            build.push(fingerprint(name, &fs::read(path)?));
+        }
         Ok(Self {
+            build,
             has_crash_points: arguments.crash_points,
             scenario: fingerprint(template.name.clone(), steps.as_bytes()),
             application: fingerprint(system.application.clone(), &files.concat()),

@@ -33,6 +33,9 @@ pub(crate) struct Subject {
     pub(crate) has_crash_points: bool,
     pub(crate) scenario: Fingerprint,
     pub(crate) application: Fingerprint,
+    /// The programs and the other files that the application names. The first tables have none.
+    #[serde(default)]
+    pub(crate) build: Vec<Fingerprint>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -410,6 +413,12 @@ impl Subject {
         search
             .or_else(|| differs("application", &self.application, &stored.application))
             .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
+            .or_else(|| {
+                // A file that is new may be the output of a node.
+                let Fingerprint { name, .. } =
+                    stored.build.iter().find(|it| !self.build.contains(it))?;
+                Some(format!("it is of another build: {name} has changed since"))
+            })
     }
 }
 

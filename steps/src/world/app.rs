@@ -26,7 +26,7 @@ pub struct SuiteApp {
     /// Whether scenarios get it only by its name, never as the default.
     pub(crate) must_be_named: bool,
     /// The applications that could be the default, if it is the first only by its name.
-    pub(super) rivals: Option<String>,
+    pub(crate) rivals: Option<String>,
     /// The programs that each kind needs and this machine lacks; set for the check.
     pub(crate) missing_of_kinds: BTreeMap<KindName, BTreeSet<Program>>,
 }
@@ -101,6 +101,19 @@ impl SuiteApp {
             Some(app) => Arc::clone(app.file()),
             None => Arc::new(AppFile::without_file(self.name().clone())),
         }
+    }
+
+    /// The programs and other files that its file and those of its dependencies name.
+    pub(crate) fn named_files(&self) -> BTreeSet<PathBuf> {
+        let needed = self
+            .inner
+            .needed_nodes()
+            .into_iter()
+            .map(|(_, needed)| needed);
+        let files = needed
+            .chain([&self.inner])
+            .filter_map(|it| it.file.as_ref());
+        files.flat_map(|it| it.file().named_files()).collect()
     }
 
     /// Why it is not the default, although it comes first.

@@ -14,6 +14,7 @@ fn subject(application: &str, sha256: &str) -> Subject {
             ..fingerprint("Kills")
         },
         application: fingerprint(application),
+        build: vec![fingerprint("program")],
     }
 }
 
@@ -112,6 +113,11 @@ fn a_table_that_does_not_fit_is_refused_and_left_unchanged() {
     drop(table);
     assert!(refusal(&subject("cache", "1")).contains(r#"the application "store", not "cache""#));
     assert!(refusal(&subject("store", "2")).contains("has changed since"));
+    let rebuilt = Subject {
+        build: subject("store", "2").build,
+        ..own.clone()
+    };
+    assert!(refusal(&rebuilt).contains("another build"));
     let with_points = Subject {
         has_crash_points: true,
         ..own.clone()

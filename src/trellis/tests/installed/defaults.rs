@@ -57,7 +57,7 @@ fn a_cluster_of_another_project_must_be_named() {
             .output();
         Printed::from(output.unwrap())
     };
-    for arguments in [&["down"][..], &["kill", "NODE_1"]] {
+    for arguments in [&["down"][..], &["stop", "NODE_1"]] {
         call_in("other", arguments).assert(2, &["--cluster: mine"]);
     }
     call_in("other", &["logs", "NODE_1", "--cluster", "mine"]).assert(0, &["up"]);
@@ -96,7 +96,7 @@ fn a_scenario_that_cannot_run_here_is_skipped_only_on_request() {
             "Given a cluster of 1 new node",
             "not-built is not on this machine",
         ),
-        (declared, "add --on docker"),
+        (declared, "compose is not the backend of this run"),
     ] {
         let trellis = with_file(&format!(
             "{SLEEPER}[kinds.old]\n[kinds.new]\nprogram = './not-built'"
@@ -152,4 +152,19 @@ fn a_failure_copies_only_the_files_that_the_user_has_named() {
     let kept = texts_below(&trellis.path("target/trellis/latest"));
     assert!(kept.contains(script) && kept.contains("NAMED"));
     assert!(!kept.contains("PRIVATE"));
+}
+
+#[test]
+fn a_search_does_not_resume_the_table_of_another_build() {
+    let trellis = with_file("program = 'sh'\nargs = ['{{ app.dir }}/node.sh']\nready = ['log up']");
+    trellis.write("apps/node.sh", "echo up; exec sleep 1000");
+    let feature = format!(
+        "Feature: F\nScenario: S\n{BOOT}\nWhen I inject random kills for 1 second\nThen NODE_1 is running"
+    );
+    trellis.write("a.feature", &feature);
+    let search = ["explore", "a.feature", "--resume", "table", "--for", "0s"];
+    let is_refused = || trellis.call(&search).err.contains("of another build");
+    assert!(!is_refused() && !is_refused());
+    trellis.write("apps/node.sh", "echo up; exec sleep 2000");
+    assert!(is_refused());
 }
