@@ -26,6 +26,7 @@ use crate::{
     Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
     NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
     node_files::{NodeFiles, NodeRecord},
+    program_files::{ProgramFiles, find_program},
 };
 
 pub use saved_data::{InitOutputs, SavedData};
@@ -52,6 +53,8 @@ pub struct Fleet {
     logs: PathBuf,
     /// The commands of the launches of each node.
     commands: Mutex<BTreeMap<NodeName, Vec<String>>>,
+    /// What each node runs.
+    program_files: Mutex<BTreeMap<NodeName, ProgramFiles>>,
     /// Held from reading a registration to replacing it.
     changes: Mutex<()>,
     /// The placements of nodes that have not joined yet.
@@ -76,6 +79,7 @@ impl Fleet {
             network: request.network.clone(),
             logs: request.logs.clone(),
             commands: Mutex::default(),
+            program_files: Mutex::default(),
             control: deployer.open(request).await?,
             origin: Origin::Managed {
                 deployer: deployer.name().to_owned(),
@@ -239,8 +243,7 @@ impl Fleet {
         let image = command.image.clone().filter(|_| self.uses_images);
         let program = image.or_else(|| Some(command.program.as_ref()?.display().to_string()));
         let is_serverless = command.env.contains_key(SERVERLESS);
-        let is_local = matches!(&self.origin, Origin::Managed { deployer } if deployer == "local");
-        if is_serverless && !is_local {
+        if is_serverless && !self.is_local() {
             let problem = "its application has neither `program` nor `image`, so it runs only with `--on local`";
             return Err(NodeAction::Configure.failed(node, problem).into());
         }
@@ -253,10 +256,53 @@ impl Fleet {
             .entry(node.clone())
             .or_default()
             .extend(line.into_iter().filter(|it| !it.is_empty()));
+        self.note_program_files(node, &command);
         // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
         let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());
         unbuffered.or_insert_with(|| "1".to_owned());
         Ok(self.control.launch(node, &command).await?)
+    }
+
+    fn note_program_files(&self, node: &NodeName, command: &NodeCommand) {
+        let runs_image = self.uses_images && command.image.is_some();
+        let program = command.program.as_deref().filter(|_| !runs_image);
+        let mut files = Vec::from_iter(program.and_then(find_program));
+        let mut known = lock(&self.program_files);
+        if self.is_local() {
+            files.extend(
+                self.provisioning()
+                    .iter()
+                    .flat_map(|it| it.program_files(node)),
+            );
+            known.remove(node);
+        }
+        // A container keeps the copy of its first start.
+        known
+            .entry(node.clone())
+            .or_insert_with(|| ProgramFiles::of(files));
+    }
+
+    /// Notes that `node` is ready. A file that has changed during its start is its own output, such as a log.
+    #[doc(hidden)]
+    pub fn note_ready(&self, node: &NodeName) {
+        if let Some(files) = lock(&self.program_files)
+            .get_mut(node)
+            .filter(|_| self.is_local())
+        {
+            files.forget_changed();
+        }
+    }
+
+    /// A file that has changed since `node` has started from it.
+    #[doc(hidden)]
+    pub fn changed_file(&self, node: &NodeName) -> Option<PathBuf> {
+        lock(&self.program_files).get(node)?.changed()
+    }
+
+    /// Whether its nodes are processes of this machine, which read their files anew at each start.
+    #[doc(hidden)]
+    pub fn is_local(&self) -> bool {
+        matches!(&self.origin, Origin::Managed { deployer } if deployer == "local")
     }
 
     /// Makes and writes the files of a node again, for its next start.

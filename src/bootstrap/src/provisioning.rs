@@ -1,6 +1,6 @@
 //! The port to applications whose nodes need more than a command and files: kinds, initialisation, and the setup of the cluster.
 
-use std::{sync::atomic::AtomicU64, time::Duration};
+use std::{path::PathBuf, sync::atomic::AtomicU64, time::Duration};
 
 use quick_async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
@@ -149,6 +149,21 @@ pub trait Provisioning: Send + Sync + 'static {
     ) -> Result<(), DynError> {
         let _ = (nodes, may_change, within);
         Ok(())
+    }
+
+    /// Removes from the running `nodes` what only that scenario should see, after its end.
+    ///
+    /// # Errors
+    /// A request that failed, or took longer than `within`.
+    async fn end_lease(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
+        let _ = (nodes, within);
+        Ok(())
+    }
+
+    /// The files from which `node` starts beside its program, such as a script.
+    fn program_files(&self, node: &NodeName) -> Vec<PathBuf> {
+        let _ = node;
+        Vec::new()
     }
 
     /// What that scenario needs for its requests to `node`, such as the results of the setup. It may have secrets.

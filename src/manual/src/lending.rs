@@ -145,7 +145,7 @@ async fn hold(
     }
 }
 
-/// Runs `reset`, and returns the terms as JSON.
+/// Restarts the nodes of an older build, runs `reset`, and returns the terms as JSON.
 async fn prepare(
     cluster: &Cluster,
     wanted: &[NodeName],
@@ -154,6 +154,10 @@ async fn prepare(
 ) -> Result<String, DynError> {
     restore(cluster, wanted).await?;
     for part in in_order_of_start(cluster) {
+        if part.renew_programs(may_change).await? {
+            let within = part.spec().ready_within;
+            part.await_ready(ReadinessPolicy::AllReady, within).await?;
+        }
         if let Some(provisioning) = part.app().provisioning() {
             let mut nodes = part.running();
             nodes.retain(trellis_domain::NodeHandle::is_managed);

@@ -101,7 +101,7 @@ impl Cluster {
             assign_kind(&*request.app, node, kind)?;
         }
         if let Some(kept) = &kept {
-            kept.hand_over(&*request.app, &*request.progress);
+            kept.hand_over(&*request.app)?;
         }
         let id = request.cluster.network.clone();
         let spec = request.spec.clone();
@@ -174,6 +174,7 @@ impl Cluster {
         cluster.tasks().spawn("node states", states);
         for node in cluster.inventory().snapshot().nodes() {
             cluster.monitor(node.name());
+            cluster.note_ready(node.name());
         }
         if let Some(kept) = &cluster.inner.kept {
             let record = NodeRecord::of(&cluster);

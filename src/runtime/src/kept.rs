@@ -10,8 +10,8 @@ use std::{
 
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
-    Application, DynError, ExitReport, Lease, NetworkControl, Progress, backend::node_log,
-    copy_new_lines, in_one_line, log_file,
+    Application, DynError, ExitReport, Lease, NetworkControl, NodeAction, ProviderError,
+    backend::node_log, copy_new_lines, in_one_line, log_file,
 };
 use trellis_clock::sleep;
 use trellis_domain::{NodeHandle, NodeName, NodeState, VerdictKind};
@@ -41,6 +41,45 @@ impl Cluster {
                 .kept
                 .iter()
                 .any(|it| it.nodes.contains(node.name()))
+    }
+
+    pub(crate) fn note_ready(&self, node: &NodeName) {
+        if let Some(fleet) = &self.inner.fleet {
+            fleet.note_ready(node);
+        }
+    }
+
+    /// Makes its running nodes run the current build, by a restart if that `may_change` them. Returns whether it has restarted one.
+    ///
+    /// # Errors
+    /// A node that would still run an older build.
+    #[doc(hidden)]
+    pub async fn renew_programs(&self, may_change: bool) -> Result<bool, DynError> {
+        let Some(fleet) = &self.inner.fleet else {
+            return Ok(false);
+        };
+        let mut stale = Vec::new();
+        for node in self.running() {
+            let name = node.name();
+            let Some(file) = fleet.changed_file(name) else {
+                continue;
+            };
+            let advice = match (fleet.is_local(), may_change) {
+                (true, true) => {
+                    stale.push(name.clone());
+                    continue;
+                }
+                (true, false) => {
+                    "restart it with `trellis restart`, or add --allow-changes; if the node writes that file, keep it in {{ node.data }}"
+                }
+                (false, _) => "end the cluster, and start it again with `trellis up`",
+            };
+            let file = file.display();
+            return Err(format!("{file} has changed since {name} started; {advice}").into());
+        }
+        let restart = async |cluster: Self, node: NodeName| cluster.restart(&node).await;
+        self.on_all(&stale, restart).await?;
+        Ok(!stale.is_empty())
     }
 
     /// Its links, for a scenario of another process; `None` if it has none.
@@ -77,24 +116,27 @@ impl Kept {
     }
 
     /// Gives `app` what its twin in the owner knows of the nodes.
-    pub(crate) fn hand_over(&self, app: &dyn Application, progress: &dyn Progress) {
+    ///
+    /// # Errors
+    /// An application that would start them differently.
+    pub(crate) fn hand_over(&self, app: &dyn Application) -> Result<(), ProviderError> {
         let Some(provisioning) = app.provisioning() else {
-            return;
+            return Ok(());
         };
         let terms = self.lease.terms();
-        let mut is_current = true;
         for node in &self.nodes {
-            is_current &= provisioning.take_over(node, &terms.nodes[node].state);
-        }
-        if !is_current {
-            progress.note(&format!(
-                "warning: the file of {} has changed since `trellis up`, whose nodes and `reset` still follow the old one; start the cluster again",
-                app.name()
-            ));
+            if !provisioning.take_over(node, &terms.nodes[node].state) {
+                let problem = format!(
+                    "the file of {} has changed since `trellis up`, or is in another folder, and the nodes and `reset` follow the old one; end the cluster, and start it again",
+                    app.name()
+                );
+                return Err(NodeAction::Configure.failed(node, problem));
+            }
         }
         if let Some(sequence) = provisioning.sequence() {
             sequence.store(terms.sequence, Ordering::Relaxed);
         }
+        Ok(())
     }
 
     /// Looks at the nodes until the future is dropped.

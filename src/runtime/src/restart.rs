@@ -68,6 +68,7 @@ impl Cluster {
         let how = match ready {
             Ok(node) => {
                 self.timeline().set(FaultKind::Removal, name, false);
+                self.note_ready(name);
                 Box::pin(self.confirm_checks(&node)).await;
                 return Ok(node);
             }

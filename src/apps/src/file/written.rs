@@ -3,10 +3,11 @@
 use std::{collections::BTreeSet, fmt, sync::LazyLock};
 
 use regex::Regex;
+use sha2::{Digest as _, Sha256};
 use toml::{Table, Value};
 use trellis_domain::KindName;
 
-use super::{AppFile, inheritance::Heir, source::Source};
+use super::{AppFile, Content, inheritance::Heir, source::Source};
 
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
@@ -43,7 +44,26 @@ impl AppFile {
         let fields = self
             .with_kinds()
             .map(|(_, it)| KEYS.map(|key| it.written.fields.get(key)));
-        format!("{:?}", fields.collect::<Vec<_>>())
+        // Another checkout has other scripts, and another build.
+        let has_own_files = self
+            .files_of_start()
+            .iter()
+            .any(|it| it.starts_with(&self.folder));
+        let folder = self.folder.canonicalize().ok().filter(|_| has_own_files);
+        // The owner has read the files with `from` once.
+        let contents = self.with_kinds().flat_map(|(_, it)| it.files.values());
+        let checksums = contents.map(|content| match content {
+            Content::Template(text) => Sha256::digest(text),
+            Content::Bytes(bytes, _) => Sha256::digest(bytes),
+        });
+        format!(
+            "{:?}",
+            (
+                fields.collect::<Vec<_>>(),
+                checksums.collect::<Vec<_>>(),
+                folder
+            )
+        )
     }
 }
 

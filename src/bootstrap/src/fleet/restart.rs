@@ -50,6 +50,12 @@ impl Fleet {
             self.announce(node, inventory, opt_ins).await?;
             self.update(node, |record| record.is_removed = false);
         }
+        if let Some(files) = super::lock(&self.program_files)
+            .get_mut(node)
+            .filter(|_| self.is_local())
+        {
+            files.renew();
+        }
         Ok(self.configures && (is_changed || is_wiped || is_removed))
     }
 

@@ -117,7 +117,7 @@ fn the_faults_of_a_killed_run_are_undone_and_its_numbers_are_not_used_again() {
 }
 
 #[test]
-fn a_scenario_gets_the_results_of_the_setup_and_a_warning_of_an_edited_file() {
+fn a_scenario_gets_the_results_of_the_setup_unless_the_start_was_edited() {
     let setup = "setup = [{ name = 'table', request = 'run echo t-17' }]";
     let file = format!("{SLEEPER}{setup}\nrequests.table = 'run echo {{{{ setup.table }}}}'\n");
     let trellis = with_file(&file);
@@ -125,18 +125,39 @@ fn a_scenario_gets_the_results_of_the_setup_and_a_warning_of_an_edited_file() {
     trellis.write_scenario(
         "Given a cluster of 1 node\nWhen I send table to NODE_1\nThen the answer is \"t-17\"",
     );
-    for (edit, is_stale) in [
-        ("requests.other = 'run true'", false),
-        ("env.A = 'b'", true),
+    for (edit, code, text) in [
+        ("requests.other = 'run true'", 0, "1 passed"),
+        ("env.A = 'b'", 1, "has changed since `trellis up`"),
     ] {
         trellis.write("apps/mine.toml", &format!("{file}{edit}"));
-        let printed = trellis.call(&AGAINST);
-        printed.assert(0, &["1 passed"]);
-        assert_eq!(
-            (printed.out + &printed.err).contains("has changed since"),
-            is_stale,
-            "{edit}"
-        );
+        trellis.call(&AGAINST).assert(code, &[text]);
+    }
+    Kept { trellis, up }.end();
+}
+
+#[test]
+fn a_node_of_an_older_build_is_restarted_or_refused() {
+    let trellis = with_file(
+        "program = 'sh'\nargs = ['{{ app.dir }}/node.sh', '{{ node.data }}', '{{ app.dir }}/own.log']\nready = ['log up']",
+    );
+    let build =
+        |price| format!("echo {price} > \"$1/price\"; echo a >> \"$2\"; echo up; exec sleep 1000");
+    trellis.write("apps/own.log", "");
+    trellis.write("apps/node.sh", &build(4));
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    trellis.write_scenario(
+        "Given a cluster of 1 node\nWhen I run \"cat {{ node.data }}/price\" on NODE_1\nThen the answer has / = 4",
+    );
+    let allowed = [&AGAINST[..], &[ALLOW]].concat();
+    let pid = trellis.pid("mine", "NODE_1");
+    trellis.ok(&allowed);
+    assert_eq!(trellis.pid("mine", "NODE_1"), pid);
+
+    trellis.write("apps/node.sh", &build(40));
+    let refusal = ["node.sh has changed since NODE_1 started"];
+    trellis.call(&AGAINST).assert(1, &refusal);
+    for arguments in [&allowed[..], &AGAINST] {
+        trellis.call(arguments).assert(1, &["it is 40"]);
     }
     Kept { trellis, up }.end();
 }

@@ -264,6 +264,10 @@ impl Provisioning for FileApp {
         Ok(())
     }
 
+    fn program_files(&self, node: &NodeName) -> Vec<std::path::PathBuf> {
+        self.file_of(node).files_of_start().into_iter().collect()
+    }
+
     fn lend(&self, node: &NodeName) -> serde_json::Value {
         self.lent_state(node)
     }
