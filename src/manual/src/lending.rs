@@ -24,7 +24,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DynError, LentNode, NetworkControl, Terms, in_one_line, log_file};
-use trellis_domain::{NodeName, NodeState, ReadinessPolicy};
+use trellis_domain::{NodeHandle, NodeName, NodeState, ReadinessPolicy};
 use trellis_network::{Counters, NetworkState};
 use trellis_runtime::{Cluster, OperationError};
 
@@ -128,7 +128,15 @@ async fn hold(
         if let Some(network) = network {
             network.apply(&NetworkState::default()).await?;
         }
-        restore(&cluster, &wanted).await
+        restore(&cluster, &wanted).await?;
+        for part in in_order_of_start(&cluster) {
+            if let Some(provisioning) = part.app().provisioning() {
+                provisioning
+                    .end_lease(&managed(part), part.spec().ready_within)
+                    .await?;
+            }
+        }
+        Ok::<_, DynError>(())
     };
     let restored = restored.await.map_err(|error| in_one_line(&*error));
     if let Err(error) = &restored {
@@ -159,10 +167,8 @@ async fn prepare(
             part.await_ready(ReadinessPolicy::AllReady, within).await?;
         }
         if let Some(provisioning) = part.app().provisioning() {
-            let mut nodes = part.running();
-            nodes.retain(trellis_domain::NodeHandle::is_managed);
             provisioning
-                .reset(&nodes, may_change, part.spec().ready_within)
+                .reset(&managed(part), may_change, part.spec().ready_within)
                 .await?;
         }
     }
@@ -170,7 +176,7 @@ async fn prepare(
     for part in cluster.all_clusters() {
         part.read_log_files().await;
         let provisioning = part.app().provisioning();
-        for node in part.running().iter().filter(|it| it.is_managed()) {
+        for node in managed(part) {
             let log = std::path::absolute(log_file(part.logs_folder(), node.name()))?;
             let lent = LentNode {
                 log_bytes: fs::metadata(&log)?.len(),
@@ -217,6 +223,13 @@ async fn revive(cluster: Cluster, node: NodeName) -> Result<(), OperationError> 
         NodeState::Paused => cluster.resume(&node).await,
         _ => cluster.start(&node).await.map(drop),
     }
+}
+
+/// Its own running nodes.
+fn managed(cluster: &Cluster) -> Vec<NodeHandle> {
+    let mut nodes = cluster.running();
+    nodes.retain(NodeHandle::is_managed);
+    nodes
 }
 
 fn in_order_of_start(cluster: &Cluster) -> Vec<&Cluster> {

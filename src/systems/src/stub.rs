@@ -64,7 +64,8 @@ fn run(address: &str, folder: &Path) -> Result<(), DynError> {
     let router = Router::new()
         .route("/_stub", get(async || "stub").delete(clear))
         .route("/_stub/responses", put(add_rule))
-        .route("/_stub/requests", get(requests))
+        .route("/_stub/requests", get(requests).delete(forget_requests))
+        .route("/_stub/scenario", put(begin).delete(end))
         .route("/_stub/recent", get(recent))
         .fallback(respond)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
@@ -87,6 +88,22 @@ fn enter(record: &watch::Sender<Record>, entry: Entry) {
 
 async fn clear(State(record): Shared) {
     enter(&record, Entry::Clear);
+}
+
+async fn begin(State(record): Shared) {
+    enter(&record, Entry::Begin);
+}
+
+async fn end(State(record): Shared) {
+    enter(&record, Entry::End);
+}
+
+async fn forget_requests(State(record): Shared) {
+    let rules = record.borrow().own_rules().to_vec();
+    let entries = [Entry::End, Entry::Clear].into_iter();
+    for entry in entries.chain(rules.into_iter().map(Entry::Rule)) {
+        enter(&record, entry);
+    }
 }
 
 async fn add_rule(State(record): Shared, Json(rule): Json<Rule>) -> Response {

@@ -96,14 +96,16 @@ impl NodeClient {
         Ok(())
     }
 
-    /// Returns a stub to its state after `setup`.
+    /// Sends `request` if the node is a stub.
     ///
     /// # Errors
-    /// The first request that fails.
-    pub(super) async fn renew_stub(&self, within: Duration) -> Result<(), String> {
-        let forget = Request::parse("DELETE /_stub").expect("the request is valid");
-        self.send_for_setup(&forget, within).await?;
-        self.run_setup(within).await
+    /// A request that fails.
+    pub(super) async fn tell_stub(&self, request: &str, within: Duration) -> Result<(), String> {
+        if self.file.is_stub() {
+            self.send_for_setup(&Request::parse(request)?, within)
+                .await?;
+        }
+        Ok(())
     }
 
     /// A report can do without the version, so a failure is only noted there.

@@ -50,6 +50,10 @@ pub(super) enum Entry {
     Rule(Rule),
     Request(Received),
     Clear,
+    /// A scenario has borrowed the stub. Requests count from here.
+    Begin,
+    /// It has ended, and so have its rules.
+    End,
 }
 
 pub(super) struct Record {
@@ -57,6 +61,8 @@ pub(super) struct Record {
     bytes: usize,
     rules: Vec<Rule>,
     requests: Vec<Received>,
+    /// How many rules and requests are older than the scenario that has borrowed the stub.
+    older: Option<(usize, usize)>,
 }
 
 impl Record {
@@ -74,6 +80,7 @@ impl Record {
             bytes: earlier.len(),
             rules: Vec::new(),
             requests: Vec::new(),
+            older: None,
         };
         // A kill may have cut a line off.
         let lines = earlier.split(|byte| *byte == b'\n');
@@ -108,16 +115,26 @@ impl Record {
     }
 
     pub(super) fn matching(&self, like: Option<&str>) -> impl Iterator<Item = &Received> {
-        let requests = self.requests.iter();
+        let requests = self.counted().iter();
         requests.filter(move |request| like.is_none_or(|like| request.is_like(like)))
     }
 
     pub(super) fn recent(&self) -> Vec<String> {
-        let recent = &self.requests[self.requests.len().saturating_sub(RECENT_MAX)..];
+        let counted = self.counted();
+        let recent = &counted[counted.len().saturating_sub(RECENT_MAX)..];
         recent
             .iter()
             .map(|it| format!("{} {}", it.method, it.path))
             .collect()
+    }
+
+    /// The rules that outlast scenarios.
+    pub(super) fn own_rules(&self) -> &[Rule] {
+        &self.rules[..self.older.map_or(self.rules.len(), |(rules, _)| rules)]
+    }
+
+    fn counted(&self) -> &[Received] {
+        &self.requests[self.older.map_or(0, |(_, requests)| requests)..]
     }
 
     fn apply(&mut self, entry: Entry) {
@@ -127,6 +144,12 @@ impl Record {
             Entry::Clear => {
                 self.rules.clear();
                 self.requests.clear();
+                self.older = self.older.map(|_| (0, 0));
+            }
+            Entry::Begin | Entry::End => {
+                self.rules.truncate(self.own_rules().len());
+                let counts = (self.rules.len(), self.requests.len());
+                self.older = matches!(entry, Entry::Begin).then_some(counts);
             }
         }
     }

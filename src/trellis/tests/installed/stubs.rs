@@ -1,5 +1,7 @@
 //! The stand-in for an outside service. It is also the server for what steps send.
 
+use std::io::{self, Write as _};
+
 use test_support::trellis_command::TrellisCommand;
 
 use super::{SLEEPER, assert_steps, texts_below, with_file};
@@ -115,7 +117,7 @@ fn the_check_refuses_these_steps_for_another_node() {
 }
 
 #[test]
-fn a_kept_stub_returns_to_the_state_after_its_setup() {
+fn a_kept_stub_forgets_only_what_a_scenario_has_set() {
     let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
     let file = r#"extends = 'stub'
         setup = [{ request = 'PUT /_stub/responses', body = '{"like": "POST /a", "status": 201}' }]"#;
@@ -123,14 +125,29 @@ fn a_kept_stub_returns_to_the_state_after_its_setup() {
     let up = trellis.up(&["mine", "--nodes", "1"]);
     trellis.write_scenario(&format!(
         r#"{ONE}
-        When I send GET /other to PAY
+        When I send GET /other to PAY, expecting 202
         And I send POST /a to PAY, expecting 201
         Then PAY has received exactly 1 request for POST /a within 100 ms
         And the answer does not contain "other"
         Given PAY responds to POST /a with 500"#
     ));
-    let against = ["test", "--against", "up:mine"];
-    for arguments in [&against[..1], &against, &against] {
+    let status = trellis.ok(&["status"]);
+    let line = status.lines().find(|it| it.starts_with("PAY")).unwrap();
+    let port = line.split("127.0.0.1:").nth(1).unwrap();
+    let port = port.split(|it: char| !it.is_ascii_digit()).next().unwrap();
+    let rule = r#"{"like": "GET /other", "status": 202}"#;
+    let mut stub = std::net::TcpStream::connect(format!("127.0.0.1:{port}")).unwrap();
+    let head = "PUT /_stub/responses HTTP/1.0\r\ncontent-type: application/json";
+    write!(
+        stub,
+        "{head}\r\ncontent-length: {}\r\n\r\n{rule}",
+        rule.len()
+    )
+    .unwrap();
+    assert!(io::read_to_string(stub).unwrap().contains(" 204 "));
+
+    let allowed = ["test", "--against", "up:mine", "--allow-changes"];
+    for arguments in [&allowed[..3], &allowed[..3], &allowed, &allowed] {
         trellis.call(arguments).assert(0, &["1 passed"]);
     }
     trellis.ok(&["down"]);

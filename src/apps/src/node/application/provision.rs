@@ -252,14 +252,21 @@ impl Provisioning for FileApp {
     ) -> Result<(), DynError> {
         let mut done = BTreeSet::new();
         for client in nodes.iter().map(|node| self.client(node)) {
-            // A stub has only what scenarios have told it, so it needs no permission.
-            if client.file.is_stub() {
-                client.renew_stub(within).await?;
+            if may_change {
+                client.tell_stub("DELETE /_stub/requests", within).await?;
             }
+            client.tell_stub("PUT /_stub/scenario", within).await?;
             // Kinds that inherit the list share it.
             if may_change && done.insert(client.file.reset_origin) {
                 client.run_reset(within).await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn end_lease(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
+        for client in nodes.iter().map(|node| self.client(node)) {
+            client.tell_stub("DELETE /_stub/scenario", within).await?;
         }
         Ok(())
     }
