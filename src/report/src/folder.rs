@@ -2,6 +2,8 @@
 //!
 //! A new run removes the oldest runs, except running ones, those with the latest failure of a scenario, those of later versions, and folders without the marker file.
 
+pub(crate) mod masking;
+
 use std::{
     fmt::{self, Write as _},
     fs::{self, File, OpenOptions, TryLockError},
@@ -171,6 +173,8 @@ fn link_latest(root: &Path, id: &str) -> io::Result<()> {
 
 fn remove_oldest(root: &Path) {
     let mut runs = folders_by_age(root);
+    // The names begin with the time, and a copy of the folder keeps them.
+    runs.sort();
     runs.retain(|path| !crate::version::is_newer(path));
     runs.truncate(runs.len().saturating_sub(RUNS_MAX));
     let needed = with_open_failures(root, &runs);

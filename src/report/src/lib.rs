@@ -29,7 +29,10 @@ pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
 pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};
 pub use failure::{FailedStep, FailureReport, LogLine};
 pub use finding::{FaultFact, Finding};
-pub use folder::{RunFolder, RunFolderError};
+pub use folder::{
+    RunFolder, RunFolderError,
+    masking::{has_secret_below, mask_below},
+};
 pub use history::{AttemptHistory, History, Span};
 pub use log_excerpt::LogExcerpt;
 pub use messages::write_messages;

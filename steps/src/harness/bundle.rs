@@ -2,7 +2,6 @@
 
 mod circumstances;
 mod files;
-mod logs;
 mod paths;
 mod versions;
 
@@ -16,7 +15,7 @@ use std::{
 
 use readable::{joined, masked_own};
 use regex::Regex;
-use trellis_report::{Fact, FailureReport};
+use trellis_report::{Fact, FailureReport, mask_below};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 use trellis_settings::Dialect;
 
@@ -104,7 +103,7 @@ impl Bundler {
         if Trial::current() == Some(Trial::Shrinking) {
             // The options of the search may keep its folder.
             let folder = world.attempt.folder.clone();
-            let masked = tokio::task::spawn_blocking(move || logs::mask_below(&folder, &[]));
+            let masked = tokio::task::spawn_blocking(move || mask_below(&folder, &[]));
             return masked
                 .await
                 .map_err(io::Error::other)
@@ -141,7 +140,7 @@ impl Bundler {
             circumstances.remove_secret_data(lacks_secret)?;
             let crashes = circumstances.crashes.iter();
             let data: Vec<PathBuf> = crashes.filter_map(|it| it.data.clone()?.ok()).collect();
-            logs::mask_below(&target, &data)?;
+            mask_below(&target, &data)?;
             let project = Project::copy(&feature, &sources, &named, lacks_secret, &target)?;
             Ok((project, circumstances))
         });

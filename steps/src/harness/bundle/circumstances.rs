@@ -8,8 +8,8 @@ use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
 use trellis_runtime::{Cluster, CrashRecord, FaultKind, FaultPeriod, TimelineView, own_words};
 
-use super::logs::has_secret_below;
 use crate::{harness::states::has_failed_state, world::TrellisWorld};
+use trellis_report::has_secret_below;
 
 #[derive(Default)]
 pub(in crate::harness) struct Circumstances {

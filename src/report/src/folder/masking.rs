@@ -14,7 +14,10 @@ const BLOCK_BYTES: u64 = 1 << 20;
 const OVERLAP_BYTES: usize = 8 << 10;
 
 /// Leaves out the folders `kept`. The nodes have ended. Blocks.
-pub(super) fn mask_below(folder: &Path, kept: &[PathBuf]) -> io::Result<()> {
+///
+/// # Errors
+/// A file that cannot be rewritten.
+pub fn mask_below(folder: &Path, kept: &[PathBuf]) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let (path, kind) = (entry.path(), entry.file_type()?);
@@ -28,7 +31,10 @@ pub(super) fn mask_below(folder: &Path, kept: &[PathBuf]) -> io::Result<()> {
 }
 
 /// Whether any file below `folder` has a known secret. Blocks.
-pub(super) fn has_secret_below(folder: &Path) -> io::Result<bool> {
+///
+/// # Errors
+/// A file that cannot be read.
+pub fn has_secret_below(folder: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let (path, kind) = (entry.path(), entry.file_type()?);
