@@ -15,7 +15,7 @@ use std::{
 
 use readable::{joined, masked_own};
 use regex::Regex;
-use trellis_report::{Fact, FailureReport, mask_below};
+use trellis_report::{Fact, FailureReport};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 use trellis_settings::Dialect;
 
@@ -97,19 +97,8 @@ impl Bundler {
         has_passed_steps: bool,
         mut circumstances: Circumstances,
     ) -> Option<io::Result<Bundle>> {
-        if self.command.is_empty() {
+        if self.command.is_empty() || Trial::current() == Some(Trial::Shrinking) {
             return None;
-        }
-        if Trial::current() == Some(Trial::Shrinking) {
-            // The options of the search may keep its folder.
-            let folder = world.attempt.folder.clone();
-            let masked = tokio::task::spawn_blocking(move || mask_below(&folder, &[]));
-            return masked
-                .await
-                .map_err(io::Error::other)
-                .flatten()
-                .err()
-                .map(Err);
         }
         let app = world.app().ok()?;
         let folder = &world.attempt.folder;
@@ -138,9 +127,6 @@ impl Bundler {
         let named = named_files(app, &world.attempt.plan, &feature);
         let project = tokio::task::spawn_blocking(move || {
             circumstances.remove_secret_data(lacks_secret)?;
-            let crashes = circumstances.crashes.iter();
-            let data: Vec<PathBuf> = crashes.filter_map(|it| it.data.clone()?.ok()).collect();
-            mask_below(&target, &data)?;
             let project = Project::copy(&feature, &sources, &named, lacks_secret, &target)?;
             Ok((project, circumstances))
         });

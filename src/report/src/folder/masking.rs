@@ -1,10 +1,10 @@
-//! Masks the known secrets in the logs of a failure, whose folder is meant to be passed on.
+//! Masks the known secrets in the logs and configurations of a run, whose folder is meant to be passed on.
 
 use std::{
     borrow::Cow,
     fs::{self, File},
     io::{self, BufRead as _, BufReader, BufWriter, Read as _, Write as _},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 use tempfile::NamedTempFile;
@@ -13,17 +13,24 @@ use tempfile::NamedTempFile;
 const BLOCK_BYTES: u64 = 1 << 20;
 const OVERLAP_BYTES: usize = 8 << 10;
 
-/// Leaves out the folders `kept`. The nodes have ended. Blocks.
+/// Leaves out copies of data, which would no longer work. The nodes have ended. Blocks.
 ///
 /// # Errors
 /// A file that cannot be rewritten.
-pub fn mask_below(folder: &Path, kept: &[PathBuf]) -> io::Result<()> {
+pub fn mask_below(folder: &Path) -> io::Result<()> {
+    mask_tree(folder, false)
+}
+
+fn mask_tree(folder: &Path, is_text: bool) -> io::Result<()> {
+    // The other folders of a node are copies of its data.
+    let is_of_node = folder.join("node.log").exists();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let (path, kind) = (entry.path(), entry.file_type()?);
-        if kind.is_dir() && !kept.contains(&path) {
-            mask_below(&path, kept)?;
-        } else if kind.is_file() && (folder.ends_with("logs") || is_log(&path)) {
+        let has_texts = is_text || path.ends_with("logs") || path.ends_with("config");
+        if kind.is_dir() && (has_texts || !is_of_node) {
+            mask_tree(&path, has_texts)?;
+        } else if kind.is_file() && (is_text || is_log(&path)) {
             mask(&path, folder)?;
         }
     }

@@ -3,7 +3,9 @@
 use std::{sync::Arc, time::Instant};
 
 use trellis_domain::VerdictKind;
-use trellis_report::{Attempt, Event, Reason, SelectedFeature, SelectedScenario, Status};
+use trellis_report::{
+    Attempt, Event, Reason, RunFolderError, SelectedFeature, SelectedScenario, Status, mask_below,
+};
 
 use super::{Run, RunError};
 use crate::Journal;
@@ -80,6 +82,13 @@ impl SingleScenario {
             kind,
         };
         self.run.record(Some(&self.attempt), finished);
-        self.run.finish(interrupted)
+        let finished = self.run.finish(interrupted);
+        let path = self.run.folder().path();
+        mask_below(path).map_err(|source| RunFolderError {
+            operation: "mask the secrets in",
+            path: path.to_owned(),
+            source,
+        })?;
+        finished
     }
 }

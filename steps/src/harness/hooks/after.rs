@@ -8,7 +8,7 @@ use std::{
 use cucumber::event::ScenarioFinished;
 use trellis_bootstrap::in_one_line;
 use trellis_domain::VerdictKind;
-use trellis_report::{ClusterEvent, Fact};
+use trellis_report::{ClusterEvent, Fact, mask_below};
 use trellis_runtime::{Cluster, own_words};
 use trellis_sessions::StepError;
 
@@ -102,7 +102,12 @@ impl Context {
             self.remove_folder(&world.attempt.folder).await;
             return;
         }
-        let release_error = released.err();
+        let folder = world.attempt.folder.clone();
+        let masked = tokio::task::spawn_blocking(move || mask_below(&folder)).await;
+        let masked = masked.map_err(std::io::Error::other).flatten();
+        let masked = masked
+            .map_err(|error| StepError::from(error).within("cannot mask the secrets in the logs"));
+        let release_error = released.err().or(masked.err());
         let others = look.start_error.iter().chain(&release_error);
         let of_others = others.map(|it| it.kind().unwrap_or(VerdictKind::Environment));
         let of_step = match finished {
