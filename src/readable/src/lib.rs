@@ -21,9 +21,10 @@ pub use node_url::NodeUrl;
 pub use secrets::{
     conceal, mask, mask_json, masked, masked_own,
     received::{
-        conceal_after, conceal_all_of, conceal_named, is_distinct, is_received, masked_source,
-        without_values,
+        conceal_after, conceal_all_of, conceal_named, conceal_variable, conceal_variables_in,
+        is_distinct, is_received, masked_source, without_values,
     },
+    secret_part,
 };
 pub use text::{json, line, text};
 pub use time::rounded;

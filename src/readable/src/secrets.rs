@@ -19,7 +19,7 @@ use std::{
 
 use serde_json::Value;
 
-use received::{ends_in_label, found_after_names, is_in_word};
+use received::{ends_in_label, found_after_names, is_in_word, variable_of};
 use trie::{State, Trie};
 use unquote::{Rewritten, unescaped, without_quotes};
 
@@ -52,18 +52,25 @@ pub fn conceal(secret: &str) {
 ///
 /// Call it where output leaves the process. Use [`mask_json`] for JSON, whose syntax a secret such as `1` would destroy.
 pub fn masked(text: &str) -> Cow<'_, str> {
+    starred(text, found_in(text))
+}
+
+/// The bytes of `text` from the first that [`masked`] would hide to the last.
+pub fn secret_part(text: &str) -> Option<Range<usize>> {
+    let found = found_in(text).into_iter();
+    found.reduce(|all, next| all.start.min(next.start)..all.end.max(next.end))
+}
+
+fn found_in(text: &str) -> Vec<Range<usize>> {
     if !HAS_SECRETS.load(Ordering::Acquire) {
-        return text.into();
+        return Vec::new();
     }
-    starred(
-        text,
-        [
-            found_by(&SECRETS, text),
-            found_by(&RECEIVED, text),
-            found_after_names(text),
-        ]
-        .concat(),
-    )
+    [
+        found_by(&SECRETS, text),
+        found_by(&RECEIVED, text),
+        found_after_names(text),
+    ]
+    .concat()
 }
 
 /// As [`masked`], for titles, paths, commands and the words of Trellis.
@@ -206,7 +213,10 @@ fn starred(text: &str, mut found: Vec<Range<usize>>) -> Cow<'_, str> {
     for range in found {
         if range.start >= done {
             shown.push_str(&text[done..range.start]);
-            shown.push_str(STARS);
+            match variable_of(&text[range.clone()]) {
+                Some(name) => shown.extend(["${", &name, "}"]),
+                None => shown.push_str(STARS),
+            }
         }
         done = done.max(range.end);
     }

@@ -54,6 +54,9 @@ fn plain_engine() -> Environment<'static> {
 /// `env('RUST_LOG', 'info')`. An empty variable counts as unset, because CI systems pass a missing input that way.
 fn environment_variable(name: String, default: Option<Value>) -> Result<Value, minijinja::Error> {
     let value = process_variable(&name).filter(|it| !it.is_empty());
+    if let Some(value) = &value {
+        readable::conceal_variable(&name, value);
+    }
     value.map(Value::from).or(default).ok_or_else(|| {
         let detail = format!(
             "the variable {name} is not set; set it, or give a default, as in env('{name}', 'default')"
@@ -85,9 +88,13 @@ pub(crate) fn render_with(
     text: &str,
     variables: &Variables,
 ) -> Result<String, minijinja::Error> {
-    limits::guarded(text, variables, || {
+    let rendered = limits::guarded(text, variables, || {
         engine.render_str(text, Value::from(variables.clone()))
-    })
+    })?;
+    if text.contains("env(") {
+        readable::conceal_variables_in(&super::fill_text(&rendered));
+    }
+    Ok(rendered)
 }
 
 /// Like [`render`], with the expression and the reason as the error.

@@ -1,4 +1,4 @@
-//! The values of cookies and recorded headers. They may be as common as `en` or `1`, so they are masked by where they stand.
+//! The values of cookies, recorded headers and environment variables. They may be as common as `en` or `1`, so they are masked by where they stand.
 
 use std::{
     borrow::Cow,
@@ -17,6 +17,9 @@ const NAMES_MAX: usize = 100;
 /// The cookies whose values are too many to remember.
 static NAMES: RwLock<Vec<String>> = RwLock::new(Vec::new());
 
+/// The value and the name of each environment variable that a template has read.
+static VARIABLES: RwLock<Vec<(String, String)>> = RwLock::new(Vec::new());
+
 /// Masks `value` in all later output where it follows the last word and the punctuation of `before`, such as `lang=`.
 ///
 /// A [distinct](is_distinct) value is masked everywhere.
@@ -29,6 +32,35 @@ pub fn conceal_after(before: &str, value: &str) {
         received.add_after(label, value);
     }
     HAS_SECRETS.store(true, Ordering::Release);
+}
+
+/// Masks the `value` of an environment variable. A [distinct](is_distinct) one is shown as `${NAME}`; for a short one, call [`conceal_variables_in`] too.
+pub fn conceal_variable(name: &str, value: &str) {
+    if variable_of(value).is_none() {
+        conceal_after("", value);
+        let mut variables = VARIABLES.write().unwrap_or_else(PoisonError::into_inner);
+        variables.push((value.to_owned(), name.to_owned()));
+    }
+}
+
+/// Masks the short values of variables after the words that precede them in `rendered`.
+pub fn conceal_variables_in(rendered: &str) {
+    let variables = VARIABLES
+        .read()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone();
+    for (value, _) in variables.iter().filter(|(value, _)| !is_distinct(value)) {
+        for (start, _) in rendered.match_indices(value) {
+            conceal_after(&rendered[..start], value);
+        }
+    }
+}
+
+/// The name of the variable that has `value`.
+pub(super) fn variable_of(value: &str) -> Option<String> {
+    let variables = VARIABLES.read().unwrap_or_else(PoisonError::into_inner);
+    let found = variables.iter().find(|(known, _)| known == value);
+    found.map(|(_, name)| name.clone())
 }
 
 /// Masks the value of a cookie or a header after its name, as in `name=value`, `Name: value` and JSON.

@@ -42,7 +42,12 @@ pub(super) async fn of(
         .filter_map(|(_, line)| shlex::Shlex::new(line).next())
         .collect();
     for program in programs {
-        let Some(path) = find_program(program.as_ref()).filter(|_| is_local) else {
+        // A path from the environment is masked.
+        let variable = program.strip_prefix("${").and_then(|it| it.split_once('}'));
+        let path = variable.and_then(|(name, rest)| Some(env::var(name).ok()? + rest));
+        let Some(path) =
+            find_program(path.as_ref().unwrap_or(&program).as_ref()).filter(|_| is_local)
+        else {
             lines.push(program);
             continue;
         };

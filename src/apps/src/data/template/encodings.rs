@@ -2,13 +2,14 @@
 //!
 //! Only the part that comes from the secret is concealed, so that requests which differ around it do not each add one.
 
-use std::{borrow::Cow, ops::Range, sync::LazyLock};
+use std::sync::LazyLock;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use minijinja::{
     Environment, Error, Value,
     value::{Rest, ValueOrKwargs},
 };
+use readable::secret_part;
 
 /// Filters of Jinja after which a secret would not be recognised. Those that only quote it need no help.
 const REWRITING: [&str; 6] = [
@@ -56,16 +57,6 @@ fn rewrite(filter: &str, mut arguments: Vec<Value>) -> Result<Value, Error> {
         conceal(if whole.contains(&part) { &part } else { &whole });
     }
     Ok(result)
-}
-
-/// The bytes of `text` from its first secret to its last.
-fn secret_part(text: &str) -> Option<Range<usize>> {
-    let Cow::Owned(masked) = readable::masked(text) else {
-        return None;
-    };
-    let (before, _) = masked.split_once('*')?;
-    let (_, after) = masked.rsplit_once('*')?;
-    Some(before.len()..text.len() - after.len())
 }
 
 fn conceal(form: &str) {

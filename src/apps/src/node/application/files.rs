@@ -70,6 +70,14 @@ impl AppFile {
                 Argument::Words(text) => args.extend(render_words(text, variables)?),
             }
         }
+        // A value that is a whole argument is recognised by the one before it.
+        if self
+            .args
+            .iter()
+            .any(|(Argument::One(it) | Argument::Words(it))| it.contains("env("))
+        {
+            readable::conceal_variables_in(&args.join(" "));
+        }
         let program = match &self.program_template {
             Some(text) => Some(program_path(&self.folder, &rendered(text, variables)?)),
             None => self.program.clone(),
