@@ -59,6 +59,7 @@ pub use request::{
     answer::{Answer, response_in},
     condition::Condition,
     cookies::CookieJar,
+    credentials::{conceal_credential, credentials_in, is_authorization},
     error::RequestError,
     payload::Field,
 };

@@ -5,6 +5,7 @@
 pub(crate) mod answer;
 pub(crate) mod condition;
 pub(crate) mod cookies;
+pub(crate) mod credentials;
 pub(crate) mod error;
 pub(crate) mod error_filter;
 pub(crate) mod guess;

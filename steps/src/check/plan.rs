@@ -298,7 +298,7 @@ impl Planner<'_> {
             }
             Effect::Lacks(program) => self.lacks.push(program),
             Effect::RunsOn(backend) => {
-                let is_other = backend != self.facts.backend_name;
+                let is_other = !self.facts.backend_names.contains(&backend.as_str());
                 self.lacks
                     .extend(is_other.then(|| Program::other_backend(&backend)));
             }
@@ -337,7 +337,9 @@ impl Planner<'_> {
             Effect::GetsAnswer => self.answers.get(self.step_number),
             Effect::SkipsAnswer => self.answers.skip(step),
             Effect::ReadsAnswer => self.read_answer(step),
-            Effect::RecordsSecret(value) => self.record_secret(value),
+            Effect::RecordsPart(name, value) => self.record_part(name, value),
+            Effect::Conceals(name) => self.conceal(&name),
+            Effect::Authorizes(credential) => self.authorize(&credential),
             Effect::RecallsPrefix(prefix) => self.recall_prefix(&prefix, step),
             Effect::NamesTransactions => self.names.has_transactions = true,
             Effect::CountsTransactions => self.require_transactions(step),

@@ -161,9 +161,15 @@ pub enum Effect {
     /// Reads the last answer.
     #[doc(hidden)]
     ReadsAnswer,
-    /// Records this value of the last answer as a secret.
+    /// Records this value of the last answer under a name.
     #[doc(hidden)]
-    RecordsSecret(ValueText),
+    RecordsPart(String, ValueText),
+    /// Makes the value with this name a secret.
+    #[doc(hidden)]
+    Conceals(String),
+    /// Sends this template as `Authorization`.
+    #[doc(hidden)]
+    Authorizes(String),
     /// Uses the transactions whose names begin with this.
     #[doc(hidden)]
     RecallsPrefix(String),

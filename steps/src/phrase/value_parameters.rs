@@ -152,6 +152,9 @@ impl Argument for RequestText {
 impl Argument for CommandText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
         meaning.read(Template::of_request(self.0.clone()));
+        for credential in trellis_apps::credentials_in(self.as_str()) {
+            Effect::Authorizes(credential.to_owned()).add_to(meaning);
+        }
         Effect::Reads(Reads::Command(self.to_string())).add_to(meaning);
         Ok(())
     }

@@ -31,6 +31,7 @@ mod kept;
 mod keys;
 mod kinds;
 mod known_failures;
+mod leaks;
 mod ledgers;
 mod lists;
 mod litecoin;

@@ -1,9 +1,15 @@
 //! Answers in a plan: which response `the answer` means, and which of its values are secrets.
 
+use std::collections::HashMap;
+
 use cucumber::gherkin::Step;
+use trellis_apps::{Form, Text, conceal_credential};
 
 use super::Planner;
-use crate::{phrase::ValueText, world::PlannedSecret};
+use crate::{
+    phrase::ValueText,
+    world::{PlannedSecret, arguments::split_at_env},
+};
 
 #[derive(Default)]
 pub(super) struct Answers {
@@ -11,6 +17,8 @@ pub(super) struct Answers {
     step: u64,
     /// The line of a later wait on one node, which has not kept its response.
     skipped_in: Option<usize>,
+    /// The recorded values that a later step may turn into secrets, by name.
+    parts: HashMap<String, PlannedSecret>,
 }
 
 impl Answers {
@@ -39,8 +47,26 @@ impl Planner<'_> {
         }
     }
 
-    pub(super) fn record_secret(&mut self, value: ValueText) {
+    pub(super) fn record_part(&mut self, name: String, value: ValueText) {
         let steps = self.answers.step..self.step_number;
-        self.plan.secrets.push(PlannedSecret { value, steps });
+        self.answers
+            .parts
+            .insert(name, PlannedSecret { value, steps });
+    }
+
+    pub(super) fn conceal(&mut self, name: &str) {
+        self.plan.secrets.extend(self.answers.parts.remove(name));
+        self.plan.secrets.sort_by_key(|it| it.steps.end);
+    }
+
+    /// Makes a secret of each recorded value in a `credential`, or of the credential itself if it is written out.
+    pub(super) fn authorize(&mut self, credential: &str) {
+        let text = Text::from(credential);
+        if text.tags().is_empty() && split_at_env(credential).is_none() {
+            conceal_credential(credential);
+        }
+        for tag in text.tags().iter().filter(|it| it.form == Form::Name) {
+            self.conceal(&tag.content);
+        }
     }
 }

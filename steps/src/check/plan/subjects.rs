@@ -55,6 +55,9 @@ impl Planner<'_> {
         }
         self.may_have_files |= named.is_some() || matches!(reads, Reads::Command(_));
         let Some(request) = named else { return };
+        for credential in request.credentials() {
+            self.authorize(credential);
+        }
         for name in request.recalled() {
             self.recall(Recorded::Value, &name, step);
         }

@@ -27,7 +27,7 @@ const PHRASE: Declaration = Topic::Values.phrase().passive();
 /// And I record /id of the answer as "order"
 /// And I send GET /orders/{{ order }} to NODE_2
 /// ```
-#[phrase(effect = records(name)?, effect = Effect::ReadsAnswer)]
+#[phrase(effect = records_part(name, value)?)]
 #[when(expr = "I record {value} of the answer as {string}")]
 async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
     record(world, &value, name, false).await
@@ -43,13 +43,10 @@ async fn record_answer(world: &mut TrellisWorld, value: ValueText, name: String)
 ///   | header        | value              |
 ///   | Authorization | Bearer {{ token }} |
 /// ```
-#[phrase(effect = records(name)?, effect = Effect::RecordsSecret(value), effect = Effect::ReadsAnswer)]
+#[phrase(effect = records_part(name.clone(), value)?, effect = Effect::Conceals(name))]
 #[when(expr = "I record {value} of the answer as secret {string}")]
 async fn record_secret(world: &mut TrellisWorld, value: ValueText, name: String) -> StepResult {
-    expect_secret(world);
-    record(world, &value, name, true).await?;
-    secret_is_concealed(world);
-    Ok(())
+    record(world, &value, name, true).await
 }
 
 /// Saves a header of the last response, such as `Location` or `ETag`.
@@ -66,13 +63,32 @@ async fn record_header(world: &mut TrellisWorld, header: String, name: String) -
     record(world, &value, name, false).await
 }
 
+fn records_part(name: String, value: ValueText) -> Result<Vec<Effect>, String> {
+    let recorded = records(name.clone())?;
+    Ok(vec![
+        Effect::ReadsAnswer,
+        recorded,
+        Effect::RecordsPart(name, value),
+    ])
+}
+
 async fn record(
     world: &mut TrellisWorld,
     value: &ValueText,
     name: String,
     is_secret: bool,
 ) -> StepResult {
+    // The check has found the values that later steps send as credentials.
+    let mut planned = world.attempt.plan.secrets.iter();
+    let step = world.attempt.steps.begun;
+    let is_secret = is_secret || planned.any(|it| it.steps.end == step && it.value == *value);
+    if is_secret {
+        expect_secret(world);
+    }
     let found = required_value(world, value, is_secret).await?;
+    if is_secret {
+        secret_is_concealed(world);
+    }
     let response = unread_answer(world)?;
     let place = response.recorded_as(value.sample().map_err(StepError::mistake)?);
     let text = response.answer.text.trim();

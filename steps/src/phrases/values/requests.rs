@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
 use readable::joined;
-use trellis_apps::{Response, Variables};
+use trellis_apps::{Response, Variables, is_authorization};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -228,7 +228,7 @@ pub(super) fn unexpected(response: &Response, shown: &str) -> StepError {
 /// Adds headers to the requests of later steps, including load.
 /// Each row replaces an earlier header of the same name.
 /// A value may end in `env(NAME)`, as in `Bearer env(TOKEN)`, to read an environment variable.
-/// Trellis never shows the value of that variable in a message.
+/// No message shows the value of that variable, or that of `Authorization`.
 ///
 /// ```gherkin
 /// When requests carry these headers:
@@ -236,7 +236,7 @@ pub(super) fn unexpected(response: &Response, shown: &str) -> StepError {
 ///   | Accept | application/json |
 /// And I send GET /products to NODE_1
 /// ```
-#[phrase(passive, effect = header_templates(step)?)]
+#[phrase(passive, effect = header_templates(step)?, effect = credentials(step)?)]
 #[given(expr = "requests carry these headers:")]
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     for [name, value] in header_rows(step).map_err(StepError::mistake)? {
@@ -253,6 +253,13 @@ fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 fn header_templates(step: &Step) -> Result<Vec<Template>, String> {
     let values = header_rows(step)?.into_iter().map(|[_, value]| value);
     Ok(values.map(Template::of_request).collect())
+}
+
+fn credentials(step: &Step) -> Result<Vec<Effect>, String> {
+    let rows = header_rows(step)?
+        .into_iter()
+        .filter(|[name, _]| is_authorization(name));
+    Ok(rows.map(|[_, value]| Effect::Authorizes(value)).collect())
 }
 
 fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {

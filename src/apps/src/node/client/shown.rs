@@ -11,6 +11,7 @@ use crate::{
         escape::{self, Escape},
         template::Variables,
     },
+    request::credentials::{conceal_credential, credentials_in, is_authorization},
     request::{HTTP, Request, RequestKind},
 };
 
@@ -98,6 +99,18 @@ impl NodeClient {
             let found = results.find(|(template, used, _)| template == text && *used == escape);
             found.map(|(.., result)| result.clone())
         });
+        match &rendered {
+            Rendered::Http(http) => {
+                let headers = http
+                    .headers()
+                    .iter()
+                    .filter(|(name, _)| is_authorization(name.as_str()));
+                headers
+                    .filter_map(|(_, it)| it.to_str().ok())
+                    .for_each(conceal_credential);
+            }
+            _ => credentials_in(&line).for_each(conceal_credential),
+        }
         let (headers, is_written_out) = match &rendered {
             Rendered::Http(http) => (header_lines(http.headers()), !own.text().contains("{{")),
             _ => (Vec::new(), false),
