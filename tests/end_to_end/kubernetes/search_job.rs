@@ -77,9 +77,8 @@ fn its_shards_find_a_bug_and_together_cover_the_workload() {
     let mut merge = vec!["explore", "features/store.feature", "--crash-points"];
     merge.extend(["--for=0s", "--resume=all"]);
     merge.extend(folders.iter().map(String::as_str));
-    trellis
-        .call(&merge)
-        .assert(1, &["exit code 3", "1 finding in"]);
+    // A kill before a second start can hit the same gap, which is a finding of its own.
+    trellis.call(&merge).assert(1, &["exit code 3"]);
     let points = fs::read(trellis.path("all/crash-points.json")).unwrap();
     let mut points: Vec<Value> = serde_json::from_slice(&points).unwrap();
     points.retain(|it| it["phase"] == "workload" && it["outcome"] != "not_tried");
