@@ -150,12 +150,16 @@ fn a_signal_ends_the_cluster_and_a_second_one_kills_it() {
         assert!(!is_alive(&pid), "{name} left the node");
         trellis.assert_clean();
     }
-    let mut up = trellis.up(&["one.toml"]);
-    // A suspended node does not react to a stop request, so the first signal has to wait.
-    signal(&trellis.pid("one", "NODE_1"), "STOP");
+    // This node ignores a stop request, so the first signal has to wait.
+    let deaf = r#"program = "sh"
+        args = ["-c", "trap '' TERM; echo up; exec sleep 1000"]
+        ready = ["log up"]
+        stop.within = "10m""#;
+    trellis.write("apps/deaf.toml", deaf);
+    let mut up = trellis.up(&["deaf", "--nodes", "1"]);
     up.signal("INT");
     up.wait_for("at once");
-    up.signal("INT");
+    up.signal_until_end("INT");
     assert_eq!(up.wait().0, Some(130));
     trellis.ok(&["clean"]);
     trellis.assert_clean();

@@ -334,6 +334,15 @@ impl Running {
         signal(&self.child.id().to_string(), name);
     }
 
+    /// Repeats the signal `name` until the command ends, since two signals within a moment count as one.
+    pub fn signal_until_end(&mut self, name: &str) {
+        let deadline = Instant::now() + WITHIN;
+        while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < deadline {
+            self.signal(name);
+            thread::sleep(Duration::from_millis(100));
+        }
+    }
+
     /// Waits for its end, and returns the exit code and the output.
     ///
     /// # Panics

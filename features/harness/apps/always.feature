@@ -9,7 +9,8 @@ Feature: Invariants are checked on every poll
           Given the application is "etcd"
           And a cluster of 3 nodes
           And from now on, every node has metric etcd_server_has_leader = 1
-          When I stop a majority of the nodes
+          When I kill NODE_2
+          And I kill NODE_3
           Then every node has status/header/revision = "1000" within 60 seconds
       """
     Then the exit code is 1

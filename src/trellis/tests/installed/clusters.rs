@@ -141,7 +141,8 @@ fn a_scenario_file_puts_load_on_borrowed_nodes_but_no_faults() {
 fn up_records_a_chain_and_sync_check_takes_its_application() {
     let trellis = with_indexer(INDEXER);
     let up = trellis.up(&["devchain", "--nodes", "2"]);
-    let grown = r#"Given the attached cluster "up:devchain"
+    let grown = r#"Given the application is "devchain"
+        And the attached cluster "up:devchain"
         When the nodes are ready
         Then all nodes have at least 5 blocks and converged to within 1 blocks in 60 seconds"#;
     let record = trellis

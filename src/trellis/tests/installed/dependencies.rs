@@ -115,15 +115,6 @@ fn a_kind_without_a_port_is_told_what_it_has_inherited() {
 }
 
 #[test]
-fn a_default_application_that_another_needs_is_pointed_out() {
-    let trellis = product("'base.toml'");
-    trellis.write("apps/base.toml", SLEEPER);
-    let note = ["base is the default application"];
-    assert_steps(&trellis, START, 0, &note);
-    assert_steps(&trellis, &format!("{START}\nThen DB is running"), 2, &note);
-}
-
-#[test]
 fn an_unknown_role_lists_each_known_one_once() {
     let trellis = with_file(&format!("{STORE}roles.first = 'rows = 1'"));
     assert_steps(

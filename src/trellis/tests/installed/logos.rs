@@ -189,14 +189,12 @@ fn phrases_without_an_effect_say_so_on_the_screen_and_in_the_report() {
     let trellis = trellis();
     trellis.write_scenario(&format!(
         "Given the application is \"devchain\"
-        And we have a CLI deployer specified
         And the first 1 nodes are declared as blend providers
         And the cluster uses cryptarchia security parameter 1
         {ALICE}
         When I perform 1 stress continuous cycles with 1 transactions of 1 LGO to the next user wallet with 2 epochs headroom"
     ));
     let notes = [
-        "the CLI deployer has no effect",
         "Blend providers has no effect",
         "headroom for fees has no effect",
     ];

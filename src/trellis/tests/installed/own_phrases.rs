@@ -164,6 +164,7 @@ fn the_list_the_suggestions_and_the_editor_know_a_phrase() {
 fn its_steps_are_checked_like_any_other() {
     let trellis = with_phrases(PHRASES);
     trellis.write("apps/other.toml", SLEEPER);
+    trellis.write("trellis.toml", "run.app = 'mine'");
     for (steps, expected) in [
         (
             "Given a sleeper\nWhen I crash NODE_2",

@@ -84,6 +84,7 @@ fn a_failed_dequeue_explains_a_missing_message_only_during_a_fault() {
         "apps/faulty.toml",
         "extends = 'mine.toml'\nfaults.glitch.inject = 'run sh take.sh {{ node.data }}'",
     );
+    trellis.write("trellis.toml", "run.app = 'faulty'");
     let steps =
         format!("{CLIENTS}\nAnd I inject glitch on NODE_1\nThen no acknowledged write is lost");
     assert_steps(
@@ -135,6 +136,7 @@ fn a_message_that_comes_again_after_the_drain_is_doubled() {
         "apps/late.toml",
         "extends = 'mine.toml'\nredelivery_within = '2m'",
     );
+    trellis.write("trellis.toml", "run.app = 'late'");
     assert_steps(
         &trellis,
         &format!("{CLIENTS}\nThen no message is doubled"),

@@ -151,12 +151,11 @@ fn each_failed_start_begins_with_its_cause_and_keeps_all_lines() {
 fn the_folder_reproduces_its_failure_without_secrets() {
     let node = SLEEPER.replace("echo up", "echo up $A");
     let trellis = with_file(&format!(
-        "{node}secrets.token = 'env(TOKEN)'\nenv.A = '{{{{ secrets.token }}}}'\nrequests.ask = 'run sh {{{{ app.dir }}}}/ask.sh'"
+        "{node}secrets.token = 'env(TOKEN)'\nenv.A = '{{{{ secrets.token }}}}'\nrequests.ask = 'run sh {{{{ app.dir }}}}/ask.sh server.key'"
     ));
     for (file, text) in [
         ("apps/a-variant.toml", "extends = 'mine.toml'"),
-        ("apps/ask.sh", ": hunter22 server.key; . lib/answer.sh"),
-        ("lib/answer.sh", "echo '```<b>'"),
+        ("apps/ask.sh", ": hunter22; echo '```<b>'"),
         ("server.key", "not for others"),
         ("apps/unrelated.txt", "not for others"),
     ] {
@@ -166,18 +165,12 @@ fn the_folder_reproduces_its_failure_without_secrets() {
         "Given a cluster of 1 node\nWhen I send ask to NODE_1\nThen the answer is \"no\"",
     );
     let printed: Printed = trellis
-        .command(&["test"])
+        .command(&["test", "--app", "a-variant"])
         .env("TOKEN", "hunter22")
         .output()
         .unwrap()
         .into();
-    printed.assert(
-        1,
-        &[
-            "on local with a-variant:",
-            "which extends mine.toml) is the default only",
-        ],
-    );
+    printed.assert(1, &["which extends mine.toml"]);
     let folder = bundle(&trellis, &printed);
     assert!(
         !["hunter22", "not for others"]

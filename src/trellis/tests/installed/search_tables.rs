@@ -19,19 +19,19 @@ const REPLACES: &str = "echo x >new; rm -f state; mv new state";
 const NEEDS_STATE: &str = "[ -e state ] || [ ! -e new ] || exit 3";
 
 /// A write outside the folder of the node, for which each crash needs a trial.
-const ELSEWHERE: &str = "echo >$0.elsewhere";
+const ELSEWHERE: &str = "echo >$0/elsewhere";
 
 /// A node that runs `start` in its data folder, and then `work` again and again. `$runs` counts the clusters before its own.
 ///
 /// It works only in its first start, since the kill before a second start could hit any point.
 fn node(start: &str, work: &str) -> TrellisCommand {
     let script = format!(
-        "cd {{{{ node.data }}}}; [ -e ../runs ] || (touch $0; wc -l <$0 >../runs; echo >>$0); runs=$(cat ../runs)
+        "cd {{{{ node.data }}}}; [ -e ../runs ] || (touch $0/clusters; wc -l <$0/clusters >../runs; echo >>$0/clusters); runs=$(cat ../runs)
         {start}; [ -e ../again ] && echo up && exec sleep 1000; touch ../again
         echo up; while :; do {work}; sleep 0.05; done"
     );
     let trellis = with_file(&format!(
-        "program = 'sh'\nargs = ['-c', '''{script}''', '{{{{ app.dir }}}}/clusters']\nready = ['log up']"
+        "program = 'sh'\nargs = ['-c', '''{script}''', '{{{{ app.dir }}}}']\nready = ['log up']"
     ));
     trellis.write_scenario(KILLS);
     trellis
@@ -154,6 +154,7 @@ fn a_table_continues_with_the_next_seed_and_only_for_its_own_subject() {
     trellis.write("apps/other.toml", SLEEPER);
     explore(&trellis, &format!("{merge} -- --app other"))
         .assert(2, &[r#"the application "mine", not "other""#]);
+    fs::remove_file(trellis.path("apps/other.toml")).unwrap();
     trellis.write("apps/mine.toml", &SLEEPER.replace("1000", "999"));
     explore(&trellis, &merge).assert(2, &[r#"the application "mine" has changed"#]);
     trellis.write("apps/mine.toml", SLEEPER);

@@ -79,7 +79,7 @@ fn an_open_stream_proves_no_absence() {
 #[test]
 fn the_answer_after_a_wait_is_the_whole_of_a_stream_that_ends() {
     let steps = r#"Then WEB answers GET /events with / containing "paid" within 30 seconds
-        And WEB answers GET /end with 200 within 30 seconds
+        And every node answers GET /end with 200 within 30 seconds
         And the answer contains "shipped"
         And the answer does not contain "lost""#;
     check_with_end(EVENTS, Some(b"ed\n\n"), steps, 0, &[]);

@@ -1,6 +1,6 @@
 Feature: The answer after a wait
 
-  Scenario: A wait for a status keeps the earlier answer
+  Scenario: Either response could be meant
     Given the application is "server"
     And a cluster of 1 node
     When I send POST /bookings/ann to NODE_1

@@ -20,7 +20,7 @@ Feature: Plain responses and arguments
       {"slaves": 2}
       """
 
-  Scenario: A recorded value has the name of a parameter
+  Scenario: A phrase uses an argument and a recorded value
     When I run "echo 7" on NODE_1
     And I record / of the answer as "user"
     And I greet "ann"

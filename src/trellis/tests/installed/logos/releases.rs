@@ -49,7 +49,7 @@ fn an_upgraded_node_gets_the_files_of_its_release_also_after_a_snapshot() {
     let passes = |steps: &str| {
         trellis.write_scenario(steps);
         trellis
-            .call(&["test", "--snapshots", "kept"])
+            .call(&["test", "features/a.feature", "--snapshots", "kept"])
             .assert(0, &["1 passed"]);
     };
     passes(&steps);
