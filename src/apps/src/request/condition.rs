@@ -145,6 +145,13 @@ impl Condition {
     /// A value of the wrong type, or NaN. `null` stands for no value, and fits every type.
     pub(crate) fn test(&self, found: Option<&Value>) -> Result<bool, Incomparable> {
         let Some(found) = found else {
+            // jq gives `null` for a misspelt key, but also for a search without a result.
+            if self.value.filter().is_some() && matches!(self.test, Test::Equals(Value::Null)) {
+                return Err(Incomparable {
+                    found: "no `null` of the response",
+                    expected: "one; to accept any other, write `== null` inside the filter",
+                });
+            }
             return Ok(false);
         };
         match &self.test {

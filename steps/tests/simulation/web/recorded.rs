@@ -3,7 +3,7 @@
 use super::{READ_CART, check};
 use crate::{
     play::{
-        Verdict::{Mistake, Pass, Violation},
+        Verdict::{Inconclusive, Mistake, Pass, Violation},
         play,
     },
     system::Response,
@@ -185,7 +185,7 @@ fn the_name_of_a_watch_or_a_request_records_its_body() {
 
 #[test]
 fn the_result_of_tojson_is_json_except_inside_a_string() {
-    let app = r#"phrases.'the cart has no {sku:string}' = ['the answer has `all(.items[]; .sku != {{ sku | tojson }})`']"#;
+    let app = r"phrases.'the cart has no {sku:string}' = ['the answer has `all(.items[]; .sku != {{ sku | tojson }})`']";
     for (claim, verdict) in [
         ("the answer has `.note != {{ note | tojson }}`", Violation),
         ("the answer has /note = {{ note | tojson }}", Pass),
@@ -229,6 +229,22 @@ fn digits_in_a_filter_must_give_one_result() {
             &format!("{READ_CART}\nThen it lacks 2"),
             verdict,
             text,
+        );
+    }
+}
+
+#[test]
+fn a_null_that_a_filter_has_computed_blames_no_node() {
+    for (claim, verdict) in [
+        ("`[.items[].count] | index(3)` = null", Inconclusive),
+        ("`[.items[].count] | index(3) == null`", Pass),
+        ("`[.items[].count] | index(2)` = null", Violation),
+    ] {
+        check(
+            "",
+            &format!("{READ_CART}\nThen the answer has {claim}"),
+            verdict,
+            "",
         );
     }
 }
