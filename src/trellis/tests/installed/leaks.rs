@@ -81,3 +81,41 @@ fn a_secret_in_any_place_is_in_no_output() {
         }
     }
 }
+
+#[test]
+fn an_external_node_gets_only_its_own_cookies() {
+    let owner = trellis();
+    let up = owner.up(&["stub", "--nodes", "1"]);
+    let status = owner.ok(&["status"]);
+    let port = status.split("127.0.0.1:").nth(1).unwrap();
+    let port = port.split(|it: char| !it.is_ascii_digit()).next().unwrap();
+    let login = |node: &str, cookie: &str| {
+        format!(
+            r#"When I send PUT /_stub/responses to {node}:
+            """
+            {{"like": "GET /login", "status": 200, "headers": {{"set-cookie": "{cookie}"}}}}
+            """
+            And I send GET /login to {node}"#
+        )
+    };
+    let sees = |node: &str, cookie: &str| {
+        format!(
+            r#"When I send GET /page to {node}
+            Then {node} has received 1 or more requests for GET /page within 30 seconds
+            And the answer has headers/cookie = "{cookie}""#
+        )
+    };
+    let steps = [
+        format!(
+            "Given the application is \"stub\"\nAnd external nodes:\n| node | url |\n| OUT | http://127.0.0.1:{port} |"
+        ),
+        "And a cluster of 1 node\nAnd requests keep cookies".to_owned(),
+        login("NODE_1", "inner=first"),
+        login("OUT", "outer=second"),
+        sees("NODE_1", "inner=first"),
+        sees("OUT", "outer=second"),
+    ];
+    super::assert_steps(&trellis(), &steps.join("\n"), 0, &["1 passed"]);
+    owner.ok(&["down"]);
+    up.wait();
+}
