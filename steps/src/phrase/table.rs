@@ -23,7 +23,7 @@ pub(crate) fn cells_of(step: &Step, columns: &[&str]) -> Result<Vec<Vec<String>>
     let cells = |row: &Vec<String>| {
         positions
             .iter()
-            .map(|at| row[*at].trim().to_owned())
+            .map(|at| without_blanks(&row[*at]))
             .collect()
     };
     Ok(table[1..].iter().map(cells).collect())
@@ -34,12 +34,17 @@ pub(crate) fn table_of(step: &Step) -> &[Vec<String>] {
     step.table.as_ref().map_or(&[], |table| &table.rows)
 }
 
+/// An empty value of an outline may leave a blank at the end. A line break there was written as `\n`, and stays.
+fn without_blanks(text: &str) -> String {
+    text.trim_matches([' ', '\t']).to_owned()
+}
+
 fn rows<const N: usize>(
     table: &[Vec<String>],
     columns: [&str; N],
 ) -> Result<Vec<[String; N]>, String> {
     let positions = positions(table, &columns)?;
-    let cells = |row: &Vec<String>| std::array::from_fn(|n| row[positions[n]].trim().to_owned());
+    let cells = |row: &Vec<String>| std::array::from_fn(|n| without_blanks(&row[positions[n]]));
     Ok(table[1..].iter().map(cells).collect())
 }
 
@@ -96,8 +101,11 @@ mod tests {
 
     #[test]
     fn columns_are_found_by_name_in_any_order() {
-        let table = table(&[&["b", " a "], &["2", "1"], &["4", " 3 "]]);
-        assert_eq!(rows(&table, ["a", "b"]).unwrap(), [["1", "2"], ["3", "4"]]);
+        let table = table(&[&["b", " a "], &["2", "1\n"], &["4", " 3 "]]);
+        assert_eq!(
+            rows(&table, ["a", "b"]).unwrap(),
+            [["1\n", "2"], ["3", "4"]]
+        );
     }
 
     #[test]
