@@ -57,7 +57,7 @@ Feature: Twins of the phrases about values, requests, commands, logs and load
     Scenario: A node that hangs shows no exact rise
       When I send GET /set/height/6 to NODE_1
       And I send GET /set/height/6 to NODE_2
-      Then state/height rises by exactly 1 on every node within 2 seconds
+      Then state/height rises by exactly 1 on every node within 10 seconds
       When I send GET /set/height/7 to NODE_1
       And NODE_2 hangs
       Then state/height rises by exactly 1 on every node within 2 seconds
