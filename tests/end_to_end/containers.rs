@@ -387,6 +387,32 @@ fn in_containers() -> Option<TrellisCommand> {
 }
 
 #[test]
+fn a_kept_container_of_a_rebuilt_image_is_refused() {
+    const IMAGE: &str = "trellis-fixture-rebuilt";
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    let build = |program: &str| {
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/shop/base-image");
+        let built = Command::new(script).args([IMAGE, program]).status();
+        assert!(built.unwrap().success());
+    };
+    build("redis-cli");
+    let file = "args = ['sh', '-c', 'echo up; exec sleep 1000']\nready = ['log up']";
+    trellis.write("apps/mine.toml", &format!("image = '{IMAGE}'\n{file}"));
+    trellis.write_scenario("Given a cluster of 1 node\nThen NODE_1 is running");
+    let up = trellis.up(&["mine", "--nodes", "1"]);
+    let against = ["test", "--against", "up:mine"];
+    trellis.ok(&against);
+
+    build("redis-server");
+    let refusal = format!("{IMAGE} has changed since NODE_1 started");
+    trellis.call(&against).assert(1, &[&refusal]);
+    trellis.ok(&["down"]);
+    up.wait();
+}
+
+#[test]
 fn only_named_log_files_are_read() {
     let Some(trellis) = in_containers() else {
         return;

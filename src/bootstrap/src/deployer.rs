@@ -283,6 +283,12 @@ pub trait NodeControl: NodeOperations {
         Vec::new()
     }
 
+    /// The name of the node's image, if that name has since been given to another image.
+    #[doc(hidden)]
+    async fn rebuilt_image(&self, _node: &NodeName) -> Option<String> {
+        None
+    }
+
     /// The links between its nodes, if it was opened by a deployer [for network faults](Deployer::with_faults).
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
         None

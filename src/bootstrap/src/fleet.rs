@@ -289,14 +289,18 @@ impl Fleet {
             .get_mut(node)
             .filter(|_| self.is_local())
         {
-            files.forget_changed();
+            files.note_outputs();
         }
     }
 
-    /// A file that has changed since `node` has started from it.
+    /// A file or an image that has changed since `node` has started from it.
     #[doc(hidden)]
-    pub fn changed_file(&self, node: &NodeName) -> Option<PathBuf> {
-        lock(&self.program_files).get(node)?.changed()
+    pub async fn changed_source(&self, node: &NodeName) -> Option<String> {
+        let file = (lock(&self.program_files).get(node)).and_then(|it| it.changed().next());
+        match file {
+            Some(file) => Some(file.display().to_string()),
+            None => self.control.rebuilt_image(node).await,
+        }
     }
 
     /// Whether its nodes are processes of this machine, which read their files anew at each start.

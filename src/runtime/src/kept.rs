@@ -61,7 +61,7 @@ impl Cluster {
         let mut stale = Vec::new();
         for node in self.running() {
             let name = node.name();
-            let Some(file) = fleet.changed_file(name) else {
+            let Some(source) = fleet.changed_source(name).await else {
                 continue;
             };
             let advice = match (fleet.is_local(), may_change) {
@@ -74,8 +74,7 @@ impl Cluster {
                 }
                 (false, _) => "end the cluster, and start it again with `trellis up`",
             };
-            let file = file.display();
-            return Err(format!("{file} has changed since {name} started; {advice}").into());
+            return Err(format!("{source} has changed since {name} started; {advice}").into());
         }
         let restart = async |cluster: Self, node: NodeName| cluster.restart(&node).await;
         self.on_all(&stale, restart).await?;

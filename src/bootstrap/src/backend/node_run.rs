@@ -57,6 +57,11 @@ pub trait NodeProcess: Send + Sync {
         None
     }
 
+    /// As [`NodeControl::rebuilt_image`](crate::NodeControl::rebuilt_image).
+    async fn rebuilt_image(&self) -> Option<String> {
+        None
+    }
+
     /// Writes the file or folder `path` to `archive` as tar, with names relative to its parent; nothing if it does not exist.
     /// Files whose name matches none of the shell patterns `names` can be left out.
     async fn download(

@@ -381,6 +381,13 @@ impl NodeProcess for Container {
     async fn own_stop_grace(&self) -> Option<Duration> {
         stop_grace(&self.inspect().await.ok()?)
     }
+
+    async fn rebuilt_image(&self) -> Option<String> {
+        let seen = self.inspect().await.ok()?;
+        let name = seen.config?.image?;
+        let current = self.docker.inspect_image(&name).await.ok()?;
+        (current.id != seen.image).then_some(name)
+    }
 }
 
 pub(crate) fn is_running(seen: &ContainerInspectResponse) -> bool {

@@ -159,5 +159,9 @@ fn a_node_of_an_older_build_is_restarted_or_refused() {
     for arguments in [&allowed[..], &AGAINST] {
         trellis.call(arguments).assert(1, &["it is 40"]);
     }
+
+    trellis.write("apps/node.sh", &build(4));
+    trellis.ok(&["restart", "NODE_1"]);
+    trellis.ok(&AGAINST);
     Kept { trellis, up }.end();
 }
