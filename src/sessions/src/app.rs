@@ -3,7 +3,6 @@
 use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet},
-    env,
     sync::Arc,
     time::Duration,
 };
@@ -188,11 +187,8 @@ fn lacking(file: Option<&AppFile>, more: &[Program], deployer: &dyn Deployer) ->
         let install = file.install.as_deref().unwrap_or_default();
         file.programs().map(move |it| Program::named(it, install))
     });
-    let search_path = env::var_os("PATH");
     let programs = more.iter().cloned().chain(of_file);
-    programs
-        .filter(|it| !it.is_on(search_path.as_deref()))
-        .collect()
+    programs.filter(|it| !it.is_installed()).collect()
 }
 
 impl<A: Application> From<A> for ScenarioApp {

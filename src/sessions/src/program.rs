@@ -2,12 +2,9 @@
 //!
 //! The harness decides whether a scenario without its program is skipped.
 
-use std::{
-    env,
-    ffi::OsStr,
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
-};
+use std::path::PathBuf;
+
+use trellis_bootstrap::find_program;
 
 /// An external program, with its installation command.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,15 +45,9 @@ impl Program {
         }
     }
 
-    /// Whether it is an executable file, at its path or on `search_path`.
-    pub fn is_on(&self, search_path: Option<&OsStr>) -> bool {
-        if self.name.components().count() > 1 {
-            return is_program(&self.name);
-        }
-        let folders = search_path.into_iter().flat_map(env::split_paths);
-        folders
-            .map(|folder| folder.join(&self.name))
-            .any(|path| is_program(&path))
+    /// Whether it is an executable file, at its path or on the search path.
+    pub fn is_installed(&self) -> bool {
+        find_program(&self.name).is_some()
     }
 
     /// The message if it is missing.
@@ -81,34 +72,5 @@ impl Program {
     /// The command that installs it.
     pub fn install(&self) -> &str {
         &self.install
-    }
-}
-
-fn is_program(path: &Path) -> bool {
-    let metadata = path.metadata();
-    metadata.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use super::*;
-
-    #[test]
-    fn a_program_is_a_file_on_the_search_path_that_may_be_run() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("tool");
-        let search_path = env::join_paths([Path::new("/nonexistent"), folder.path()]).unwrap();
-        let is_on = |name: &Path| Program::named(name, "").is_on(Some(&search_path));
-
-        assert!(!is_on(Path::new("tool")));
-        fs::write(&path, "").unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-        assert!(!is_on(Path::new("tool")) && !is_on(&path));
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
-        assert!(is_on(Path::new("tool")) && is_on(&path));
-        assert!(!Program::named("tool", "").is_on(None));
-        assert!(!is_on(folder.path()), "a folder is not a program");
     }
 }

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    env, fs, io,
+    fs, io,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -18,7 +18,7 @@ use futures::TryStreamExt as _;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Mutex, OnceCell};
-use trellis_bootstrap::NodeCommand;
+use trellis_bootstrap::{NodeCommand, find_program};
 
 use crate::{
     engine::{connect, explain, is_conflict, is_missing},
@@ -304,14 +304,9 @@ pub(crate) fn portable_command(program: &Path, folder: &str) -> Result<Vec<Strin
 
 /// The path of a program. A plain name is searched on `PATH`.
 fn find(program: &Path) -> Result<PathBuf, String> {
-    if program.components().count() > 1 || program.is_absolute() {
-        return Ok(program.to_owned());
-    }
-    let path = env::var_os("PATH").unwrap_or_default();
-    let mut candidates = env::split_paths(&path).map(|folder| folder.join(program));
-    candidates.find(|file| file.is_file()).ok_or_else(|| {
-        let (name, path) = (program.display(), path.to_string_lossy());
-        format!("cannot find the program {name}; install it, or add its folder to PATH ({path})")
+    find_program(program).ok_or_else(|| {
+        let name = program.display();
+        format!("cannot find the program {name}; install it, or add its folder to PATH")
     })
 }
 

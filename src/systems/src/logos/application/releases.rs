@@ -1,6 +1,6 @@
 //! The releases of an application file: that at its top, and one for each kind that runs differently.
 
-use std::{collections::BTreeMap, env, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Document, Provisioning as _, assign_kind};
@@ -26,7 +26,7 @@ pub(super) fn of(file: &AppFile) -> BTreeMap<Option<KindName>, Release> {
 
 /// A program that is only in an image cannot write its configuration here, so its kind gets that of the top of the file.
 fn has_own_release(file: &AppFile, kind: &AppFile) -> bool {
-    let is_installed = |program| Program::named(program, "").is_on(env::var_os("PATH").as_deref());
+    let is_installed = |program| Program::named(program, "").is_installed();
     let is_only_in_image = kind.image.is_some() && !kind.program.as_ref().is_some_and(is_installed);
     let has_own_deployment = kind.value(DEPLOYMENT_SOURCE) != file.value(DEPLOYMENT_SOURCE);
     !file.runs_like(kind) && (has_own_deployment || !is_only_in_image)
