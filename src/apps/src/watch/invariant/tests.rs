@@ -374,9 +374,10 @@ proptest! {
         };
         let results: Vec<_> = seconds.iter().map(fillings).collect();
         let is_proven = |results: &Vec<bool>| !results.contains(&false);
-        // The nodes are asked in turn, so the latest answers can be from two seconds.
+        // The nodes are asked in turn, and one may not answer, so the latest answers can be from two seconds.
         let ends_gap = |pair: &[Vec<_>]| {
-            (0..=3).any(|asked| is_proven(&fillings(&[&pair[1][..asked], &pair[0][asked..]].concat())))
+            let latest = |choice: usize| (0..3).map(|node| pair[choice >> node & 1][node]).collect();
+            (0..8).any(|choice| is_proven(&fillings(&latest(choice))))
         };
         let has_text = seconds.iter().flatten().any(|(_, seen)| matches!(seen, Seen::Text));
         if passes(quantifier, &seconds) {
