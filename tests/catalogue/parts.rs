@@ -105,6 +105,7 @@ pub(super) const PARTS: &[Part] = &[
             "Branches",
             "Mining",
             "Public chains",
+            "Sync",
             "Wallets",
             "Transactions",
             "Inclusion",

@@ -45,6 +45,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "opaque",
             "readable",
             "trellis-clock",
+            "trellis-domain",
             "trellis-observation",
         ],
     ),
@@ -133,6 +134,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-clock",
             "trellis-domain",
             "trellis-network",
+            "trellis-observation",
             "trellis-report",
             "trellis-runtime",
             "trellis-sessions",
@@ -191,7 +193,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
         "trellis-report",
         &["readable", "trellis-domain", "trellis-gherkin"],
     ),
-    ("trellis-settings", &["trellis-domain"]),
+    ("trellis-settings", &["readable", "trellis-domain"]),
     (
         "trellis-manual",
         &[
@@ -236,6 +238,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-apps",
             "trellis-bootstrap",
             "trellis-chain",
+            "trellis-clock",
             "trellis-cucumber",
             "trellis-docker",
             "trellis-domain",

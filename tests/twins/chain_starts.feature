@@ -71,3 +71,25 @@ Feature: Claims about starting and syncing a chain node fail when they are false
         | peer | habit  | value  |
         | all  | outage | always |
       Then I wait for all nodes to be synced to the chain in 2 seconds
+
+    # fails with: NODE_1 did not stay synced
+    @false
+    Scenario: A node loses its peers in the last step
+      Given node "NODE_1" has user config override "leads" as "false"
+      And a cluster of 1 node
+      And I wait for all nodes to be synced to the chain in 30 seconds
+      Then from now on, all nodes stay synced to the public chain
+      When I send POST /devchain/peers/block to NODE_1:
+        """json
+        ["*"]
+        """
+
+    # fails with: NODE_1 (
+    @silent
+    Scenario: A node that should stay synced is silent
+      Given nodes may be silent for 2 seconds
+      And node "NODE_1" has user config override "leads" as "false"
+      And a cluster of 1 node
+      And I wait for all nodes to be synced to the chain in 30 seconds
+      Then from now on, all nodes stay synced to the public chain
+      When NODE_1 hangs

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A head is old after so many usual intervals between blocks.
-pub(crate) const OLD_AFTER_INTERVALS: u32 = 20;
+const OLD_AFTER_INTERVALS: u32 = 20;
 /// Clocks may always differ by this much.
 const CLOCK_SKEW: Duration = Duration::from_mins(1);
 
@@ -21,8 +21,8 @@ pub struct Freshness {
     pub has_own_clock: bool,
     /// The number of blocks that it says it has yet to download; `u64::MAX` if it gives no number.
     pub blocks_to_download: u64,
-    /// The slots since the tip show that it is not old, although their length, and so its age, is unknown.
-    pub(crate) is_recent_in_slots: bool,
+    /// The slots since the tip show that the next block is not due yet, although their length, and so its age, is unknown.
+    pub(crate) is_early_in_slots: bool,
     /// How far the time of the tip is in the future, if that leaves it without an age.
     pub(crate) dated_ahead: Option<Duration>,
 }
@@ -43,7 +43,7 @@ impl Freshness {
 
     /// Whether it shows how old the tip is.
     pub(crate) fn is_dated(&self) -> bool {
-        self.age.is_some() || self.is_recent_in_slots
+        self.age.is_some() || self.is_early_in_slots
     }
 
     /// The age of the tip, if that exceeds `least` and the usual gaps between blocks.

@@ -77,7 +77,7 @@ pub use observer::{
     ReportedWallets, StartAt, TransactionSearch,
 };
 pub use optional_call::OptionalCall;
-pub use position::{BlockPosition, NetworkIdentity};
+pub use position::{BlockPosition, Finality, NetworkIdentity};
 pub use source::ChainSource;
 pub use view::{ChainView, NodeView, WalletUnknown};
 pub use wallet::{Submitted, Wallet};

@@ -1,5 +1,7 @@
 //! What a comparison of two nodes needs to know of their blocks and networks.
 
+use std::fmt;
+
 use crate::{
     error::SourceError, graph::BlockRef, id::BlockId, model::NO_BLOCK, source::ChainSource,
 };
@@ -47,6 +49,40 @@ impl BlockPosition {
             0 => Some(self.id),
             1 => self.parent,
             _ => None,
+        }
+    }
+}
+
+/// Where the last final block of a node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Finality {
+    /// It reports none.
+    Unreported,
+    /// So many blocks below its head, so that nodes with the same head agree.
+    Depth(u64),
+    /// At this height.
+    Height(u64),
+    /// In this slot.
+    Slot(u64),
+}
+
+impl Finality {
+    /// The number by which it is compared with that of another node, if it needs one.
+    pub(crate) fn position(self) -> Option<u64> {
+        match self {
+            Self::Unreported | Self::Depth(_) => None,
+            Self::Height(number) | Self::Slot(number) => Some(number),
+        }
+    }
+}
+
+impl fmt::Display for Finality {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unreported => f.write_str("an unknown height"),
+            Self::Depth(blocks) => write!(f, "depth {blocks}"),
+            Self::Height(height) => write!(f, "height {height}"),
+            Self::Slot(slot) => write!(f, "slot {slot}"),
         }
     }
 }

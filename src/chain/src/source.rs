@@ -10,7 +10,7 @@ use crate::{
     graph::Entry,
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
-    position::{BlockPosition, LISTS_MAX, NetworkIdentity, id_in, listed_ids},
+    position::{BlockPosition, Finality, LISTS_MAX, NetworkIdentity, id_in, listed_ids},
 };
 
 /// A client for one node.
@@ -153,6 +153,11 @@ pub trait ChainSource: Send + Sync + 'static {
     ) -> Result<Freshness, SourceError> {
         let _ = (tip, recent);
         Ok(Freshness::default())
+    }
+
+    /// Where its last final block is, for a sync check. By default it is not compared.
+    async fn finality(&self) -> Result<Finality, SourceError> {
+        Ok(Finality::Unreported)
     }
 
     /// What the node reveals of its network. It fails while that is still unknown, except for the genesis block, which a later call may add.

@@ -141,10 +141,12 @@ impl Endpoint {
         let Some(port) = url.port_or_known_default() else {
             return Err(EndpointError::NoPort { text });
         };
+        let url = NodeUrl::from(url);
+        url.conceal_keys();
         Ok(Self {
             name,
             address: HostPort::new(&host, port),
-            url: url.into(),
+            url,
             peer_address: None,
         })
     }

@@ -9,6 +9,9 @@ const KNOWN_SEGMENTS: [&str; 8] = [
     "api", "json-rpc", "jsonrpc", "mainnet", "node", "rpc", "testnet", "ws",
 ];
 
+/// A shorter part may be the name of a node or a wallet, which other texts have too.
+const KEY_BYTES_MIN: usize = 12;
+
 /// The address of a node, with the path of a call.
 ///
 /// Some addresses contain keys: `https://host/v2/KEY`, `https://host/?apikey=KEY`. `Display` and `Debug` print `https://host/v2/***` and `https://host/?apikey=***`. They print the path of the call in full.
@@ -36,6 +39,19 @@ impl NodeUrl {
             url.set_query(Some(&both));
         }
         url
+    }
+
+    /// Keeps its hidden parts out of all later output, if they are long enough to be keys. An error page may repeat them.
+    pub fn conceal_keys(&self) {
+        let segments = self.base.path().split('/');
+        let pairs = self.base.query().unwrap_or_default().split('&');
+        let values = pairs.map(|it| it.split_once('=').map_or(it, |(_, value)| value));
+        for key in segments
+            .chain(values)
+            .filter(|it| it.len() >= KEY_BYTES_MIN)
+        {
+            crate::conceal(key);
+        }
     }
 
     /// The address of a call on this node: an encoded path, with or without a query, such as `/kv/a?consistency=local`.
@@ -143,6 +159,13 @@ mod tests {
         let call = url("http://h:1/KEY?k=KEY").at("/kv/a?consistency=local");
         let shown = "http://h:1/***/kv/a?k=***&consistency=local";
         assert_eq!(call.to_string(), shown);
+    }
+
+    #[test]
+    fn keys_are_concealed_wherever_they_are_repeated() {
+        url("https://h/node-one/0f3c9a71d2b84e55?k=a6c1b7e2%2Fd9f40a83").conceal_keys();
+        let page = "Cannot POST /node-one/0f3c9a71d2b84e55 with a6c1b7e2/d9f40a83";
+        assert_eq!(crate::masked(page), "Cannot POST /node-one/*** with ***");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 /// A value that an observer reports when it changes.
 ///
-/// `trellis history` shows [`LeaderFact`], [`NodeFact`], [`ChainFact`] and [`ReorgFact`]; an application may report others.
+/// `trellis history` shows [`LeaderFact`], [`NodeFact`], [`ChainFact`], [`SyncFact`] and [`ReorgFact`]; an application may report others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fact {
     /// The kind of the value, such as `leader`.
@@ -69,6 +69,15 @@ pub struct ChainFact {
     pub mode: Option<String>,
     /// Why it did not answer.
     pub error: Option<String>,
+}
+
+/// Kind `sync`: how one node follows the public chain.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncFact {
+    /// Its state, such as `synced` or `behind`.
+    pub state: String,
+    /// The number of blocks that it is behind the target of the public peers.
+    pub lag: Option<u64>,
 }
 
 /// Kind `reorg`: a node replaced blocks of its chain.

@@ -26,7 +26,7 @@ pub use event::{
     StepDefinition, StepMatch,
 };
 pub use event_log::{EventLog, EventLogError, EventReadError, EventReader};
-pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact};
+pub use fact::{ChainFact, Fact, LeaderFact, NodeFact, ReorgFact, SyncFact};
 pub use failure::{FailedStep, FailureReport, LogLine};
 pub use finding::{FaultFact, Finding};
 pub use folder::{

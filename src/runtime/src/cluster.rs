@@ -19,7 +19,9 @@ use trellis_domain::{
     Evidence, NodeHandle, NodeKinds, NodeName, NodeState, Operation, Permit, ReadinessPolicy,
     ScenarioSources, ScenarioSpec, UnknownNode, VerdictKind,
 };
-use trellis_observation::{ObservationConfig, ObservationHandle, ObservationRuntime, Observer};
+use trellis_observation::{
+    ObservationConfig, ObservationHandle, ObservationRuntime, Observer, SourceProvider,
+};
 use trellis_report::ClusterEvent;
 
 use crate::{
@@ -286,8 +288,18 @@ impl Cluster {
         O: Observer,
         F: Fn(&NodeHandle) -> Option<O::Source> + Send + Sync + 'static,
     {
-        let token = self.inner.tasks.token().clone();
         let sources = NodeSources::new(self.inner.inventory.clone(), client);
+        self.observe_sources(observer, sources, config)
+    }
+
+    /// Like [`Cluster::observe`], for any sources.
+    pub fn observe_sources<O: Observer>(
+        &self,
+        observer: O,
+        sources: impl SourceProvider<O::Source>,
+        config: ObservationConfig,
+    ) -> ObservationHandle<O> {
+        let token = self.inner.tasks.token().clone();
         let config = config.with_cancel(token.clone());
         let runtime = ObservationRuntime::start(observer, sources, config);
         let handle = runtime.handle();

@@ -57,6 +57,15 @@ impl<'a> Excuses<'a> {
             .find(|it| it.excuses(node, symptom) && !self.spares(it, node, u64::MAX))
     }
 
+    /// The same, or else the last such fault that has ended.
+    pub fn last_of(self, node: &NodeName, symptom: Symptom) -> Option<&'a FaultPeriod> {
+        let ended = self.0.faults().iter().filter(|it| {
+            it.end_us.is_some() && it.excuses(node, symptom) && !self.spares(it, node, it.begin_us)
+        });
+        self.of(node, symptom)
+            .or_else(|| ended.max_by_key(|it| it.end_us))
+    }
+
     /// The members that may fail their clients until this open `fault` ends.
     pub fn excused_by(self, fault: &FaultPeriod) -> impl Iterator<Item = &'a NodeName> {
         let names = self.0.members().map(|it| &it.name);

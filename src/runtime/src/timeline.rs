@@ -62,6 +62,13 @@ impl Timeline {
         self.journal.elapsed_us()
     }
 
+    /// The instant of `time_us`.
+    pub fn instant(&self, time_us: u64) -> trellis_clock::Instant {
+        trellis_clock::Instant::from_real(
+            self.journal.began() + std::time::Duration::from_micros(time_us),
+        )
+    }
+
     /// The time of `instant`.
     pub fn time_us(&self, instant: impl Into<Instant>) -> u64 {
         let elapsed = instant

@@ -3,8 +3,10 @@
 use std::{path::PathBuf, sync::Arc};
 
 use trellis_apps::{Awaited, FileApp};
+use trellis_chain::sync::SyncObserver;
+use trellis_observation::ObservationHandle;
 use trellis_runtime::{Cluster, Excuses};
-use trellis_sessions::fail_in_background;
+use trellis_sessions::{StepError, StepResult, fail_in_background};
 use trellis_settings::RunSettings;
 
 use crate::{
@@ -118,6 +120,16 @@ impl Observations {
     /// The chain, if the application has one.
     pub fn chain(&self) -> Option<&ChainSession> {
         self.chain.as_ref()
+    }
+
+    /// The heads of the nodes and of their public peers, with the target of the majority. The first call starts to ask them.
+    ///
+    /// # Errors
+    /// No chain, or no public peers.
+    pub fn sync(&self) -> StepResult<&ObservationHandle<SyncObserver>> {
+        let chain = self.chain.as_ref();
+        let chain = chain.ok_or_else(|| StepError::mistake("the application keeps no chain"))?;
+        Ok(chain.sync()?.observation())
     }
 
     /// The metrics and the dashboard.

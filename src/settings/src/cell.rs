@@ -69,6 +69,32 @@ pub fn resolve_cell(cell: &str, variables: Variables) -> Result<Cell, CellError>
     }
 }
 
+/// Inserts the variable for each `env(NAME)` in the address of a node. One in the path or the query is a key, and is concealed.
+///
+/// # Errors
+/// As for [`resolve_cell`].
+pub fn resolve_address(cell: &str, variables: Variables) -> Result<String, CellError> {
+    let mut address = String::new();
+    let mut rest = cell.trim();
+    while let Some(start) = rest.find("env(") {
+        let end = rest[start..]
+            .find(')')
+            .map_or(rest.len(), |it| start + it + 1);
+        let value = resolve_cell(&rest[start..end], variables)?;
+        address += &rest[..start];
+        // A host is shown in any case.
+        if address
+            .split_once("://")
+            .is_some_and(|(_, it)| it.contains(['/', '?']))
+        {
+            readable::conceal(value.text());
+        }
+        address += value.text();
+        rest = &rest[end..];
+    }
+    Ok(address + rest)
+}
+
 impl Cell {
     /// The text, for a column without secrets, such as an address.
     pub fn text(&self) -> &str {
@@ -114,6 +140,16 @@ mod tests {
             token.into_secret("token").unwrap().expose(),
             "correct horse"
         );
+    }
+
+    #[test]
+    fn a_variable_may_be_a_part_of_an_address() {
+        let variables: Variables = |name| (name != "MISSING").then(|| format!("of-{name}"));
+        let address = resolve_address(" http://env(HOST)/v3/env(KEY)?a=b ", variables).unwrap();
+        assert_eq!(address, "http://of-HOST/v3/of-KEY?a=b");
+        assert_eq!(readable::masked(&address), "http://of-HOST/v3/***?a=b");
+        assert!(resolve_address("http://h/env(MISSING)", variables).is_err());
+        assert!(resolve_address("http://h/env(KEY", variables).is_err());
     }
 
     #[test]

@@ -14,7 +14,7 @@ mod telemetry;
 mod toml_file;
 mod version;
 
-pub use cell::{Cell, CellError, resolve_cell};
+pub use cell::{Cell, CellError, resolve_address, resolve_cell};
 pub use credential::{CredentialError, CredentialSource, Variables, process_variable};
 pub use limits::{Limit, LimitError};
 pub use nodes::{ClusterSettings, NodeSettings, endpoints};

@@ -13,7 +13,8 @@ use trellis_domain::{AttachSpec, Credential, ExternalNode, NodeName};
 
 use crate::{
     Cell, CellError, ClusterSettings, CredentialError, FileVersion, NodeSettings, RunSettings,
-    TomlError, Variables, parse_versioned_toml, process_variable, read_text, resolve_cell, suggest,
+    TomlError, Variables, parse_versioned_toml, process_variable, read_text, resolve_address,
+    resolve_cell, suggest,
 };
 
 const FILE_NAME: &str = "trellis.toml";
@@ -211,6 +212,14 @@ impl Settings {
     /// See [`resolve_cell`].
     pub fn cell(&self, cell: &str) -> Result<Cell, CellError> {
         resolve_cell(cell, self.variables)
+    }
+
+    /// The address of a node in such a cell.
+    ///
+    /// # Errors
+    /// See [`resolve_address`].
+    pub fn address(&self, cell: &str) -> Result<String, CellError> {
+        resolve_address(cell, self.variables)
     }
 }
 

@@ -20,6 +20,6 @@ Feature: Nodes keep one chain
     Given a local public chain of 3 nodes with 10 blocks
     And a cluster of 2 nodes
     Then I wait for all nodes to be synced to the chain in 60 seconds
+    And from now on, all nodes stay synced to the public chain
     When I kill NODE_2
     And I start NODE_2
-    Then I wait for all nodes to be synced to the chain in 60 seconds

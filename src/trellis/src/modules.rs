@@ -30,9 +30,9 @@ pub mod bootstrap {
 pub mod chain {
     pub use trellis_chain::{
         Block, BlockId, BlockPosition, BlockRef, ChainEvent, ChainIdentity, ChainObserver,
-        ChainObserverConfig, ChainSource, ChainView, Entry, Freshness, Graph, Head, IdError,
-        Inclusion, LedgerConfig, Mode, NodeView, Output, OutputId, Owner, Peers, SourceError,
-        SourceErrorKind, StartAt, Submitted, Transaction, TxId, Wallet, WalletUnknown,
+        ChainObserverConfig, ChainSource, ChainView, Entry, Finality, Freshness, Graph, Head,
+        IdError, Inclusion, LedgerConfig, Mode, NodeView, Output, OutputId, Owner, Peers,
+        SourceError, SourceErrorKind, StartAt, Submitted, Transaction, TxId, Wallet, WalletUnknown,
     };
 
     /// Bitcoin Core, Knots and Litecoin Core as sources of blocks.
@@ -54,7 +54,10 @@ pub mod chain {
 
     /// The comparison of nodes with public peers.
     pub mod sync {
-        pub use trellis_chain::sync::SyncCheck;
+        pub use trellis_chain::sync::{
+            LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncCheck, SyncObserver,
+            SyncRules, SyncVerdict, SyncView, Verdict,
+        };
     }
 }
 

@@ -137,7 +137,10 @@ impl ExternalRow {
         let name = name.map_err(|error| format!("{error}"))?;
         let url = self.cell("url", settings)?;
         let url = url.ok_or("it has no url; add one, or only its name if trellis.toml lists it")?;
-        Endpoint::new(name, url.text()).map_err(|error| match &url {
+        let address = settings
+            .address(&self.cells["url"])
+            .map_err(|error| error.to_string())?;
+        Endpoint::new(name, &address).map_err(|error| match &url {
             Cell::Literal(_) => error.to_string(),
             // The value of a variable may be a secret.
             Cell::Variable { variable, .. } => {

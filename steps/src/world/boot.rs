@@ -106,6 +106,7 @@ impl TrellisWorld {
             self.attempt.progress.note(&self.attempt.title);
         }
         self.attempt.progress.note(&describe_nodes(self.cluster()?));
+        self.update_public_peers()?;
         if let Some(chain) = self.observations()?.chain() {
             self.interruptible(chain.deployment().complete_genesis(chain))
                 .await??;

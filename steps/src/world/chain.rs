@@ -1,11 +1,12 @@
-//! The chain of a cluster that is about to start: its own, one that it joins, or that of a snapshot.
+//! The chain of a cluster: its own, one that it joins, or that of a snapshot, and the public peers that it is compared with.
 
 use std::sync::Arc;
 
+use trellis_chain::sync::SyncRules;
 use trellis_domain::ExternalNode;
 use trellis_sessions::{
     StepResult,
-    chain::{ChainApp, ChainDeployment, ChainOptions},
+    chain::{ChainApp, ChainDeployment, ChainOptions, PublicPeers},
 };
 
 use super::TrellisWorld;
@@ -42,5 +43,35 @@ impl TrellisWorld {
             options.existing_deployment = restored.settings;
         }
         Ok((app.deploy(&options)?, options))
+    }
+
+    /// Tells the chain of the cluster, if there is one yet, what the steps have said about its public peers.
+    pub(crate) fn update_public_peers(&self) -> StepResult {
+        let Some((chain, app)) = self.chain().ok().zip(self.app()?.chain()) else {
+            return Ok(());
+        };
+        let listed = self.draft.public_peers.clone();
+        let clients: StepResult<_> = match &self.public_chain {
+            Some(public) => {
+                let deployment = public.chain()?.deployment();
+                let direct = public.cluster()?.inventory().snapshot();
+                let nodes = self.draft.rough_peers.as_ref().unwrap_or(&direct).nodes();
+                nodes.map(|node| deployment.source(node)).collect()
+            }
+            None => listed.iter().map(|peer| app.public_source(peer)).collect(),
+        };
+        let rules = SyncRules {
+            stall_after: self.draft.stall_after,
+            is_steady: app.is_steady(),
+            ..SyncRules::default()
+        };
+        chain.set_public_peers(
+            PublicPeers {
+                clients: clients?,
+                listed,
+            },
+            rules,
+        );
+        Ok(())
     }
 }

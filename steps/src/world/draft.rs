@@ -59,6 +59,10 @@ pub struct Draft {
     pub chain: ChainOptions,
     /// The nodes of a public chain that the scenario has listed.
     pub(crate) public_peers: Vec<ExternalNode>,
+    /// The nodes of the local public chain, with the addresses of their proxies, if a step has made them rough.
+    pub(crate) rough_peers: Option<trellis_domain::NodeInventory>,
+    /// For how long the public chain may have no new block, if a step has said it.
+    pub(crate) stall_after: Option<Duration>,
     /// Wallets and node groups that were declared before the cluster started.
     pub(crate) wallets: WalletRegistry,
     /// The deadline for a started node to be online.

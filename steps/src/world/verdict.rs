@@ -1,6 +1,5 @@
 //! Verdicts: an asserting step passes only by handing in its evidence.
 
-use trellis_apps::Guard;
 use trellis_clock::Instant;
 use trellis_domain::Evidence;
 use trellis_sessions::StepResult;
@@ -16,7 +15,7 @@ pub struct Passed(());
 
 impl Passed {
     /// For an invariant, whose evidence is recorded when the scenario ends. Without any, the scenario fails.
-    pub(crate) fn pending(_: &Guard) -> Self {
+    pub(crate) fn pending() -> Self {
         Self(())
     }
 }

@@ -60,6 +60,8 @@ pub(super) struct Node {
     pub(super) other_top: Option<usize>,
     /// It has pruned the blocks below this height.
     pub(super) lowest: usize,
+    /// The height at which its final block stays.
+    pub(super) final_stuck: Option<usize>,
 }
 
 impl Node {
@@ -73,6 +75,7 @@ impl Node {
             delay: Duration::ZERO,
             other_top: None,
             lowest: 0,
+            final_stuck: None,
         }
     }
 
@@ -87,7 +90,7 @@ impl Node {
 
     /// The answer of Logos or CometBFT; `None` is the status 404.
     pub(super) fn get(&self, path: &str, query: &BTreeMap<String, String>) -> Option<Value> {
-        let (head, lib) = (&self.blocks[self.top], self.top.saturating_sub(FINAL_DEPTH));
+        let (head, lib) = (&self.blocks[self.top], self.lib());
         let slot = |it: &Block| it.time - self.blocks[0].time;
         let whole = |it: &Block| json!({"header": {"id": it.id, "parent_block": it.parent, "slot": slot(it)}, "transactions": []});
         let (chain_id, peer_id) = (self.chain_id.to_string(), self.peer_id.to_string());
@@ -175,16 +178,27 @@ impl Node {
                 json!({"height": height, "confirmations": 1, "time": it.time, "previousblockhash": it.parent})
             }
             "eth_getBlockByNumber" => {
-                let height = usize::from_str_radix(&about[2..], 16).unwrap_or(self.top);
+                let tagged = if about == "finalized" {
+                    self.lib()
+                } else {
+                    self.top
+                };
+                let height = usize::from_str_radix(&about[2..], 16).unwrap_or(tagged);
                 header((height, self.at(height)?))
             }
             "eth_getBlockByHash" | "chain_getHeader" => header(self.find(about)?),
+            "chain_getFinalizedHead" => json!(self.at(self.lib())?.id),
             "eth_chainId" => json!(format!("{:#x}", self.chain_id)),
             "eth_syncing" => json!(self.is_downloading),
             "system_health" => json!({"isSyncing": self.is_downloading}),
             "system_localPeerId" => json!(self.peer_id.to_string()),
             _ => panic!("a sync check called {method}"),
         })
+    }
+
+    fn lib(&self) -> usize {
+        self.final_stuck
+            .unwrap_or(self.top.saturating_sub(FINAL_DEPTH))
     }
 
     fn at(&self, height: usize) -> Option<&Block> {

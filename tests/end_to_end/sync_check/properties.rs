@@ -22,7 +22,7 @@ use fastrand::Rng;
 use tokio::{net::TcpListener, task::JoinSet, time::sleep};
 use trellis_chain::{
     http::{HttpAuth, HttpConfig},
-    sync::Verdict,
+    sync::{SyncCheck, Verdict},
 };
 
 use super::interfaces::{INTERVAL, Node, blocks};
@@ -93,6 +93,18 @@ fn worlds(app: &str) -> Vec<(&'static str, Vec<Node>, u8)> {
 
 /// The exit code, the last line, and the number of requests.
 pub(super) async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, String, usize) {
+    // These chains never grow, so a steady one passes only by its times.
+    let stall_after = (app != "substrate").then_some(Duration::from_mins(1));
+    check_with(app, nodes, planted, stall_after).await
+}
+
+/// The same with the pause that the user allows.
+pub(super) async fn check_with(
+    app: &str,
+    nodes: &[Node],
+    planted: Planted,
+    stall_after: Option<Duration>,
+) -> (u8, String, usize) {
     let has_times = app != "substrate";
     let app = trellis::applications().find(app).unwrap();
     let chain = app.chain.unwrap();
@@ -145,9 +157,9 @@ pub(super) async fn check(app: &str, nodes: &[Node], planted: Planted) -> (u8, S
         sources.push(chain.source_at(config).unwrap());
     }
     let peers = sources.split_off(1);
-    let mut check = chain.sync_check(sources, peers, Duration::from_secs(20), None);
-    // These chains never grow, so a steady one passes only by its times.
-    check.stall_after = check.stall_after.filter(|_| has_times);
+    let mut check = SyncCheck::new(sources, peers, Duration::from_secs(20));
+    check.rules.is_steady = chain.is_steady() && has_times;
+    check.rules.stall_after = stall_after;
     let end = check.conclude(|_| {}).await;
     let code = match end.report.progress.verdict.verdict {
         Verdict::Synced => 0,

@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use super::{
     interfaces::{INTERVAL, Node, blocks, dated_blocks},
-    properties::{APPS, TOP, check},
+    properties::{APPS, TOP, check, check_with},
 };
 
 const HOUR: u64 = 3_600;
@@ -51,6 +51,57 @@ async fn an_earlier_gap_does_not_excuse_a_halt() {
         }
         let slow = network(TOP, 1_500, 600, (196, DAY));
         assert_check(app, &slow, 0, "25 minutes old").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overdue_block_must_come_and_the_node_must_have_the_last_one() {
+    for app in apps_with_times() {
+        let [local, peer] = current();
+        let stopped = Node {
+            top: TOP - 1,
+            ..local
+        };
+        for (nodes, right, part) in [
+            (current(), 0, "confirmed by"),
+            (
+                network(TOP, 30, INTERVAL, (0, 0)),
+                3,
+                "the next block is overdue",
+            ),
+            ([stopped, peer], 1, "1 blocks behind"),
+        ] {
+            let (code, text, _) = check_with(app, &nodes, None, None).await;
+            assert!(
+                code == right && text.contains(part),
+                "{app}: {code}: {text}"
+            );
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_must_have_the_final_block_of_its_peers() {
+    for (app, own, theirs) in [
+        ("devchain", "slot 1200", "slot 2040"),
+        ("ethereum", "height 100", "height 170"),
+        ("substrate", "height 100", "height 170"),
+    ] {
+        let [local, peer] = current();
+        let stuck = |node: &Node| Node {
+            final_stuck: Some(100),
+            ..node.clone()
+        };
+        let both = format!("has its final block at {theirs}, while that of the node is at {own}");
+        assert_check(app, &[stuck(&local), peer.clone()], 3, &both).await;
+        assert_check(app, &[stuck(&local), stuck(&peer)], 0, own).await;
+        assert_check(
+            app,
+            &[local, peer],
+            0,
+            &format!("the final block is at {theirs}"),
+        )
+        .await;
     }
 }
 

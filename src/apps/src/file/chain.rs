@@ -110,11 +110,6 @@ impl ChainTable {
         }
     }
 
-    /// Whether that may be so, until its node is asked.
-    pub fn may_be_steady(&self) -> bool {
-        self.is_always_steady() || matches!(self.steady, Some(Steady::Request(_)))
-    }
-
     /// Whether it has `mine`.
     pub fn has_mine(&self) -> bool {
         self.mine.is_some()

@@ -28,7 +28,7 @@ use crate::{
     http::{HttpConfig, HttpConfigError},
     id::{BlockId, TxId},
     model::{Block, ChainIdentity, Head, Mode, Peers},
-    position::{BlockPosition, NetworkIdentity},
+    position::{BlockPosition, Finality, NetworkIdentity},
     source::ChainSource,
 };
 
@@ -248,6 +248,10 @@ impl ChainSource for BitcoinSource {
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         self.position().await
+    }
+
+    async fn finality(&self) -> Result<Finality, SourceError> {
+        Ok(Finality::Depth(self.finality_depth))
     }
 
     async fn freshness(

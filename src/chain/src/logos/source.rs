@@ -17,7 +17,7 @@ use crate::{
     http::{HttpClient, HttpConfig, HttpConfigError, NO_MESSAGE, decode},
     id::{BlockId, OutputId, Owner, TxId},
     model::{Block, ChainIdentity, Head, Peers},
-    position::{BlockPosition, NetworkIdentity},
+    position::{BlockPosition, Finality, NetworkIdentity},
     source::ChainSource,
 };
 
@@ -312,6 +312,11 @@ impl ChainSource for LogosSource {
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         self.position().await
+    }
+
+    async fn finality(&self) -> Result<Finality, SourceError> {
+        let slot = self.info().await?.lib_slot;
+        Ok(slot.map_or(Finality::Unreported, Finality::Slot))
     }
 
     async fn freshness(

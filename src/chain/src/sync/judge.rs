@@ -5,10 +5,10 @@ mod conclusion;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use super::{
-    SyncCheck,
+    SyncRules,
     facts::{Facts, NodeFacts, PeerFacts},
-    standing::Stale,
-    standing::Standing,
+    pursuit::Reach,
+    standing::{Stale, Standing},
     verdict::{
         FAR_ABOVE, LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncVerdict, Verdict,
     },
@@ -22,7 +22,7 @@ pub use conclusion::Conclusion;
 pub(super) const UNKNOWN_GENESIS: BlockId = BlockId::from_bytes([0; 32]);
 
 pub(super) struct Judge<'a> {
-    check: &'a SyncCheck,
+    rules: &'a SyncRules,
     facts: &'a Facts,
     /// A majority of all listed peers but the stale ones.
     quorum: usize,
@@ -32,12 +32,12 @@ pub(super) struct Judge<'a> {
     voters: Vec<Voter<'a>>,
     /// Those that would count if they were not stale, lowest first.
     stale: Vec<Voter<'a>>,
-    /// For each node, what each of both groups says about it, by the index of the peer.
-    standings: Vec<BTreeMap<usize, Standing>>,
+    /// What each of both groups says about each listed node, by the indices of the node and the peer.
+    standings: BTreeMap<usize, BTreeMap<usize, Standing>>,
 }
 
 impl<'a> Judge<'a> {
-    pub(super) fn new(check: &'a SyncCheck, facts: &'a Facts) -> Self {
+    pub(super) fn new(rules: &'a SyncRules, facts: &'a Facts) -> Self {
         let quorum = majority_of(facts.peers.len());
         let objections = (0..facts.peers.len()).map(|index| objection(facts, index, quorum));
         let objections: Vec<_> = objections.collect();
@@ -48,19 +48,19 @@ impl<'a> Judge<'a> {
         });
         let mut voters: Vec<Voter> = voters.collect();
         voters.sort_by_key(|voter| voter.head.height);
-        let standings: Vec<_> = (0..facts.locals.len())
-            .map(|index| check.standings(facts, index, &voters))
+        let standings: BTreeMap<_, _> = (facts.listed())
+            .map(|(index, _)| (index, rules.standings(facts, index, &voters)))
             .collect();
         let is_stale = |voter: &Voter| {
             voter.facts.has_row
                 && !standings.is_empty()
                 && standings
-                    .iter()
+                    .values()
                     .all(|it| matches!(it[&voter.index], Standing::Stale(_)))
         };
         let (stale, voters): (Vec<_>, _) = voters.into_iter().partition(is_stale);
         Self {
-            check,
+            rules,
             facts,
             quorum: majority_of(facts.peers.len() - stale.len()),
             objections,
@@ -75,7 +75,10 @@ impl<'a> Judge<'a> {
         let main = branches.iter().find(|it| it.len() >= self.quorum);
         // A peer that does not answer may be higher than all others, so it cannot lower the target.
         let target = main.map(|main| main[self.quorum - 1]);
-        let locals = (0..self.facts.locals.len()).map(|index| self.local(index, target));
+        let locals = self
+            .standings
+            .keys()
+            .map(|index| self.local(*index, target));
         let locals: Vec<LocalStatus> = locals.collect();
         let is_forked = |local: &LocalStatus| matches!(local.state, LocalState::Forked { .. });
         let verdict = if let Some((local, peer, _)) = self.other_network() {
@@ -88,10 +91,10 @@ impl<'a> Judge<'a> {
         } else if let Some(Voter { head: at, .. }) = target {
             if !locals.is_empty() && locals.iter().all(|local| local.state.is_synced()) {
                 Verdict::Synced
-            } else if let Some(since) = self.stalled_for() {
-                Verdict::NoTarget(NoTarget::Stalled { at, since })
             } else if locals.iter().any(is_forked) {
                 Verdict::Forked
+            } else if let Some(since) = self.stalled_for() {
+                Verdict::NoTarget(NoTarget::Stalled { at, since })
             } else {
                 Verdict::NotYet
             }
@@ -110,15 +113,16 @@ impl<'a> Judge<'a> {
     /// The verdict at the time limit. Unless a majority speaks against a node, Trellis cannot tell.
     pub(super) fn last_verdict(&self) -> SyncVerdict {
         let mut last = self.verdict();
-        let is_refuted = |(index, local): (usize, &LocalStatus)| {
+        let locals = || self.standings.keys().zip(&last.locals);
+        let is_refuted = |(index, local): (&usize, &LocalStatus)| {
             let against = self.standings[index]
                 .values()
                 .filter(|it| matches!(it, Standing::Higher(_) | Standing::Forked));
-            local.height.is_none() || against.count() >= self.quorum
+            local.height.is_none() || local.is_late || against.count() >= self.quorum
         };
         if last.verdict == Verdict::NotYet
-            && !last.locals.iter().enumerate().any(is_refuted)
-            && let Some(index) = last.locals.iter().position(|it| !it.state.is_synced())
+            && !locals().any(is_refuted)
+            && let Some(index) = self.first_open(&last)
         {
             last.verdict = Verdict::NoTarget(NoTarget::TooFew {
                 usable: self.confirming(index).count(),
@@ -131,17 +135,26 @@ impl<'a> Judge<'a> {
         last
     }
 
+    /// The index of the first node that answers and is not synced.
+    fn first_open(&self, verdict: &SyncVerdict) -> Option<usize> {
+        let mut locals = self.standings.keys().zip(&verdict.locals);
+        let open = locals.find(|(_, it)| it.height.is_some() && !it.state.is_synced());
+        open.map(|(index, _)| *index)
+    }
+
     /// Whether a pass lacks only a new block, which a peer may have got since it was last asked, or could not confirm yet.
     pub(super) fn awaits_last_look(&self) -> bool {
         let verdict = self.verdict();
-        let agrees = |it: &Standing| matches!(it, Standing::Undated | Standing::Confirms(_));
+        let agrees = |it: &Standing| matches!(it, Standing::AwaitsBlock | Standing::Confirms(_));
         let may_confirm = |(peer, standing): (&usize, &Standing)| {
             let peer = &self.facts.peers[*peer];
-            matches!(standing, Standing::Undated | Standing::Pending)
-                && !peer.freshness.is_dated()
-                && !peer.has_last_look
+            let may_grow = match standing {
+                Standing::Pending => !peer.freshness.is_dated(),
+                other => *other == Standing::AwaitsBlock,
+            };
+            may_grow && !peer.has_last_look
         };
-        let mut locals = verdict.locals.iter().zip(&self.standings);
+        let mut locals = verdict.locals.iter().zip(self.standings.values());
         !verdict.is_final()
             && locals.all(|(local, peers)| {
                 local.state.is_synced()
@@ -159,8 +172,7 @@ impl<'a> Judge<'a> {
 
     /// A node, one of a majority of peers that are all on one other network, and the difference.
     fn other_network(&self) -> Option<(&NodeFacts, &NodeFacts, Difference)> {
-        let mut locals = self.facts.locals.iter().enumerate();
-        locals.find_map(|(index, local)| {
+        self.facts.listed().find_map(|(index, local)| {
             let others = self
                 .voters
                 .iter()
@@ -196,7 +208,7 @@ impl<'a> Judge<'a> {
         let heads = branches
             .iter()
             .filter_map(|it| Some((it.last()?.head, it.len())));
-        let votes = self.voters.iter().flat_map(|voter| &voter.facts.votes);
+        let votes = self.voters.iter().flat_map(Voter::votes);
         NoTarget::Split {
             branches: heads.collect(),
             common: votes.filter_map(|vote| vote.common).min(),
@@ -206,12 +218,14 @@ impl<'a> Judge<'a> {
     /// How long a majority of the peers has had no new block, if that exceeds the limit and the local
     /// nodes have no new block either.
     fn stalled_for(&self) -> Option<Duration> {
-        let after = self.check.stall_after?;
-        let mut locals = self.facts.locals.iter();
+        let after = self.rules.recent();
+        let mut locals = self.facts.listed().map(|it| it.1);
         let is_moving = locals.any(|it| it.head.is_some() && it.unchanged_for() < after);
         // A minute is a usual gap on a slow chain. A shorter limit is what the user expects.
-        let may_stall =
-            |it: &&Voter<'_>| after < Duration::from_mins(1) || !self.check.is_current(it.facts);
+        let may_stall = |it: &&Voter<'_>| {
+            after < Duration::from_mins(1)
+                || self.rules.is_steady(it.facts) && self.rules.standstill(it.facts).is_some()
+        };
         let still = self
             .voters
             .iter()
@@ -252,7 +266,7 @@ impl<'a> Judge<'a> {
             (Some(voter), Some(target)) if agrees(voter, &target) => {
                 match target.head.height.saturating_sub(voter.head.height) {
                     0 => PeerState::Agrees,
-                    _ if self.check.stall_after.is_some_and(|after| since >= after) => {
+                    _ if self.rules.is_steady(voter.facts) && since >= self.rules.recent() => {
                         PeerState::Stalled { since }
                     }
                     blocks => PeerState::Behind { blocks },
@@ -269,9 +283,9 @@ impl<'a> Judge<'a> {
 
     /// Whether `voter` has left the chain of the `target`, by a comparison with that, or by its vote on a node that is on that chain.
     fn is_elsewhere(&self, voter: &Voter<'_>, target: &Voter<'_>) -> bool {
-        let mut nodes = self.standings.iter().enumerate();
+        let mut nodes = self.standings.iter();
         are_apart(voter, target)
-            || nodes.any(|(node, standings)| {
+            || nodes.any(|(&node, standings)| {
                 voter.facts.is_forked_from(node)
                     && (matches!(standings[&target.index], Standing::Confirms(_))
                         || self.confirmed(node).is_some())
@@ -286,15 +300,18 @@ impl<'a> Judge<'a> {
             return LocalStatus::new(name, LocalState::Unreachable { why });
         };
         let mut behind = target.map(|target| target.head.height.saturating_sub(head.height));
-        let state = match behind {
+        let state = match target.zip(behind) {
             None => LocalState::NoTarget,
-            Some(blocks) => (self.confirmed(index))
-                .or_else(|| self.forked(index, head.height))
-                .or(
-                    (blocks > self.check.lag_max || head.is_empty() && blocks > 0)
-                        .then_some(LocalState::Behind { blocks }),
-                )
-                .unwrap_or(LocalState::Undecided),
+            Some((target, blocks)) => {
+                let reach = self.rules.reach(target.facts, index, head.height);
+                let is_behind =
+                    matches!(reach, Reach::Behind | Reach::Late) || head.is_empty() && blocks > 0;
+                (self.confirmed(index))
+                    .or_else(|| self.forked(index, head.height))
+                    .or(is_behind.then_some(LocalState::Behind { blocks }))
+                    .or_else(|| self.not_final(index))
+                    .unwrap_or(LocalState::Undecided)
+            }
         };
         match state {
             LocalState::Synced { behind: blocks } => behind = Some(blocks),
@@ -311,13 +328,45 @@ impl<'a> Judge<'a> {
             height: Some(head.height),
             behind,
             blocks_per_second,
+            is_late: self.is_late(index, head.height),
+            awaits_block: self.awaits_block(index),
             time_to_go: seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
             ..LocalStatus::new(name, state)
         }
     }
 
+    /// Whether a majority has seen the time pass in which the node had to reach their head or their final block.
+    fn is_late(&self, index: usize, height: u64) -> bool {
+        let reaches = self.standings[&index].iter().map(|(peer, standing)| {
+            let peer = &self.facts.peers[*peer];
+            match standing {
+                Standing::Higher(_) => Some(self.rules.reach(peer, index, height)),
+                Standing::MoreFinal { .. } => self.facts.finality_of(index, peer),
+                _ => None,
+            }
+        });
+        reaches.filter(|it| *it == Some(Reach::Late)).count() >= self.quorum
+    }
+
+    /// Whether a majority agrees with the head of the node, and a new block, or a new final one, must show more.
+    fn awaits_block(&self, index: usize) -> bool {
+        let awaits =
+            |it: &&Standing| matches!(it, Standing::AwaitsBlock | Standing::MoreFinal { .. });
+        let awaiting = self.standings[&index].values().filter(awaits).count();
+        awaiting > 0 && awaiting + self.confirming(index).count() >= self.quorum
+    }
+
+    fn not_final(&self, index: usize) -> Option<LocalState> {
+        let lacked = self.standings[&index].values().filter_map(|it| match *it {
+            Standing::MoreFinal { own, of_node } => Some((own, of_node)),
+            _ => None,
+        });
+        let (of_peers, own) = lacked.min_by_key(|(of_peer, _)| of_peer.position())?;
+        Some(LocalState::NotFinal { own, of_peers })
+    }
+
     fn age_if_stale(&self, peer: usize) -> Option<Duration> {
-        match self.standings.first()?.get(&peer)? {
+        match self.standings.values().next()?.get(&peer)? {
             Standing::Stale(Stale::Old(age)) => Some(*age),
             _ => None,
         }
@@ -325,7 +374,7 @@ impl<'a> Judge<'a> {
 
     /// The peers that confirm a node, each with the number of blocks that it has more.
     fn confirming(&self, index: usize) -> impl Iterator<Item = (&PeerFacts, i128)> {
-        self.standings[index]
+        self.standings[&index]
             .iter()
             .filter_map(|(peer, standing)| match standing {
                 Standing::Confirms(lead) => Some((&self.facts.peers[*peer], *lead)),
@@ -338,14 +387,14 @@ impl<'a> Judge<'a> {
         let confirming =
             self.voters
                 .iter()
-                .filter_map(|it| match self.standings[index][&it.index] {
+                .filter_map(|it| match self.standings[&index][&it.index] {
                     Standing::Confirms(lead) => Some((*it, lead)),
                     _ => None,
                 });
         let confirming: Vec<_> = confirming.collect();
         let mut peers = (0..self.facts.peers.len()).filter(|it| self.objections[*it].is_none());
         peers.any(|it| {
-            self.check
+            self.rules
                 .vetoes(self.facts, index, it, &confirming, self.quorum)
         })
     }
@@ -365,11 +414,11 @@ impl<'a> Judge<'a> {
     }
 
     fn forked(&self, index: usize, height: u64) -> Option<LocalState> {
-        let differing = self.standings[index]
+        let differing = self.standings[&index]
             .iter()
             .filter(|(_, it)| **it == Standing::Forked);
         let commons: Vec<Option<BlockRef>> = differing
-            .map(|(peer, _)| self.facts.peers[*peer].votes[index].common)
+            .map(|(peer, _)| self.facts.peers[*peer].pairs[index].vote.common)
             .collect();
         if commons.len() < self.quorum {
             return None;

@@ -1,6 +1,6 @@
-//! Asks a local node for its head: at each interval, and whenever a peer has answered.
+//! Asks a local node for its head and its final block: at each interval, and whenever a peer has answered.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
     sync::Mutex,
@@ -8,12 +8,12 @@ use tokio::{
 };
 
 use super::{
-    SyncCheck,
     compare::Chain,
-    facts::{SharedFacts, VALID_FOR},
+    facts::{PeerFacts, SharedFacts, VALID_FOR},
     heads::{Heads, sample},
 };
 use crate::{
+    Finality,
     error::{SourceError, SourceErrorKind},
     optional_call::OptionalCall,
     position::{BlockPosition, NetworkIdentity},
@@ -25,11 +25,11 @@ const GENESIS_ATTEMPTS: usize = 3;
 /// So many failures are left to a source, to find out which of its calls are served.
 const OWN_FAILURES_MAX: usize = 3;
 
-pub(super) struct Local<'a> {
-    check: &'a SyncCheck,
-    facts: &'a SharedFacts,
-    index: usize,
+pub(super) struct Local {
+    pub(super) source: Arc<dyn ChainSource>,
+    pub(super) index: usize,
     answers: Mutex<Answers>,
+    finality: FinalityRequest,
 }
 
 #[derive(Default)]
@@ -39,51 +39,62 @@ struct Answers {
     heads: Heads,
 }
 
-impl<'a> Local<'a> {
-    pub(super) fn new(check: &'a SyncCheck, facts: &'a SharedFacts, index: usize) -> Self {
+impl Local {
+    pub(super) fn new(source: Arc<dyn ChainSource>, index: usize) -> Self {
         Self {
-            check,
-            facts,
+            source,
             index,
             answers: Mutex::default(),
+            finality: FinalityRequest::default(),
         }
     }
 
     /// Never returns.
-    pub(super) async fn watch(&self) {
+    pub(super) async fn watch(self: Arc<Self>, facts: Arc<SharedFacts>) {
         let mut identity = IdentityRequest::default();
         loop {
             let began = Instant::now();
             let is_news = identity.answers == 0;
-            if let Some(chain) = self.chain_after(began).await {
+            let chain = self.chain_after(&facts, began).await;
+            if let Some(chain) = chain {
                 let answer = identity.send(chain.source, !chain.tip.is_empty()).await;
-                let node = &mut self.facts.lock().locals[self.index];
+                let node = &mut facts.lock().locals[self.index];
                 match answer {
                     Ok(network) => node.network = network.or(node.network.take()),
                     Err(error) => node.failed(&error, Duration::MAX),
                 }
             }
-            if is_news {
-                self.facts.lock().locals[self.index].is_asked = true;
-                self.facts.announce();
+            let was_asked = std::mem::replace(&mut facts.lock().locals[self.index].is_asked, true);
+            if is_news || !was_asked {
+                facts.announce();
             }
-            sleep_until(began + self.check.interval).await;
+            if let Some(chain) = chain {
+                self.ask_finality(&facts).await;
+                self.measure_interval(&facts, &chain.tip).await;
+            }
+            sleep_until(began + facts.rules.interval).await;
         }
     }
 
     /// Its chain, by a request that began at `moment` or later; `None` if that failed.
-    pub(super) async fn chain_after(&self, moment: Instant) -> Option<Chain<'a>> {
-        let source = &*self.check.local[self.index];
+    pub(super) async fn chain_after(
+        &self,
+        facts: &SharedFacts,
+        moment: Instant,
+    ) -> Option<Chain<'_>> {
+        let source = &*self.source;
         let Answers { last, heads } = &mut *self.answers.lock().await;
         if last.is_none_or(|(began, _)| began < moment) {
             let began = Instant::now();
+            let asked = trellis_clock::Instant::now();
             let answer = sample(source).await;
-            let node = &mut self.facts.lock().locals[self.index];
+            let known = &mut *facts.lock();
+            let node = &mut known.locals[self.index];
             node.is_limited = answer.as_ref().is_err_and(is_rate_limit);
             match &answer {
                 Ok(tip) => {
                     heads.add(tip);
-                    node.answered(*tip);
+                    known.local_answered(&facts.rules, self.index, *tip, asked);
                 }
                 Err(error) if is_rate_limit(error) => node.failed(error, VALID_FOR),
                 Err(error) => node.failed(error, Duration::ZERO),
@@ -95,6 +106,48 @@ impl<'a> Local<'a> {
             tip: (*last)?.1?,
             is_uneven: heads.is_uneven,
         })
+    }
+
+    pub(super) async fn ask_finality(&self, facts: &SharedFacts) {
+        let asked = trellis_clock::Instant::now();
+        let answer = self.finality.send(&*self.source).await;
+        let known = &mut *facts.lock();
+        match answer {
+            Ok(finality) => known.local_finalized(&facts.rules, self.index, finality, asked),
+            Err(error) if known.locals[self.index].head.is_some() => {
+                known.locals[self.index].failed(&error, Duration::MAX);
+            }
+            Err(_) => {}
+        }
+    }
+
+    /// Only near the head of a peer, since a chain may have had another pace long ago.
+    async fn measure_interval(&self, facts: &SharedFacts, tip: &BlockPosition) {
+        let needs_it = |peer: &PeerFacts| {
+            peer.pairs[self.index].streak > 0
+                && facts.rules.is_steady(peer)
+                && peer.freshness.age.is_some()
+                && peer.freshness.interval.is_none()
+        };
+        let is_needed = {
+            let known = facts.lock();
+            known.locals[self.index].interval.is_none() && known.peers.iter().any(needs_it)
+        };
+        // Without it, the check waits for the next block.
+        if is_needed && let Ok(freshness) = self.source.freshness(tip, Duration::ZERO).await {
+            facts.lock().locals[self.index].interval = freshness.interval;
+        }
+    }
+}
+
+/// Asks a node for its final block, unless it does not serve that call.
+#[derive(Default)]
+pub(super) struct FinalityRequest(OptionalCall<Finality>);
+
+impl FinalityRequest {
+    pub(super) async fn send(&self, source: &dyn ChainSource) -> Result<Finality, SourceError> {
+        let answer = self.0.every(Duration::ZERO, source.finality()).await?;
+        Ok(answer.unwrap_or(Finality::Unreported))
     }
 }
 

@@ -1,18 +1,18 @@
 //! Asks one peer at its own pace, and records its votes.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep_until};
+use node_http::on_a_new_connection;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
-    SyncCheck,
     compare::{Chain, ForkSearch, Relation, is_contradiction},
     facts::{Comparison, Confirmation, PeerFacts, SharedFacts, VALID_FOR, Vote},
     growth::Growth,
-    heads::{Heads, Move, in_a_row, sample},
-    local::{IdentityRequest, Local},
-    pursuit::Pursuit,
+    heads::{ATTEMPTS_IF_UNEVEN, Heads, Move, in_a_row, sample},
+    local::{FinalityRequest, IdentityRequest, Local},
+    pursuit::Reach,
 };
 use crate::{
     Freshness,
@@ -23,38 +23,34 @@ use crate::{
 
 /// The time between the heads of a row.
 const QUICK_INTERVAL: Duration = Duration::from_millis(200);
-/// The time between comparisons that cannot confirm a node.
+/// The time between comparisons that cannot confirm a node, and between requests for the final block.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 /// The number of steps of a fork search between two heads.
 const SEARCH_STEPS: usize = 8;
 /// The longest pause after errors, unless the peer or the interval asks for more.
 const BACKOFF_MAX: Duration = Duration::from_secs(4);
-/// The time in which a node must get the head of a single peer that is far ahead.
-const CAUGHT_WITHIN: Duration = Duration::from_secs(5);
 
-pub(super) struct Peer<'a> {
-    check: &'a SyncCheck,
-    facts: &'a SharedFacts,
-    locals: &'a [Local<'a>],
+pub(super) struct Peer {
+    facts: Arc<SharedFacts>,
+    source: Arc<dyn ChainSource>,
     index: usize,
     identity: IdentityRequest,
+    finality: FinalityRequest,
+    /// When its final block was last requested; `None` if that is due.
+    finalized_at: Option<Instant>,
     heads: Heads,
     growth: Growth,
     /// The last tip whose header was checked.
     checked: Option<BlockPosition>,
-    pairs: Vec<Pair>,
+    /// By the index of the local node.
+    pairs: BTreeMap<usize, Pair>,
 }
 
-/// The state of the comparison with one local node.
+/// The state of the comparison of ids with one local node.
 #[derive(Default)]
 struct Pair {
-    /// The number of heads in a row that were within the lag, and not on another branch.
-    streak: usize,
-    /// The higher of both heads when that row began, or when the peer ended its download. Blocks up to it may be of any age.
-    met_at: u64,
-    /// Of the peer after the node, and of the node after the peer.
-    by_peer: Pursuit,
-    by_node: Pursuit,
+    /// Whether the heights of the last heads let the peer confirm the node.
+    is_near: bool,
     /// The time of the last comparison, and the tips of the node and the peer.
     last: Option<(Instant, BlockPosition, BlockPosition, Relation)>,
     search: Option<ForkSearch>,
@@ -62,45 +58,42 @@ struct Pair {
     torn: Option<Instant>,
 }
 
-impl<'a> Peer<'a> {
-    pub(super) fn new(
-        check: &'a SyncCheck,
-        facts: &'a SharedFacts,
-        locals: &'a [Local<'a>],
-        index: usize,
-    ) -> Self {
+impl Peer {
+    pub(super) fn new(facts: Arc<SharedFacts>, source: Arc<dyn ChainSource>, index: usize) -> Self {
         Self {
-            check,
             facts,
-            locals,
+            source,
             index,
             identity: IdentityRequest::default(),
+            finality: FinalityRequest::default(),
+            finalized_at: None,
             heads: Heads::default(),
             growth: Growth::default(),
             checked: None,
-            pairs: locals.iter().map(|_| Pair::default()).collect(),
+            pairs: BTreeMap::new(),
         }
     }
 
     /// Never returns.
     pub(super) async fn watch(mut self) {
-        let interval = self.check.interval;
+        let interval = self.facts.rules.interval;
         let mut backoff = QUICK_INTERVAL.min(interval);
+        let mut questions = self.facts.question.subscribe();
         loop {
-            let elapsed = self.facts.lock().began.elapsed();
-            let left = self.check.within.saturating_sub(elapsed);
+            let question = *questions.borrow_and_update();
+            let left = question.within.saturating_sub(question.began.elapsed());
             let began = Instant::now();
-            let next = match self.look().await {
+            let (next, is_resting) = match self.look().await {
                 Ok(is_counting) => {
                     self.write(|peer| peer.node.is_failing = false);
                     backoff = QUICK_INTERVAL.min(interval);
                     let pause = if is_counting { backoff } else { interval };
-                    if left.is_zero() {
+                    if left.is_zero() && !questions.has_changed().unwrap_or_default() {
                         self.write(|peer| peer.has_last_look = true);
                         self.facts.announce();
-                        began + pause
+                        (began + pause, true)
                     } else {
-                        began + pause.min(left)
+                        (began + pause.min(left), true)
                     }
                 }
                 Err(error) => {
@@ -113,41 +106,47 @@ impl<'a> Peer<'a> {
                         _ => began + backoff,
                     };
                     self.write(|peer| peer.first_head.failed(&error.kind, next));
-                    next
+                    (next, false)
                 }
             };
             if !self.write(|peer| std::mem::replace(&mut peer.node.is_asked, true)) {
                 self.facts.announce();
             }
-            sleep_until(next).await;
+            if is_resting {
+                let _ = timeout_at(next, questions.changed()).await;
+            } else {
+                sleep_until(next).await;
+            }
         }
     }
 
     /// Asks for its head, and for what else is due. Returns whether it is in its first row of heads, or in one that may confirm a node.
     async fn look(&mut self) -> Result<bool, SourceError> {
-        let (peer, moved) = self.ask_head().await?;
+        let source = Arc::clone(&self.source);
+        let (peer, moved) = self.ask_head(&*source).await?;
         // After the peer, so that the time of its answer does not count as lag.
         let answered = Instant::now();
-        let locals = self.locals.iter().map(|local| local.chain_after(answered));
-        let locals = join_all(locals).await;
-        let locals = locals.into_iter().enumerate();
-        let locals: Vec<_> = locals.filter_map(|(at, it)| Some((at, it?))).collect();
+        let listed = self.facts.locals();
+        let mut requests = Vec::new();
+        for local in &listed {
+            requests.push(local.chain_after(&self.facts, answered));
+        }
+        let chains = listed.iter().zip(join_all(requests).await);
+        let locals: Vec<_> = chains
+            .filter_map(|(local, it)| Some((local.index, it?)))
+            .collect();
         let interval = self.write(|peer| peer.freshness.interval);
-        let was_downloading = self.write(|peer| self.check.is_downloading(peer));
+        let was_downloading = self.write(|peer| self.facts.rules.is_downloading(peer));
         let may_be_old = moved != Move::Lower
             && self
                 .growth
                 .may_be_old(peer.tip.height, interval, was_downloading);
         // This comes first, because it can withdraw a confirmation, and later requests can fail.
         for (index, local) in &locals {
-            let pair = &mut self.pairs[*index];
-            if pair.streak == 0 || may_be_old {
-                pair.met_at = peer.tip.height.max(local.tip.height);
-            }
-            self.count(*index, local, &peer, moved).await;
+            self.count(*index, local, &peer, moved, may_be_old).await;
         }
         let is_in_row = |(index, local): &(usize, Chain<'_>)| {
-            (1..row(local, &peer)).contains(&self.pairs[*index].streak)
+            (1..row(local, &peer)).contains(&self.streak(*index))
         };
         let is_counting = !self.heads.has_row() || locals.iter().any(is_in_row);
         if moved == Move::Lower {
@@ -162,17 +161,25 @@ impl<'a> Peer<'a> {
             );
         }
         // A peer of another network may answer every comparison with an error.
-        let is_apart = self
-            .pairs
-            .iter()
-            .any(|it| it.streak == 0 || it.search.is_some());
-        let shares_a_block = |pair: &Pair| matches!(pair.last, Some((.., Relation::Same { .. })));
-        let needs_genesis = is_apart && !self.pairs.iter().all(shares_a_block);
-        if let Some(network) = self.identity.send(peer.source, needs_genesis).await? {
-            self.write(|peer| peer.node.network = Some(network));
+        let pair = |local: &Arc<Local>| self.pairs.get(&local.index);
+        let is_apart = listed.iter().any(|local| {
+            self.streak(local.index) == 0 || pair(local).is_some_and(|it| it.search.is_some())
+        });
+        let shares_a_block = |local| {
+            matches!(
+                pair(local).and_then(|it| it.last),
+                Some((.., Relation::Same { .. }))
+            )
+        };
+        let needs_genesis = is_apart && !listed.iter().all(shares_a_block);
+        let identified = self.identity.send(peer.source, needs_genesis).await;
+        if let Ok(Some(network)) = &identified {
+            self.write(|peer| peer.node.network = Some(network.clone()));
             self.facts.announce();
         }
-        voted?;
+        // Both are asked before the first error ends it, so that several refused calls take no longer than one.
+        let finalized = self.ask_finality(&peer, &listed).await;
+        identified.and(voted).and(finalized)?;
         for (index, local) in locals {
             self.search(index, local, peer).await?;
         }
@@ -182,8 +189,10 @@ impl<'a> Peer<'a> {
         Ok(is_counting)
     }
 
-    async fn ask_head(&mut self) -> Result<(Chain<'a>, Move), SourceError> {
-        let source: &'a dyn ChainSource = &*self.check.public[self.index];
+    async fn ask_head<'a>(
+        &mut self,
+        source: &'a dyn ChainSource,
+    ) -> Result<(Chain<'a>, Move), SourceError> {
         let tip = sample(source).await?;
         let was_uneven = self.heads.is_uneven;
         let moved = self.heads.add(&tip);
@@ -195,8 +204,9 @@ impl<'a> Peer<'a> {
             self.facts.lock().peer_answered(self.index, tip);
         }
         if self.heads.is_uneven && !was_uneven {
-            // These comparisons have asked only one of its nodes.
-            for pair in &mut self.pairs {
+            // These requests have asked only one of its nodes.
+            self.finalized_at = None;
+            for pair in self.pairs.values_mut() {
                 pair.last = None;
             }
         }
@@ -212,15 +222,21 @@ impl<'a> Peer<'a> {
     }
 
     /// Counts the heads that do not speak against a node. It sends no request to the peer.
-    async fn count(&mut self, index: usize, local: &Chain<'_>, peer: &Chain<'_>, moved: Move) {
+    async fn count(
+        &mut self,
+        index: usize,
+        local: &Chain<'_>,
+        peer: &Chain<'_>,
+        moved: Move,
+        may_be_old: bool,
+    ) {
         let is_shared = match peer.tip.id_at(local.tip.height) {
             Some(id) => Some(id == local.tip.id),
             None => local.has(&peer.tip).await.ok().flatten(),
         };
-        let is_near =
-            moved == Move::Lower && lead(peer, local) < 0 || self.is_near(index, local, peer);
-        let is_against = !is_near || is_shared == Some(false);
-        let pair = &mut self.pairs[index];
+        let reach = self.reach(index, local, peer, moved);
+        let pair = self.pairs.entry(index).or_default();
+        pair.is_near = reach == Reach::KeepsUp;
         // One of its nodes is on the branch of the local one, and another is not.
         let search = pair
             .search
@@ -231,34 +247,88 @@ impl<'a> Peer<'a> {
         if is_torn {
             pair.torn = Some(Instant::now());
         }
-        if is_against || is_torn {
-            pair.streak = 0;
-            self.write(|peer| {
-                let vote = &mut peer.votes[index];
-                (vote.confirmation, vote.comparison) = (None, vote.comparison.filter(|_| !is_torn));
-            });
-        } else if moved != Move::Lower || pair.streak > 0 {
-            pair.streak += 1;
+        let is_against =
+            is_torn || is_shared == Some(false) || matches!(reach, Reach::Behind | Reach::Late);
+        let known = &mut self.facts.lock().peers[self.index].pairs[index];
+        if known.streak == 0 || may_be_old {
+            known.met_at = peer.tip.height.max(local.tip.height);
+        }
+        if is_against || !pair.is_near {
+            known.vote.confirmation = None;
+        }
+        if is_against {
+            known.streak = 0;
+            known.vote.comparison.take_if(|_| is_torn);
+        } else if known.streak > 0 {
+            known.streak += 1;
+        } else if moved != Move::Lower && pair.is_near {
+            known.streak = 1;
+            self.finalized_at = None;
         }
     }
 
-    /// Whether the heights let the peer confirm the node.
-    fn is_near(&mut self, index: usize, local: &Chain<'_>, peer: &Chain<'_>) -> bool {
+    /// What the heights say about the node.
+    fn reach(&self, index: usize, local: &Chain<'_>, peer: &Chain<'_>, moved: Move) -> Reach {
+        let rules = &self.facts.rules;
         let [own, theirs] = [peer, local].map(|it| it.tip.height);
-        self.write(|peer| peer.leads[index] = own.saturating_sub(theirs));
-        let pair = &mut self.pairs[index];
-        if self.check.is_far_above(own, theirs) {
-            let is_caught = pair.by_node.keeps_up(theirs, own, CAUGHT_WITHIN);
-            self.write(|peer| {
-                peer.caught_until[index] = is_caught.then(|| Instant::now() + CAUGHT_WITHIN);
-            });
-            return false;
+        self.write(|known| {
+            let reach = rules.reach(known, index, theirs);
+            if moved == Move::Lower && own < theirs {
+                return reach;
+            }
+            let pair = &mut known.pairs[index];
+            pair.lead = own.saturating_sub(theirs);
+            pair.by_peer.leader_at(theirs);
+            pair.by_peer.follower_at(own, trellis_clock::Instant::now());
+            // The node that makes a block has it first.
+            let is_private = theirs > own.saturating_add(rules.lag().max(1))
+                && pair.by_peer.reach() != Reach::KeepsUp;
+            // Each node has the genesis block.
+            if is_private || own == 0 || local.tip.is_empty() {
+                return Reach::Behind;
+            }
+            reach
+        })
+    }
+
+    /// Learns its final block while a node is near its head, and then those of the nodes.
+    async fn ask_finality(
+        &mut self,
+        peer: &Chain<'_>,
+        listed: &[Arc<Local>],
+    ) -> Result<(), SourceError> {
+        let is_due = self
+            .finalized_at
+            .is_none_or(|it| it.elapsed() >= COMPARE_EVERY);
+        if !is_due || listed.iter().all(|it| self.streak(it.index) == 0) {
+            return Ok(());
         }
-        // Each node has the genesis block, and the one that makes a block has it first.
-        own > 0
-            && !local.tip.is_empty()
-            && (theirs <= own.saturating_add(self.check.lag_max.max(1))
-                || pair.by_peer.keeps_up(own, theirs, VALID_FOR))
+        let mut asked = Ok(());
+        for _ in 0..if peer.is_uneven {
+            ATTEMPTS_IF_UNEVEN
+        } else {
+            1
+        } {
+            if asked.is_ok() {
+                let answer = on_a_new_connection(self.finality.send(peer.source)).await;
+                asked = answer.map(|it| self.facts.lock().peer_finalized(self.index, it));
+            }
+        }
+        for local in listed {
+            if self.streak(local.index) > 0 {
+                local.ask_finality(&self.facts).await;
+            }
+        }
+        self.facts.announce();
+        asked.map(|()| self.finalized_at = Some(Instant::now()))
+    }
+
+    fn streak(&self, index: usize) -> usize {
+        self.write(|peer| peer.pairs[index].streak)
+    }
+
+    fn pair(&mut self, index: usize) -> &mut Pair {
+        self.pairs.entry(index).or_default()
     }
 
     /// Learns whether its head is current and genuine.
@@ -269,7 +339,7 @@ impl<'a> Peer<'a> {
     ) -> Result<(), SourceError> {
         let mut freshness = peer
             .source
-            .freshness(&peer.tip, self.check.recent())
+            .freshness(&peer.tip, self.facts.rules.recent())
             .await?;
         let dated = freshness.is_dated().then_some(peer.tip.id);
         self.write(|peer| peer.dated = dated);
@@ -303,7 +373,7 @@ impl<'a> Peer<'a> {
             if local.tip.id == tip.id {
                 let answer = local
                     .source
-                    .freshness(&local.tip, self.check.recent())
+                    .freshness(&local.tip, self.facts.rules.recent())
                     .await;
                 known.extend(answer.ok().filter(Freshness::is_dated));
             }
@@ -319,11 +389,12 @@ impl<'a> Peer<'a> {
         peer: Chain<'_>,
         checked_at: Option<Instant>,
     ) -> Result<(), SourceError> {
-        let can_confirm = self.pairs[index].streak >= row(&local, &peer);
-        let before = self.write(|peer| peer.votes[index].comparison);
+        let is_near = self.pair(index).is_near;
+        let can_confirm = is_near && self.streak(index) >= row(&local, &peer);
+        let before = self.write(|peer| peer.pairs[index].vote.comparison);
         let is_unsettled = before
             .is_some_and(|it| matches!(it.relation, Relation::Different { .. }) && !it.is_repeated);
-        let relation = match self.pairs[index].last {
+        let relation = match self.pairs[&index].last {
             Some((_, its, ours, known @ (Relation::Same { .. } | Relation::Different { .. })))
                 if (its.id, ours.id) == (local.tip.id, peer.tip.id) =>
             {
@@ -337,21 +408,24 @@ impl<'a> Peer<'a> {
                 compared => compared,
             },
         };
-        let pair = &mut self.pairs[index];
+        let pair = self.pairs.entry(index).or_default();
         let found = *relation.as_ref().unwrap_or(&Relation::Unknown);
         match &relation {
             Ok(_) => pair.last = Some((Instant::now(), local.tip, peer.tip, found)),
             Err(error) if is_contradiction(error) => pair.torn = Some(Instant::now()),
             Err(_) => {}
         }
-        let mut vote = self.facts.lock().peers[self.index].votes[index];
+        let known = &mut self.facts.lock().peers[self.index].pairs[index];
+        // A new question may have come during the requests.
+        let can_confirm = can_confirm && known.streak > 0;
+        let vote = &mut known.vote;
         vote.comparison = Some(Comparison::after(before, found));
         match found {
             Relation::Same { .. } => {
                 let lead = lead(&peer, &local);
                 vote.confirmation = checked_at.filter(|_| can_confirm).map(|at| Confirmation {
                     lead,
-                    has_new_block: peer.tip.height > pair.met_at,
+                    has_new_block: peer.tip.height.min(local.tip.height) > known.met_at,
                     at,
                 });
                 (vote.common, pair.search) = (None, None);
@@ -363,9 +437,8 @@ impl<'a> Peer<'a> {
             Relation::Unknown => {}
         }
         if pair.torn.is_some_and(|at| at.elapsed() < VALID_FOR) {
-            vote = Vote::default();
+            *vote = Vote::default();
         }
-        self.write(|peer| peer.votes[index] = vote);
         if vote.confirmation.is_some() {
             self.facts.announce();
         }
@@ -379,7 +452,7 @@ impl<'a> Peer<'a> {
         peer: Chain<'_>,
     ) -> Result<Relation, SourceError> {
         // A new difference must be seen again, because all nodes may have changed their branch between two answers.
-        let is_new = |is_shared| is_shared == Some(false) && self.pairs[index].search.is_none();
+        let is_new = |is_shared| is_shared == Some(false) && self.pairs[&index].search.is_none();
         if local.tip.height > peer.tip.height {
             let is_shared = local.has(&peer.tip).await.ok().flatten();
             if is_new(is_shared) && peer.again().await?.insist_on(&peer.tip).await? != Some(true) {
@@ -399,7 +472,9 @@ impl<'a> Peer<'a> {
 
     /// Compares nodes that have pruned the same heights. On one chain, a higher block is not much older than a lower one.
     async fn compare_ages(&self, index: usize, local: Chain<'_>, peer: Chain<'_>) -> Relation {
-        let own = local.source.freshness(&local.tip, self.check.recent());
+        let own = local
+            .source
+            .freshness(&local.tip, self.facts.rules.recent());
         let Ok(own) = own.await else {
             return Relation::Unknown;
         };
@@ -429,7 +504,9 @@ impl<'a> Peer<'a> {
 
     /// Whether a node has `block` now.
     async fn has_still(&self, index: usize, block: &BlockPosition) -> Option<bool> {
-        let local = self.locals[index].chain_after(Instant::now()).await?;
+        let listed = self.facts.locals();
+        let local = listed.iter().find(|it| it.index == index)?;
+        let local = local.chain_after(&self.facts, Instant::now()).await?;
         local.has(block).await.ok()?
     }
 
@@ -440,14 +517,14 @@ impl<'a> Peer<'a> {
         local: Chain<'_>,
         peer: Chain<'_>,
     ) -> Result<(), SourceError> {
-        let Some(mut search) = self.pairs[index].search.take() else {
+        let Some(mut search) = self.pair(index).search.take() else {
             return Ok(());
         };
         if let Some(own) = &search.own
             && matches!(local.has(own).await, Ok(Some(false)))
         {
             // The node has changed its branch.
-            self.write(|peer| peer.votes[index].common = None);
+            self.write(|peer| peer.pairs[index].vote.common = None);
             return Ok(());
         }
         let mut goes_on = Ok(true);
@@ -459,7 +536,7 @@ impl<'a> Peer<'a> {
         self.write(|peer| {
             let Vote {
                 comparison, common, ..
-            } = &mut peer.votes[index];
+            } = &mut peer.pairs[index].vote;
             *common = search.common();
             if let Some(Relation::Different { height }) =
                 comparison.as_mut().map(|it| &mut it.relation)
@@ -467,7 +544,7 @@ impl<'a> Peer<'a> {
                 *height = search.differs_at.min(*height);
             }
         });
-        self.pairs[index].search = Some(search);
+        self.pair(index).search = Some(search);
         goes_on.map(drop)
     }
 

@@ -5,6 +5,7 @@
 mod chain;
 mod node;
 mod sentences;
+mod staying;
 mod truth;
 mod world;
 
@@ -123,7 +124,7 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
     let worlds = seeds.end - seeds.start;
     // With a few worlds or a fresh seed, the shares would depend on luck.
     if seeds.start == 0 && worlds >= WORLDS {
-        assert_eq!((kinds.len(), kinds["all"].len()), (10, 6), "{kinds:?}");
+        assert_eq!((kinds.len(), kinds["all"].len()), (14, 6), "{kinds:?}");
         for (kind, counts) in &kinds {
             let all: u64 = counts.values().sum();
             let decided = all - counts.get(&None).unwrap_or(&0);
@@ -145,7 +146,7 @@ async fn rare_worlds_get_their_verdicts() {
     let worlds = format!("{:?}", RARE_WORLDS.map(World::tidy));
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&worlds)),
-        "0e6e65735beaa9ee",
+        "26515d572b29e038",
         "the generator has replaced these worlds; keep them, unless only their description has changed:\n{worlds}"
     );
     for seed in RARE_WORLDS {
@@ -273,7 +274,7 @@ async fn a_balancer_over_two_branches_confirms_neither() {
             let shown = format!("{backends:?}");
             let mut check =
                 SyncCheck::new(vec![node(0, vec![own])], vec![node(1, backends)], WITHIN);
-            check.stall_after = None;
+            check.rules.is_steady = false;
 
             let verdict = check.run(|_| {}).await.progress.verdict;
 
@@ -369,7 +370,7 @@ async fn a_block_without_a_time_counts_if_it_comes_just_before_the_limit() {
         let [a, b, c] =
             [1, 2, 3].map(|id| SimulatedNode::new(id, network, vec![Backend::HEALTHY], access));
         let mut check = SyncCheck::new(vec![local], vec![a, b, c], within);
-        check.interval = Duration::from_secs(interval_s);
+        check.rules.interval = Duration::from_secs(interval_s);
 
         let verdict = check.run(|_| {}).await.progress.verdict;
 
@@ -424,7 +425,7 @@ async fn a_branch_without_times_outweighs_stale_peers_only_until_it_is_old_too()
         let [one, other] = [2, 3].map(|id| near_nodes(network)(id, vec![Backend::HEALTHY]));
         let within = Duration::from_secs(within_s);
         let mut check = SyncCheck::new(vec![local], vec![ally, one, other], within);
-        check.stall_after = None;
+        check.rules.is_steady = false;
 
         let verdict = check.run(|_| {}).await.progress.verdict;
 

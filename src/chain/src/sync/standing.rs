@@ -2,15 +2,19 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use tokio::time::Instant;
-
 use super::{
-    SyncCheck,
+    SyncRules,
     compare::Relation,
     facts::{Facts, PeerFacts, VALID_FOR},
+    pursuit::Reach,
     voters::{Voter, are_apart, are_on_two_networks},
 };
-use crate::{Freshness, agreement::majority_of};
+use crate::{Finality, Freshness, agreement::majority_of};
+
+/// The number of blocks by which heads may differ where no time can be measured, unless the user states another.
+pub(super) const LAG: u64 = 2;
+/// The longest interval between blocks at which the check waits for the next one. No head of this age is old.
+const SHORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Why a peer cannot know where the chain is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +38,13 @@ pub(super) enum Standing {
     /// It has so many blocks more, and is not known to be on another branch.
     Higher(u64),
     Stale(Stale),
-    /// It would confirm the node, but nothing shows that their steady chain has not halted.
-    Undated,
+    /// It would confirm the node, but that has not reached its final block.
+    MoreFinal {
+        own: Finality,
+        of_node: Finality,
+    },
+    /// It would confirm the node, but only the next block can show that their steady chain has not halted.
+    AwaitsBlock,
     /// With the number of blocks that it has more.
     Confirms(i128),
     /// It has only the genesis block.
@@ -45,18 +54,41 @@ pub(super) enum Standing {
     Pending,
 }
 
-impl SyncCheck {
+impl SyncRules {
     /// No head of this age is old.
     pub(super) fn recent(&self) -> Duration {
-        self.stall_after.unwrap_or(Duration::from_mins(1))
+        self.stall_after.unwrap_or(SHORT_INTERVAL)
     }
 
-    pub(super) fn is_far_above(&self, height: u64, other: u64) -> bool {
-        height.saturating_sub(other) > self.lag_max
+    pub(super) fn lag(&self) -> u64 {
+        self.lag_max.unwrap_or(LAG)
+    }
+
+    fn is_far_above(&self, height: u64, other: u64) -> bool {
+        height.saturating_sub(other) > self.lag()
+    }
+
+    /// The number of the blocks of `peer` that a node need never get, if a distance decides instead of a time.
+    fn distance(&self, peer: &PeerFacts) -> Option<u64> {
+        self.lag_max.or((!self.is_steady(peer)).then_some(LAG))
+    }
+
+    pub(super) fn allowed_lag(&self, peer: &PeerFacts) -> u64 {
+        self.distance(peer).unwrap_or(0)
+    }
+
+    /// How the node with this `index`, which is at `height`, keeps up with the highest head of `peer`.
+    pub(super) fn reach(&self, peer: &PeerFacts, index: usize, height: u64) -> Reach {
+        let head = peer.heads.front().map_or(0, |it| it.height);
+        match peer.pairs[index].head.reach() {
+            _ if head.saturating_sub(height) <= self.allowed_lag(peer) => Reach::KeepsUp,
+            Reach::KeepsUp | Reach::Open if self.distance(peer).is_some() => Reach::Behind,
+            reach => reach,
+        }
     }
 
     pub(super) fn is_downloading(&self, peer: &PeerFacts) -> bool {
-        peer.freshness.blocks_to_download > self.lag_max
+        peer.freshness.blocks_to_download > self.lag()
     }
 
     /// Whether `voter` is stale, among `all` that answer and count.
@@ -83,6 +115,18 @@ impl SyncCheck {
         peer.freshness.is_dated() && self.old_age(peer).is_none()
     }
 
+    /// Whether the time of the head of `peer` shows that its chain is live: the next block is not due yet, or is too far off to wait for.
+    fn is_on_time(&self, peer: &PeerFacts, interval_of_node: Option<Duration>) -> bool {
+        let interval = peer.freshness.interval.or(interval_of_node);
+        let age = peer
+            .freshness
+            .age
+            .map(|it| it.max(peer.node.unchanged_for()));
+        let is_early = age.is_some_and(|age| Some(age) <= interval.max(self.stall_after));
+        self.is_current(peer)
+            && (is_early || interval > Some(SHORT_INTERVAL) || peer.freshness.is_early_in_slots)
+    }
+
     /// What `voters` say about the node with this `index`, by the index of each peer.
     pub(super) fn standings(
         &self,
@@ -91,9 +135,12 @@ impl SyncCheck {
         voters: &[Voter<'_>],
     ) -> BTreeMap<usize, Standing> {
         let alone = |it: &Voter<'_>| self.standing(facts, index, it, self.staleness(it, voters));
-        let confirming = voters
-            .iter()
-            .filter(|it| matches!(alone(it), Standing::Confirms(_)));
+        let confirming = voters.iter().filter(|it| {
+            matches!(
+                alone(it),
+                Standing::Confirms(_) | Standing::MoreFinal { .. }
+            )
+        });
         let confirming: Vec<&Voter<'_>> = confirming.collect();
         // A peer that merely catches up with another one, or with the node, has no new block.
         let on_its_chain = voters
@@ -101,14 +148,14 @@ impl SyncCheck {
             .filter(|it| !matches!(alone(it), Standing::Forked | Standing::OtherNetwork));
         let initial_height = on_its_chain.map(|it| it.facts.initial_height).max();
         let has_new_block = |voter: &Voter<'_>| {
-            let confirmation = voter.facts.votes[index].confirmation;
+            let confirmation = voter.facts.pairs[index].vote.confirmation;
             confirmation.is_some_and(|it| it.has_new_block)
                 && Some(voter.head.height) > initial_height
                 && voter.facts.node.unchanged_for() <= self.recent()
         };
         let is_live = confirming
             .iter()
-            .any(|it| self.is_current(it.facts) || has_new_block(it));
+            .any(|it| self.is_on_time(it.facts, facts.locals[index].interval) || has_new_block(it));
         // Stale peers shrink the majority, which must not let a few others decide that may have halted too.
         let forked = || voters.iter().filter(|it| alone(it) == Standing::Forked);
         let is_fork_doubtful = forked().count() < majority_of(facts.peers.len())
@@ -125,7 +172,7 @@ impl SyncCheck {
         let among_all = |it: &Voter<'_>| match alone(it) {
             Standing::Forked if is_left_behind(it) => Standing::LeftBehind,
             Standing::Forked if is_fork_doubtful => Standing::LeftBehind,
-            Standing::Confirms(_) if !is_live && self.is_steady(it.facts) => Standing::Undated,
+            Standing::Confirms(_) if !is_live && self.is_steady(it.facts) => Standing::AwaitsBlock,
             standing => standing,
         };
         voters.iter().map(|it| (it.index, among_all(it))).collect()
@@ -139,21 +186,28 @@ impl SyncCheck {
         stale: Option<Stale>,
     ) -> Standing {
         let local = &facts.locals[index];
-        let mut locals = facts.locals.iter();
+        let mut locals = facts.listed().map(|it| it.1);
         let are_known = locals.all(|it| it.network.is_some() || it.is_asked && it.head.is_none());
-        let confirmation = voter.facts.votes[index]
-            .confirmation
-            .filter(|it| it.at.elapsed() < VALID_FOR);
         let own = voter.head.height;
         let theirs = local.head.map_or(own, |it| it.height);
-        match (stale, confirmation) {
+        let reach = self.reach(voter.facts, index, theirs);
+        let confirmation = voter.facts.pairs[index].vote.confirmation;
+        let confirmation =
+            confirmation.filter(|it| it.at.elapsed() < VALID_FOR && reach != Reach::Late);
+        let finalities = voter.facts.node.finality.zip(local.finality);
+        match (stale, confirmation.zip(finalities)) {
             _ if !are_known || voter.facts.node.network.is_none() => Standing::Unidentified,
             _ if voter.differs_from(index, local).is_some() => Standing::OtherNetwork,
             _ if voter.facts.is_forked_from(index) => Standing::Forked,
             _ if local.has_no_block() && own > 0 => Standing::Higher(own),
-            (_, None) if self.is_far_above(own, theirs) => Standing::Higher(own - theirs),
+            (_, None) if matches!(reach, Reach::Behind | Reach::Late) => {
+                Standing::Higher(own - theirs)
+            }
             (Some(stale), _) => Standing::Stale(stale),
-            (_, Some(confirmation)) => Standing::Confirms(confirmation.lead),
+            (_, Some((_, (own, of_node)))) if lacks_final_block(facts, index, voter.facts) => {
+                Standing::MoreFinal { own, of_node }
+            }
+            (_, Some((confirmation, _))) => Standing::Confirms(confirmation.lead),
             _ if own == 0 => Standing::Empty,
             _ if self.is_far_above(theirs, own) => Standing::Lower(theirs - own),
             _ => Standing::Pending,
@@ -172,13 +226,12 @@ impl SyncCheck {
         quorum: usize,
     ) -> bool {
         let peer = &facts.peers[position];
-        let now = Instant::now();
         let Some(head) = peer.heads.front() else {
             let are_others_current = confirming.iter().all(|it| self.is_current(it.0.facts));
             let waited = facts.began.elapsed();
             return peer
                 .first_head
-                .is_awaited(waited, self.within, are_others_current);
+                .is_awaited(waited, facts.within, are_others_current);
         };
         let local = &facts.locals[index];
         let voter = Voter {
@@ -190,22 +243,26 @@ impl SyncCheck {
         let opposing = confirming
             .iter()
             .filter(|(other, lead)| *lead >= 0 || are_apart(other, &voter));
-        let is_excused = if peer.is_forked_from(index) {
-            opposing.count() >= quorum && !self.may_still_grow(peer)
+        let height = local.head.map_or(head.height, |it| it.height);
+        let goes_on = if peer.is_forked_from(index) {
+            let is_outvoted = opposing.count() >= quorum && !self.may_still_grow(peer);
+            self.is_far_above(head.height, height) && !is_outvoted
+                || self.lead_of_live_branch(peer, index).is_some()
         } else {
-            peer.caught_until[index].is_some_and(|until| now <= until)
+            // Beyond a stated distance too, the node may merely be the slower of the two.
+            self.reach(peer, index, height) != Reach::KeepsUp
+                && peer.pairs[index].head.reach() != Reach::KeepsUp
+                || lacks_final_block(facts, index, peer)
         };
-        let is_ahead = (local.head).is_some_and(|it| self.is_far_above(head.height, it.height));
-        (is_ahead && !is_excused || self.lead_of_live_branch(peer, index).is_some())
-            && !are_on_two_networks(&peer.node, local)
+        goes_on && !are_on_two_networks(&peer.node, local)
     }
 
     /// How much longer the branch of `peer` is than that of the node with this `index`, if that exceeds the lag and the branch may still grow.
     ///
     /// It goes by the moment of its answer, since the last head of a slow peer is soon overtaken.
     pub(super) fn lead_of_live_branch(&self, peer: &PeerFacts, index: usize) -> Option<u64> {
-        let lead = peer.node.head.and(peer.leads.get(index).copied())?;
-        (self.may_still_grow(peer) && lead > self.lag_max && peer.is_forked_from(index))
+        let lead = peer.node.head.and(peer.pairs.get(index))?.lead;
+        (self.may_still_grow(peer) && lead > self.lag() && peer.is_forked_from(index))
             .then_some(lead)
     }
 
@@ -228,7 +285,7 @@ impl SyncCheck {
     }
 
     /// The time for which `peer` has had no new block, if a head of that age is old. What the check has seen outranks the date of the head.
-    fn standstill(&self, peer: &PeerFacts) -> Option<Duration> {
+    pub(super) fn standstill(&self, peer: &PeerFacts) -> Option<Duration> {
         let dated = peer.freshness.age.filter(|_| !peer.has_grown());
         let still = Freshness {
             age: dated.or(Some(peer.node.unchanged_for())),
@@ -252,13 +309,18 @@ impl SyncCheck {
     }
 
     pub(super) fn is_steady(&self, peer: &PeerFacts) -> bool {
-        peer.freshness.is_steady || self.stall_after.is_some()
+        peer.freshness.is_steady || self.is_steady || self.stall_after.is_some()
     }
 
     fn old_age(&self, peer: &PeerFacts) -> Option<Duration> {
         let is_new = peer.freshness.has_own_clock && peer.has_grown();
         peer.freshness.old_age(self.recent()).filter(|_| !is_new)
     }
+}
+
+fn lacks_final_block(facts: &Facts, index: usize, peer: &PeerFacts) -> bool {
+    let reach = facts.finality_of(index, peer);
+    reach.is_some_and(|it| it != Reach::KeepsUp)
 }
 
 impl PeerFacts {
@@ -268,7 +330,7 @@ impl PeerFacts {
     }
 
     pub(super) fn is_forked_from(&self, local: usize) -> bool {
-        let relation = self.votes[local].comparison.map(|it| it.relation);
+        let relation = self.pairs[local].vote.comparison.map(|it| it.relation);
         matches!(relation, Some(Relation::Different { .. }))
     }
 }
@@ -294,7 +356,15 @@ impl fmt::Display for Standing {
                     shown_age(*age)
                 )
             }
-            Self::Undated => f.write_str("agrees, but its head has no known age and has not grown"),
+            Self::MoreFinal { own, of_node } => {
+                write!(
+                    f,
+                    "has its final block at {own}, while that of the node is at {of_node}"
+                )
+            }
+            Self::AwaitsBlock => {
+                f.write_str("agrees, but has no new block that shows a live chain")
+            }
             Self::Confirms(_) => f.write_str("confirms it"),
             Self::Empty => f.write_str("has only the genesis block"),
             Self::Lower(blocks) => write!(f, "lacks its last {blocks} blocks"),

@@ -16,10 +16,9 @@ fn peers_at(height: usize) -> [Arc<MemoryNode>; 3] {
 
 /// These nodes give no times, and have a new block only when a test makes one.
 fn check(local: &Arc<MemoryNode>, public: &[Arc<MemoryNode>]) -> SyncCheck {
-    SyncCheck {
-        stall_after: None,
-        ..steady_check(local, public)
-    }
+    let mut check = steady_check(local, public);
+    check.rules.is_steady = false;
+    check
 }
 
 fn steady_check(local: &Arc<MemoryNode>, public: &[Arc<MemoryNode>]) -> SyncCheck {
@@ -224,6 +223,9 @@ async fn a_steady_chain_without_times_passes_only_after_a_new_block() {
                 && let Some(peer) = late.next()
             {
                 peer.grow(1, 1);
+                if peer.tip() != peers[0].tip() {
+                    local.follow(peer);
+                }
             }
         });
         let Conclusion { report, text, .. } = check.await;

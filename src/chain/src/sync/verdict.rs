@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use super::{judge::UNKNOWN_GENESIS, standing::shown_age};
-use crate::{graph::BlockRef, id::BlockId};
+use crate::{Finality, graph::BlockRef, id::BlockId};
 
 /// A node with this many blocks above the target is mentioned.
 pub(super) const FAR_ABOVE: u64 = 10;
@@ -33,7 +33,7 @@ pub struct SyncVerdict {
 /// The conclusion of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// For each local node, a majority of the peers confirms that it is on their chain and within the lag.
+    /// For each local node, a majority of the peers confirms that it is on their chain and keeps up.
     Synced,
     /// A local node is further behind, or not confirmed yet.
     NotYet,
@@ -137,12 +137,16 @@ pub struct LocalStatus {
     pub blocks_per_second: f64,
     /// The estimated time to reach the target.
     pub time_to_go: Option<Duration>,
+    /// Whether a majority has seen the time pass in which it had to reach their head or their final block.
+    pub(super) is_late: bool,
+    /// Whether a majority agrees with its head, and only a later block can show more.
+    pub(super) awaits_block: bool,
 }
 
 /// The state of a local node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LocalState {
-    /// On the chain of the target and within the lag.
+    /// On the chain of the target, and keeping up with it.
     Synced {
         /// How many blocks it is behind.
         behind: u64,
@@ -152,10 +156,17 @@ pub enum LocalState {
         /// How many blocks.
         blocks: u64,
     },
-    /// Further behind than the lag.
+    /// Below the target, and not seen to keep up with it.
     Behind {
         /// How many blocks.
         blocks: u64,
+    },
+    /// At the head of the peers, but without their final block.
+    NotFinal {
+        /// Its final block.
+        own: Finality,
+        /// The lowest one of the peers that it lacks.
+        of_peers: Finality,
     },
     /// On another branch.
     Forked {
@@ -164,7 +175,7 @@ pub enum LocalState {
         /// The number of blocks that the node has above it.
         depth: u64,
     },
-    /// Within the lag of the target, but not confirmed by a majority.
+    /// Near the target, but not confirmed by a majority.
     Undecided,
     /// It does not answer.
     Unreachable {
@@ -199,12 +210,28 @@ impl LocalStatus {
             behind: None,
             blocks_per_second: 0.0,
             time_to_go: None,
+            is_late: false,
+            awaits_block: false,
         }
     }
 }
 
 impl LocalState {
-    pub(super) fn is_synced(&self) -> bool {
+    /// Its name in reports, such as `behind`.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Synced { .. } => "synced",
+            Self::Ahead { .. } => "ahead",
+            Self::Behind { .. } | Self::NotFinal { .. } => "behind",
+            Self::Forked { .. } => "forked",
+            Self::Unreachable { .. } => "unreachable",
+            Self::NoTarget => "no_target",
+            Self::Undecided => "undecided",
+        }
+    }
+
+    /// Whether the peers confirm the node.
+    pub fn is_synced(&self) -> bool {
         matches!(self, Self::Synced { .. } | Self::Ahead { .. })
     }
 }
@@ -227,7 +254,7 @@ impl fmt::Display for SyncProgress {
                 continue;
             };
             write!(f, "; {} at {height}", local.name)?;
-            if let LocalState::Forked { .. } = local.state {
+            if let LocalState::Forked { .. } | LocalState::NotFinal { .. } = local.state {
                 write!(f, ", {}", local.state)?;
                 continue;
             }
@@ -358,6 +385,10 @@ impl fmt::Display for LocalState {
             Self::Synced { behind } => write!(f, "synced, {behind} behind"),
             Self::Ahead { blocks } => write!(f, "{blocks} blocks ahead"),
             Self::Behind { blocks } => write!(f, "{blocks} blocks behind"),
+            Self::NotFinal { own, of_peers } => write!(
+                f,
+                "behind in finality: its final block is at {own}, and that of the peers at {of_peers}"
+            ),
             Self::Forked { common, .. } if common.height == 0 => f.write_str(
                 "forked, either right after block 0 or deeper than the nodes list their blocks",
             ),

@@ -20,10 +20,18 @@ pub(super) struct Voter<'a> {
 }
 
 impl Voter<'_> {
+    pub(super) fn votes(&self) -> impl Iterator<Item = &Vote> {
+        self.facts.pairs.iter().map(|it| &it.vote)
+    }
+
     /// How the network of `local`, which has this `index`, differs from its own.
     pub(super) fn differs_from(&self, index: usize, local: &NodeFacts) -> Option<Difference> {
         let (its, own) = (local.network.as_ref()?, self.facts.node.network.as_ref()?);
-        match self.facts.votes[index].comparison.map(|it| it.relation) {
+        match self.facts.pairs[index]
+            .vote
+            .comparison
+            .map(|it| it.relation)
+        {
             // The oldest block of a pruned node can be mistaken for its first one.
             None | Some(Relation::Same { .. }) => its.difference(&NetworkIdentity {
                 genesis: None,
@@ -75,8 +83,8 @@ pub(super) fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Ar
         id.is_some() && id == network.peer_id.as_ref()
     };
     if let Some(same) = facts
-        .locals
-        .iter()
+        .listed()
+        .map(|it| it.1)
         .chain(nodes().take(index))
         .find(has_its_id)
     {
@@ -97,7 +105,7 @@ pub(super) fn are_on_two_networks(one: &NodeFacts, other: &NodeFacts) -> bool {
 /// Whether two peers have had different blocks at one height for a while: by their own comparison, or by those with a node.
 pub(super) fn are_apart(one: &Voter<'_>, other: &Voter<'_>) -> bool {
     let by_node = |one: &Voter<'_>, other: &Voter<'_>| {
-        let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
+        let mut votes = one.votes().zip(other.votes());
         votes.any(|(one, other)| {
             let differs_at = other.comparison.and_then(|it| it.lasting_difference());
             differs_at.is_some() && shared_height(one) >= differs_at
@@ -109,7 +117,7 @@ pub(super) fn are_apart(one: &Voter<'_>, other: &Voter<'_>) -> bool {
 
 /// Whether two peers are known to share a block of at least this `height`: the tip of one of them, or that of a node.
 pub(super) fn are_together(one: &Voter<'_>, other: &Voter<'_>, height: u64) -> bool {
-    let mut votes = one.facts.votes.iter().zip(&other.facts.votes);
+    let mut votes = one.votes().zip(other.votes());
     one.head == other.head
         || direct(one, other)
             .is_some_and(|it| matches!(it.relation, Relation::Same { height: at } if at >= height))

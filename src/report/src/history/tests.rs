@@ -99,6 +99,29 @@ REORG AT                  NODE  DEPTH  FROM  TO    COMMON ANCESTOR
 }
 
 #[test]
+fn the_lag_behind_the_public_chain_is_shown_over_time() {
+    let sync = |second, state, lag| {
+        observed(
+            second,
+            "sync",
+            "A",
+            &format!(r#"{{"state":"{state}","lag":{lag}}}"#),
+        )
+    };
+    let events = [
+        sync(6, "synced", 0),
+        sync(10, "behind", 3),
+        sync(13, "behind", 9),
+        sync(16, "synced", 0),
+    ];
+    let text = history(&[BEGIN, &events.concat(), END]).to_string();
+    let expected = "\
+NODE  PUBLIC CHAIN  LAG  LAG MAX  LAG EVERY 2.0s
+A     synced        0    9        0 0 3 9 9 0 0 0 0 0 0 0";
+    assert!(text.ends_with(expected), "{text}");
+}
+
+#[test]
 fn passed_assertions_do_not_change_the_tables() {
     let up = observed(1, "node", "A", r#"{"state":"running","starts":1}"#);
     let passed = r#"{"seq":4,"at_us":2000000,"scenario":"a.feature:3","attempt":1,"type":"cluster","what":"passed","assertion":"Then x","evidence":{"sources":["A"],"samples":2,"duration_us":0}}"#;

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use super::{AttemptHistory, History, Span};
 use crate::{
-    ChainFact, LeaderFact, NodeFact, ReorgFact,
+    ChainFact, LeaderFact, NodeFact, ReorgFact, SyncFact,
     table::{EMPTY, table},
 };
 
@@ -26,6 +26,7 @@ impl fmt::Display for History {
                 self.leaders(attempt),
                 self.nodes(attempt),
                 self.chains(attempt),
+                syncs(attempt),
                 self.reorgs(attempt),
             ];
             let tables: Vec<String> = tables.into_iter().flatten().collect();
@@ -39,6 +40,37 @@ impl fmt::Display for History {
         }
         Ok(())
     }
+}
+
+/// The lag of each node behind the public chain.
+fn syncs(attempt: &AttemptHistory) -> Option<String> {
+    /// The number of equal periods, of which each shows its highest lag.
+    const PERIODS: u64 = 12;
+    let all = attempt.values::<SyncFact>("sync");
+    let spans = || all.iter().flat_map(|(_, syncs)| syncs);
+    let from_us = spans().map(|it| it.from_us).min()?;
+    let to_us = spans().map(|it| it.from_us + it.duration_us).max()?;
+    let period_us = (to_us - from_us).div_ceil(PERIODS).max(1);
+    let rows = all.iter().map(|(name, syncs)| {
+        let highest = |period: u64| {
+            let begin_us = from_us + period * period_us;
+            let within = syncs.iter().filter(|it| {
+                it.from_us < begin_us + period_us && it.from_us + it.duration_us > begin_us
+            });
+            number(within.filter_map(|it| it.value.lag).max())
+        };
+        let latest = &syncs[syncs.len() - 1].value;
+        vec![
+            (*name).to_owned(),
+            latest.state.clone(),
+            number(latest.lag),
+            number(syncs.iter().filter_map(|it| it.value.lag).max()),
+            (0..PERIODS).map(highest).collect::<Vec<_>>().join(" "),
+        ]
+    });
+    let over_time = format!("LAG EVERY {}", format_duration(period_us));
+    let headings = ["NODE", "PUBLIC CHAIN", "LAG", "LAG MAX", &over_time];
+    non_empty(&headings, rows.collect())
 }
 
 fn heading(attempt: &AttemptHistory) -> String {

@@ -200,10 +200,8 @@ impl ChainApp for FileChain {
         limited.outside(&node_at(config)?, &name)
     }
 
-    fn stalls_after(&self) -> Option<Duration> {
-        self.table
-            .is_always_steady()
-            .then_some(Duration::from_mins(1))
+    fn is_steady(&self) -> bool {
+        self.table.is_always_steady()
     }
 
     fn genesis_outputs_max(&self, nodes: usize) -> u64 {

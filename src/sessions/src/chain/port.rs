@@ -2,7 +2,7 @@
 //!
 //! `ChainApp::deploy` creates the application for one scenario, with its genesis and peers. The deployment provides a `ChainSource` for each node, the configuration of the observer, and the wallets.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use quick_async_trait::async_trait;
 use readable::NodeUrl;
@@ -10,7 +10,6 @@ use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, Owner,
     http::{HttpAuth, HttpConfig},
-    sync::SyncCheck,
 };
 use trellis_domain::{Credential, Endpoint, ExternalNode, KindName, NodeHandle};
 
@@ -49,23 +48,9 @@ pub trait ChainApp: Send + Sync + 'static {
         self.public_source(&node_at(config)?)
     }
 
-    /// The time without a new block after which a sync check reports a stalled chain; `None` if blocks are rare.
-    fn stalls_after(&self) -> Option<Duration> {
-        Some(Duration::from_mins(1))
-    }
-
-    /// The check of `trellis sync-check` and of the phrase. `stall_after` is what the user has stated.
-    fn sync_check(
-        &self,
-        local: Vec<Arc<dyn ChainSource>>,
-        public: Vec<Arc<dyn ChainSource>>,
-        within: Duration,
-        stall_after: Option<Duration>,
-    ) -> SyncCheck {
-        SyncCheck {
-            stall_after: stall_after.or(self.stalls_after()),
-            ..SyncCheck::new(local, public, within)
-        }
+    /// Whether its chains make blocks all the time. Otherwise a sync check asks the nodes.
+    fn is_steady(&self) -> bool {
+        true
     }
 
     /// Why it does not have `feature`, and what to do about it. The check refuses the steps that need it.

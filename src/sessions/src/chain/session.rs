@@ -23,6 +23,7 @@ use super::{
     facts::facts,
     finality::{FinalityGuard, last_restore},
     funding_wallet,
+    public::Comparison,
 };
 use crate::{StepError, StepResult, Waiter};
 
@@ -34,7 +35,7 @@ pub(super) const POLL_WITHIN: Duration = Duration::from_secs(20);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// One client for each node, shared by all observers.
-type ChainSources = NodeSources<Arc<dyn ChainSource>, MakeSource>;
+pub(super) type ChainSources = NodeSources<Arc<dyn ChainSource>, MakeSource>;
 type MakeSource = Box<dyn Fn(&NodeHandle) -> Option<Arc<dyn ChainSource>> + Send + Sync>;
 
 /// The chain side of a running cluster. Cheap to clone; clones share it.
@@ -57,6 +58,7 @@ struct Inner {
     finality: FinalityGuard,
     search: TransactionSearch,
     peers: OnceLock<ObservationHandle<PeersObserver>>,
+    comparison: Comparison,
     slots: OnceLock<ObservationHandle<TimeUnit>>,
     epochs: OnceLock<ObservationHandle<TimeUnit>>,
     sources: Arc<ChainSources>,
@@ -122,6 +124,7 @@ impl ChainSession {
             begun: chain.cursor(),
             chain,
             peers: OnceLock::new(),
+            comparison: Comparison::default(),
             slots: OnceLock::new(),
             epochs: OnceLock::new(),
             sources,
@@ -142,7 +145,8 @@ impl ChainSession {
         Self(self.0.clone(), silence_max)
     }
 
-    pub(super) fn silence_max(&self) -> Duration {
+    /// How long its invariants may be unknown.
+    pub fn silence_max(&self) -> Duration {
         self.1
     }
 
@@ -171,6 +175,10 @@ impl ChainSession {
 
     pub(super) fn search(&self) -> &TransactionSearch {
         &self.0.search
+    }
+
+    pub(super) fn comparison(&self) -> &Comparison {
+        &self.0.comparison
     }
 
     pub(super) fn finality(&self) -> &FinalityGuard {

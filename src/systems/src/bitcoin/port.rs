@@ -83,8 +83,8 @@ impl ChainApp for BitcoinPort {
         Ok(Arc::new(BitcoinSource::new(config)?))
     }
 
-    fn stalls_after(&self) -> Option<Duration> {
-        None
+    fn is_steady(&self) -> bool {
+        false
     }
 
     fn lacks(&self, feature: ChainFeature) -> Option<String> {

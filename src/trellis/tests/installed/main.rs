@@ -63,6 +63,7 @@ mod selection;
 mod serverless;
 mod snapshots;
 mod stalls;
+mod staying_synced;
 mod streams;
 mod stubs;
 mod subsets;

@@ -1,49 +1,39 @@
-//! Public chains: These steps check that the nodes of the cluster follow a public chain.
+//! Public chains: These steps give the cluster a public chain to follow.
 
 pub(crate) mod rough;
+mod synced;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use cucumber::gherkin::Step;
-use tokio::sync::watch;
-use trellis_chain::{
-    ChainSource,
-    sync::{self, Conclusion, LocalState, SyncProgress},
-};
-use trellis_domain::{
-    CapabilitySet, Credential, Endpoint, Evidence, ExternalNode, NodeHandle, NodeInventory,
-    NodeName, NodeState, Origin, VerdictKind,
-};
-use trellis_sessions::{Needs, StepError, StepResult};
+use trellis_chain::sync::SYNCED_WITHIN;
+use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
+use trellis_sessions::{StepError, StepResult, chain::has_same_place};
 
 use self::rough::RoughPeers;
 use crate::{
     phrase::{ChainEffect, Count, Declaration, Topic, Within, phrase, rows_of},
-    world::{Extension, TrellisWorld, Verdict},
+    world::{Extension, TrellisWorld},
 };
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
 const TWO_CHAINS: &str = "the scenario already has a public chain; use either one local public chain or a list of public peers";
-/// The default deadline for nodes to be synced.
-const SYNCED_WITHIN: Duration = Duration::from_mins(5);
 /// The limit of a local public chain, whose nodes are outside the node budget.
 const LOCAL_NODES_MAX: usize = 9;
 
 const PHRASE: Declaration = Topic::Chains.phrase();
 
-/// How the scenario treats its public peers.
+/// Keeps the proxies before rough peers running.
 #[derive(Debug, Default)]
-struct PublicPeers {
-    stall_after: Option<Duration>,
-    rough: Option<RoughPeers>,
-}
+struct Proxies(Option<RoughPeers>);
 
-impl Extension for PublicPeers {}
+impl Extension for Proxies {}
 
 /// Lists the nodes of the public chain that your nodes are compared with.
 /// The step works for any chain, although it is named after Cryptarchia, the consensus protocol of Logos.
 /// Leave both credentials empty for an open endpoint.
 /// Write `env(NAME)` to read an environment variable, which is required for a password.
+/// It can also be a part of an address, as in `https://rpc.example/v3/env(KEY)`.
 ///
 /// ```gherkin
 /// Given we join an external network
@@ -66,7 +56,7 @@ fn public_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
         reject_duplicate(listed, &peer)?;
         listed.push(peer);
     }
-    Ok(())
+    world.update_public_peers()
 }
 
 /// Starts a local stand-in for a public chain, which the nodes of the scenario then join.
@@ -147,11 +137,12 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let public = world.public_chain.as_ref().map(|public| public.cluster());
     let public = public.transpose()?.map(|it| it.inventory().snapshot());
     let rough = RoughPeers::start(step, public.as_deref()).await?;
-    world.extension_mut::<PublicPeers>().rough = Some(rough);
-    Ok(())
+    world.draft.rough_peers = Some(rough.nodes.clone());
+    world.extension_mut::<Proxies>().0 = Some(rough);
+    world.update_public_peers()
 }
 
-/// Sets how long a public peer may go without a new block before it can count as [stale](sync-check.md#stale-peers), as `--stall-after` does.
+/// Sets how long a public peer may go without a new block and still show [a live chain](sync-check.md#a-live-chain), as `--stall-after` does.
 ///
 /// ```gherkin
 /// Given a local public chain of 3 nodes with 20 blocks
@@ -161,17 +152,14 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 /// ```
 #[phrase(ends_windows)]
 #[given(expr = "public peers stall without a new block for {duration}")]
-fn peers_stall(world: &mut TrellisWorld, after: Within) {
-    world.extension_mut::<PublicPeers>().stall_after = Some(*after);
+fn peers_stall(world: &mut TrellisWorld, after: Within) -> StepResult {
+    world.draft.stall_after = Some(*after);
+    world.update_public_peers()
 }
 
 fn peer_name(number: usize) -> NodeName {
     let name = format!("PUBLIC_{number}").parse();
     name.expect("it is a node name")
-}
-
-fn rough_of(world: &TrellisWorld) -> Option<&RoughPeers> {
-    world.extension::<PublicPeers>()?.rough.as_ref()
 }
 
 fn public_peer(
@@ -189,7 +177,7 @@ fn public_peer(
         })
     };
     let http = "http".parse().expect("http is an endpoint name");
-    let endpoint = Endpoint::new(http, settings.cell(url)?.text())?;
+    let endpoint = Endpoint::new(http, &settings.address(url)?)?;
     Ok(ExternalNode {
         name: peer_name(number),
         endpoints: [endpoint].into(),
@@ -212,176 +200,8 @@ fn reject_duplicate(listed: &[ExternalNode], peer: &ExternalNode) -> StepResult 
     )))
 }
 
-fn has_same_place(some: &BTreeSet<Endpoint>, others: &BTreeSet<Endpoint>) -> bool {
-    // Two nodes may be behind one gateway, at paths or with keys of their own.
-    let place = |endpoint: &Endpoint| {
-        let url = endpoint.url().expose();
-        let path = url.path().trim_end_matches('/').to_owned();
-        (
-            endpoint.address().clone(),
-            path,
-            url.query().map(str::to_owned),
-        )
-    };
-    let places: Vec<_> = some.iter().map(place).collect();
-    others.iter().any(|it| places.contains(&place(it)))
-}
-
-/// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers, give or take two blocks.
-/// A public node that your nodes have joined does not count as one of them.
-/// The step fails at once if a node is on another network.
-/// It cannot pass while too few peers are reachable.
-///
-/// ```gherkin
-/// Given a local public chain of 3 nodes with 20 blocks
-/// And a cluster of 1 node
-/// Then I wait for all nodes to be synced to the chain
-/// ```
-#[phrase]
-#[then(expr = "I wait for all nodes to be synced to the chain")]
-async fn synced(world: &mut TrellisWorld) -> Verdict {
-    await_synced(world, SYNCED_WITHIN).await
-}
-
-/// Waits up to the given time until all running nodes are synced to the public peers.
-///
-/// ```gherkin
-/// Given a local public chain of 3 nodes with 20 blocks
-/// And a cluster of 1 node
-/// Then I wait for all nodes to be synced to the chain in 20 minutes
-/// ```
-#[phrase]
-#[then(expr = "I wait for all nodes to be synced to the chain in {duration}")]
-async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
-    await_synced(world, *within).await
-}
-
-/// The clients of all public peers, also of those that are down.
-fn public_sources(world: &TrellisWorld) -> StepResult<Vec<Arc<dyn ChainSource>>> {
-    if let Some(public) = &world.public_chain {
-        let (chain, nodes) = (public.chain()?, public.cluster()?.inventory().snapshot());
-        // Not the clients of the observer, which know the real addresses.
-        let nodes = rough_of(world)
-            .map_or(&*nodes, |rough| &rough.nodes)
-            .nodes();
-        return nodes.map(|node| chain.deployment().source(node)).collect();
-    }
-    let listed = Some(&world.draft.public_peers).filter(|peers| !peers.is_empty());
-    let Some((app, listed)) = world.app()?.chain().zip(listed) else {
-        return Err(StepError::mistake(
-            "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
-        ));
-    };
-    listed.iter().map(|peer| app.public_source(peer)).collect()
-}
-
-/// The nodes that are to follow the chain: all but those that they have only joined.
-///
-/// Such a node is among the listed `peers`, or is an external node of an attached cluster. It would pass in place of the others, and lose its vote as a peer.
-fn followers<'a>(nodes: &'a NodeInventory, peers: &[ExternalNode]) -> Vec<&'a NodeHandle> {
-    let is_operated = |node: &NodeHandle| {
-        node.capabilities.intersection(CapabilitySet::OPT_IN) != CapabilitySet::NONE
-    };
-    let is_public = |node: &NodeHandle| {
-        node.origins
-            .iter()
-            .any(|it| matches!(it, Origin::Attached { .. }))
-            || peers
-                .iter()
-                .any(|it| has_same_place(&it.endpoints, &node.endpoints))
-    };
-    let has_joined = nodes.nodes().any(is_operated);
-    let all = nodes.nodes();
-    all.filter(|node| !has_joined || is_operated(node) || !is_public(node))
-        .collect()
-}
-
-async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
-    let publics = public_sources(world)?;
-    let chain = world.chain()?;
-    let nodes = chain.cluster().inventory().snapshot();
-    let running = followers(&nodes, &world.draft.public_peers)
-        .into_iter()
-        .filter(|node| node.state.is_running() || node.state == NodeState::Unreachable);
-    let locals: Vec<Arc<dyn ChainSource>> = running
-        .map(|node| chain.source(node))
-        .collect::<StepResult<_>>()?;
-    if locals.is_empty() {
-        return Err(StepError::inconclusive(
-            "no node is running that could be synced",
-        ));
-    }
-    let (sender, latest) = watch::channel(String::from("no node was queried yet"));
-    let stall_after = world
-        .extension::<PublicPeers>()
-        .and_then(|peers| peers.stall_after);
-    let check = match world.app()?.chain() {
-        Some(app) => app.sync_check(locals, publics, within, stall_after),
-        None => return Err(StepError::mistake("the application keeps no chain")),
-    };
-    let check = check.conclude(|progress| {
-        sender.send_replace(progress.to_string());
-    });
-    let goal = "all nodes to be synced to the public chain";
-    let seen = || latest.borrow().clone();
-    let Conclusion {
-        report,
-        text,
-        left_out,
-        ..
-    } = world
-        .watched(Needs::AnyNode, goal, within, seen, check)
-        .await?;
-    if let Some(rough) = rough_of(world) {
-        world.report(&rough.requests());
-    }
-    let verdict = &report.progress.verdict;
-    if verdict.is_synced() {
-        world.report(&text);
-        return world.passed(
-            chain
-                .cluster()
-                .with_left_out(evidence(&report.progress, &left_out)?),
-        );
-    }
-    let waited = if report.timed_out {
-        format!("waited {within:?} for {goal}; last seen:\n")
-    } else {
-        String::new()
-    };
-    let is_refuted = match verdict.verdict {
-        sync::Verdict::Forked | sync::Verdict::OtherNetwork { .. } => true,
-        sync::Verdict::NotYet => verdict.locals.iter().any(|it| {
-            matches!(
-                it.state,
-                LocalState::Behind { .. } | LocalState::Forked { .. }
-            )
-        }),
-        sync::Verdict::Synced | sync::Verdict::NoTarget(_) => false,
-    };
-    Err(StepError::of(
-        VerdictKind::of_unmet(is_refuted),
-        format!("{waited}{text}"),
-    ))
-}
-
-/// The nodes, and the peers that confirm them.
-fn evidence(last: &SyncProgress, left_out: &[(Arc<str>, String)]) -> StepResult<Evidence> {
-    let locals = last.verdict.locals.iter().map(|it| &it.name);
-    let peers = last
-        .verdict
-        .peers
-        .iter()
-        .map(|it| &it.name)
-        .filter(|name| left_out.iter().all(|it| it.0 != **name));
-    let evidence = Evidence::of_answers(locals.chain(peers).map(|it| (it, 1)), last.elapsed)?;
-    Ok(left_out.iter().fold(evidence, |all, (peer, reason)| {
-        all.leaving_out(peer, reason)
-    }))
-}
-
 fn check_size(nodes: Count, blocks: u32) -> Result<(), String> {
-    // A synced node may be two blocks behind.
+    // On a chain that mines on request, a synced node may be two blocks behind.
     match (*nodes, blocks) {
         (1..=LOCAL_NODES_MAX, 3..) => Ok(()),
         _ => Err(format!(

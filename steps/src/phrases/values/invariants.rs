@@ -238,7 +238,6 @@ async fn keep_true(
     world
         .interruptible(guard.hold(Duration::ZERO, false))
         .await??;
-    let passed = Passed::pending(&guard);
     let invariants = world.extension_mut::<Invariants>();
     invariants
         .guards
@@ -252,5 +251,5 @@ async fn keep_true(
             problem = takeover => journal.failed(VerdictKind::Inconclusive, problem),
         }
     });
-    Ok(passed)
+    Ok(Passed::pending())
 }

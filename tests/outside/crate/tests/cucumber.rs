@@ -17,3 +17,15 @@ async fn was_started(world: &mut TrellisWorld, node: NodeRef, times: u32) -> Ste
 fn main() -> std::process::ExitCode {
     trellis::harness("features").app_files("apps").main()
 }
+
+#[then(expr = "the public chain reaches height {int}")]
+async fn public_chain_reaches(world: &mut TrellisWorld, height: u64) -> StepResult {
+    let (sync, within) = (
+        world.observations()?.sync()?,
+        std::time::Duration::from_mins(1),
+    );
+    let reached = sync.wait_until(within, |it| it.target.is_some_and(|it| it.height >= height));
+    let seen = &reached.await?.snapshot;
+    assert_eq!((seen.locals.len(), seen.peers.len()), (1, 2));
+    Ok(())
+}

@@ -12,7 +12,6 @@ use tokio::time::Instant;
 use super::{LogosSource, NetworkInfo};
 use crate::{
     BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    freshness::OLD_AFTER_INTERVALS,
     interval::{BlockDate, BlockInterval},
     optional_call::OptionalCall,
 };
@@ -148,11 +147,11 @@ impl LogosSource {
             else {
                 return Ok(freshness);
             };
-            if self.is_recent_in_slots(tip, now.abs_diff(slot)).await? {
-                freshness.is_recent_in_slots = true;
+            if self.is_early_in_slots(tip, now.abs_diff(slot)).await? {
+                freshness.is_early_in_slots = true;
                 return Ok(freshness);
             }
-            // A longer stall may be allowed, so the slots are measured. Only whole ones count, which never makes a tip too young.
+            // The chain may be slow, or a stall allowed, so the slots are measured. Only whole ones count, which never makes a tip too young.
             let passed_ms = u64::try_from((at - answered).as_millis()).unwrap_or(u64::MAX);
             slot_ms = passed_ms
                 .checked_div(now.saturating_sub(current).saturating_sub(1))
@@ -171,8 +170,8 @@ impl LogosSource {
         Ok(freshness)
     }
 
-    /// Whether a tip of so many `slots` ago is not old. A stated interval is a time, so it needs the length of a slot.
-    async fn is_recent_in_slots(
+    /// Whether the block after a tip of so many `slots` ago is not due yet. A stated interval is a time, so it needs the length of a slot.
+    async fn is_early_in_slots(
         &self,
         tip: &BlockPosition,
         slots: u64,
@@ -183,7 +182,7 @@ impl LogosSource {
         let in_slots = &self.compared.interval_in_slots;
         let usual = in_slots.up_to(tip.id, |id| self.date(id, 1_000)).await?;
         let usual = usual.unwrap_or_default().as_secs();
-        Ok(slots <= usual.saturating_mul(OLD_AFTER_INTERVALS.into()))
+        Ok(slots <= usual)
     }
 
     async fn time(&self) -> Result<Option<(TimeInfo, Instant)>, SourceError> {

@@ -3,10 +3,13 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use super::Judge;
-use crate::sync::{
-    NoTarget, SyncReport, SyncVerdict, Verdict,
-    facts::PeerFacts,
-    standing::{Stale, Standing, shown_age},
+use crate::{
+    Finality,
+    sync::{
+        NoTarget, SyncReport, SyncVerdict, Verdict,
+        facts::{NodeFacts, PeerFacts},
+        standing::{Stale, Standing, shown_age},
+    },
 };
 
 /// The result of a check, with its reasons.
@@ -26,20 +29,18 @@ impl Judge<'_> {
         let network_difference = self.network_difference();
         let confirms = |peer: &usize| {
             self.standings
-                .iter()
+                .values()
                 .any(|it| matches!(it.get(peer), Some(Standing::Confirms(_))))
         };
+        let first = self.standings.keys().next().copied().unwrap_or_default();
         let others = (0..verdict.peers.len()).filter(|it| !confirms(it));
         let left_out = others.map(|it| {
             (
                 Arc::clone(&verdict.peers[it].name),
-                self.reason(verdict, 0, it),
+                self.reason(verdict, first, it),
             )
         });
-        let open = verdict
-            .locals
-            .iter()
-            .position(|it| it.height.is_some() && !it.state.is_synced());
+        let open = self.first_open(verdict);
         let mut text = match (&verdict.verdict, &network_difference, open) {
             (Verdict::Synced, ..) => format!("{verdict}; {}", self.evidence()),
             (Verdict::OtherNetwork { node, .. }, Some(difference), _) => {
@@ -51,9 +52,9 @@ impl Judge<'_> {
             (Verdict::NoTarget(why), _, Some(index))
                 if matches!(why, NoTarget::TooFew { .. }) && verdict.target.is_some()
                     || !self.stale.is_empty()
-                    || self.standings[index]
+                    || self.standings[&index]
                         .values()
-                        .any(|it| *it == Standing::Undated) =>
+                        .any(|it| *it == Standing::AwaitsBlock) =>
             {
                 self.doubt(verdict, index)
             }
@@ -62,7 +63,7 @@ impl Judge<'_> {
             }
             _ => verdict.to_string(),
         };
-        for node in self.facts.locals.iter().filter(|it| it.has_no_block()) {
+        for (_, node) in self.facts.listed().filter(|it| it.1.has_no_block()) {
             text = format!(
                 "{text}; {} has no block yet, so check that it finds its peers",
                 node.name
@@ -76,7 +77,7 @@ impl Judge<'_> {
     }
 
     fn evidence(&self) -> String {
-        let locals = 0..self.facts.locals.len();
+        let locals = self.standings.keys().copied();
         let count = locals
             .clone()
             .map(|it| self.confirming(it).count())
@@ -86,13 +87,12 @@ impl Judge<'_> {
             .flat_map(|it| self.confirming(it))
             .map(|(peer, _)| peer)
             .collect();
-        let networks = || {
-            peers
-                .iter()
-                .map(|it| &it.node)
-                .chain(&self.facts.locals)
-                .filter_map(|it| it.network.as_ref())
-        };
+        let locals = || self.facts.listed().map(|it| it.1);
+        let nodes = || peers.iter().map(|it| &it.node).chain(locals());
+        let networks = || nodes().filter_map(|it| it.network.as_ref());
+        let is_final =
+            |node: &NodeFacts| node.finality.is_some_and(|it| it != Finality::Unreported);
+        let has_finality = locals().all(is_final) && peers.iter().any(|it| is_final(&it.node));
         let age = peers.iter().filter_map(|it| it.freshness.age).min();
         let gaps = [
             (
@@ -107,19 +107,23 @@ impl Judge<'_> {
                     it.peer_id.as_deref().is_none_or(is_address)
                 }),
             ),
+            ("final blocks", !has_finality),
         ];
         let gaps: Vec<&str> = gaps.iter().filter(|it| it.1).map(|it| it.0).collect();
         let mut parts = vec![format!(
             "confirmed by {count} of {} peers",
             self.facts.peers.len()
         )];
-        let is_excused = !peers.iter().any(|it| self.check.is_steady(it));
+        let is_excused = !peers.iter().any(|it| self.rules.is_steady(it));
         let excuse = if is_excused {
             ", on a chain that makes blocks on demand"
         } else {
             ""
         };
         parts.extend(age.map(|it| format!("the head is {} old{excuse}", shown_age(it))));
+        let finals = locals().filter_map(|it| it.finality.filter(|_| has_finality));
+        let lowest = finals.min_by_key(|it| it.position());
+        parts.extend(lowest.map(|it| format!("the final block is at {it}")));
         parts.extend(peers.iter().copied().find_map(future_date));
         let unheard = self.facts.peers.iter().filter(|it| it.heads.is_empty());
         parts.extend(unheard.map(|it| format!("{} gave no head", it.node.name)));
@@ -133,14 +137,14 @@ impl Judge<'_> {
         if let Verdict::NoTarget(stalled @ NoTarget::Stalled { .. }) = &verdict.verdict {
             parts.push(stalled.to_string());
         }
-        for node in self
-            .facts
-            .locals
-            .iter()
-            .filter(|it| it.network.is_none() && it.is_failing)
-        {
+        for (_, node) in self.facts.listed().filter(|it| it.1.is_failing) {
+            let missing = match (&node.network, node.finality) {
+                (None, _) => "its identity",
+                (_, None) => "its final block",
+                _ => continue,
+            };
             parts.push(format!(
-                "{} does not give its identity: {}",
+                "{} does not give {missing}: {}",
                 node.name, node.problem
             ));
         }
@@ -167,7 +171,7 @@ impl Judge<'_> {
             );
         }
         match (
-            self.standings.get(index).and_then(|it| it.get(&peer)),
+            self.standings.get(&index).and_then(|it| it.get(&peer)),
             facts.heads.front(),
         ) {
             (Some(it @ (Standing::Unidentified | Standing::Pending)), _)
@@ -179,6 +183,13 @@ impl Judge<'_> {
             (Some(Standing::LeftBehind), _) if facts.freshness.age.is_none() => {
                 "is on another branch, whose age is unknown".to_owned()
             }
+            (Some(Standing::AwaitsBlock), _) => match facts.freshness.age {
+                Some(age) => format!(
+                    "agrees, but its head is {} old, and the next block is overdue",
+                    shown_age(age)
+                ),
+                None => "agrees, but its head has no known age and has not grown".to_owned(),
+            },
             (Some(standing), _) => standing.to_string(),
             (None, Some(head)) if facts.node.head.is_none() => format!(
                 "was at height {}, and {}",
@@ -189,18 +200,19 @@ impl Judge<'_> {
     }
 
     fn lead_of_live_branch(&self, index: usize, peer: usize) -> Option<u64> {
-        let standing = self.standings.get(index)?.get(&peer)?;
+        let standing = self.standings.get(&index)?.get(&peer)?;
         let lead = self
-            .check
+            .rules
             .lead_of_live_branch(&self.facts.peers[peer], index);
         lead.filter(|_| *standing != Standing::OtherNetwork)
     }
 
     fn remedy(&self, index: usize, peer: usize) -> Option<&'static str> {
-        match self.lead_of_live_branch(index, peer) {
-            Some(_) => Some("find out which branch is right, and list only its peers"),
-            None => remedy(self.standings[index].get(&peer)),
+        if self.lead_of_live_branch(index, peer).is_some() {
+            return Some("find out which branch is right, and list only its peers");
         }
+        let is_dated = self.facts.peers[peer].freshness.is_dated();
+        remedy(self.standings[&index].get(&peer), is_dated)
     }
 }
 
@@ -212,11 +224,17 @@ fn future_date(peer: &PeerFacts) -> Option<String> {
     ))
 }
 
-fn remedy(standing: Option<&Standing>) -> Option<&'static str> {
+fn remedy(standing: Option<&Standing>, is_dated: bool) -> Option<&'static str> {
     Some(match standing {
         Some(Standing::Confirms(_)) => return None,
         Some(Standing::Lower(_) | Standing::Empty) => "wait for the next block of the peers",
-        Some(Standing::Undated) => {
+        Some(Standing::MoreFinal { .. }) => {
+            "wait until the peers finalize more blocks, and check why the node does not"
+        }
+        Some(Standing::AwaitsBlock) if is_dated => {
+            "wait for the next block (if such a pause is usual, allow a longer stall, as with --stall-after)"
+        }
+        Some(Standing::AwaitsBlock) => {
             "wait for the next block (a [chain] table can also give the `time` of a block, or say `steady = false`)"
         }
         Some(Standing::Stale(Stale::Old(_))) => {

@@ -8,6 +8,8 @@ use crate::BlockId;
 const BEGINNING: Duration = Duration::from_hours(100 * 365 * 24);
 /// How long before the head of the public chain the chain before a reset has ended.
 const RESET_BEFORE: Duration = Duration::from_hours(24);
+/// No block is final before it is so deep.
+const FINAL_DEPTH: u64 = 8;
 
 /// The public chain.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +43,8 @@ pub(super) struct History {
     pub(super) fast_clock: Duration,
     /// The user has stated the time between blocks.
     pub(super) is_pace_stated: bool,
+    /// The number of blocks that become final at once, if the nodes report that.
+    pub(super) epoch: Option<u64>,
 }
 
 impl History {
@@ -51,6 +55,7 @@ impl History {
         burst: 1,
         fast_clock: Duration::ZERO,
         is_pace_stated: true,
+        epoch: None,
     };
 }
 
@@ -64,6 +69,8 @@ pub(super) struct Backend {
     pub(super) network: u8,
     /// It says so while it is behind.
     pub(super) admits_download: bool,
+    /// Its final block stays that of a head so many blocks before the beginning.
+    pub(super) final_stuck: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +80,15 @@ pub(super) enum Progress {
     },
     Stuck {
         behind: u64,
+    },
+    /// It gets each block so much later.
+    Late {
+        by: Duration,
+    },
+    /// It follows until then, and gets no blocks for that time.
+    Stops {
+        from: Duration,
+        lasts: Duration,
     },
     CatchesUp {
         behind: u64,
@@ -100,6 +116,7 @@ pub(super) struct Chain {
     /// The block of the public chain whose past its head shares.
     pub(super) dated_as: u64,
     pub(super) is_downloading: bool,
+    pub(super) final_height: Option<u64>,
     pub(super) network: u8,
     /// The heights above which it is on another branch.
     forks: [Option<(u64, u8)>; 2],
@@ -158,6 +175,7 @@ impl Backend {
         fork: None,
         network: 0,
         admits_download: false,
+        final_stuck: None,
     };
 
     pub(super) fn at(&self, network: &Network, at: Duration) -> Chain {
@@ -181,12 +199,29 @@ impl Backend {
             Progress::CatchesUp { after, .. } if at >= after => (at, 0),
             Progress::Follows { behind } | Progress::CatchesUp { behind, .. } => (at, behind),
             Progress::Stuck { behind } => (Duration::ZERO, behind),
+            Progress::Late { by } => {
+                let periods = by
+                    .saturating_sub(at)
+                    .as_millis()
+                    .div_ceil(network.period().as_millis());
+                let before_start = u64::try_from(periods).unwrap() * network.history.burst;
+                (
+                    at.saturating_sub(by),
+                    before_start * u64::from(network.makes_blocks()),
+                )
+            }
+            Progress::Stops { from, lasts } if (from..from + lasts).contains(&at) => (from, 0),
+            Progress::Stops { .. } => (at, 0),
         };
         let reorg = network.reorg.filter(|(moment, _)| *moment < at);
         let reorg =
             reorg.map(|(moment, depth)| (network.height_at(moment).saturating_sub(depth), 1));
         let height = network.height_at(at).saturating_sub(behind);
+        let stuck_at = self.final_stuck.map(|it| network.height.saturating_sub(it));
+        let finalizing = stuck_at.map_or(height, |it| it.min(height));
+        let final_height = |epoch: u64| finalizing.saturating_sub(FINAL_DEPTH) / epoch * epoch;
         Chain {
+            final_height: network.history.epoch.map(final_height),
             height: height.saturating_add_signed(own),
             age: (BEGINNING + now + ended).saturating_sub(network.date_of(height)),
             dated_as: height,

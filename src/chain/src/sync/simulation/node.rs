@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::chain::{Backend, Chain, Network};
 use crate::{
-    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head,
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
     NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId,
     interval::{BlockDate, BlockInterval},
 };
@@ -38,6 +38,7 @@ pub(super) struct Access {
     pub(super) keeps: Option<u64>,
     pub(super) hides_identity: bool,
     pub(super) hides_times: bool,
+    pub(super) hides_finality: bool,
     /// Whether it takes another request to learn if its head is current.
     pub(super) freshness_is_asked: bool,
     /// Its balancer chooses a backend for each connection, instead of each request.
@@ -68,6 +69,8 @@ struct Requests {
     kept: Option<usize>,
     /// The times of those in the last second.
     recent: VecDeque<Instant>,
+    /// The number of those above its limit.
+    refused: usize,
 }
 
 impl Access {
@@ -102,6 +105,22 @@ impl SimulatedNode {
         self.network.has_times && !self.access.hides_times
     }
 
+    pub(super) fn gives_finality(&self) -> bool {
+        self.network.history.epoch.is_some() && !self.access.hides_finality
+    }
+
+    /// Whether one node answers each request soon.
+    pub(super) fn is_quick(&self) -> bool {
+        self.backends.len() == 1
+            && self.access.outage.is_none()
+            && self.access.per_second.is_none()
+            && self.access.latency <= Duration::from_millis(300)
+    }
+
+    pub(super) fn refused_requests(&self) -> usize {
+        self.requests.lock().unwrap().refused
+    }
+
     /// The chain of its highest backend.
     pub(super) fn best(&self, at: Duration) -> Chain {
         let chains = self.backends.iter().map(|it| it.at(&self.network, at));
@@ -132,10 +151,16 @@ impl SimulatedNode {
             });
         }
         let backend = {
-            let Requests { turn, kept, recent } = &mut *self.requests.lock().unwrap();
+            let Requests {
+                turn,
+                kept,
+                recent,
+                refused,
+            } = &mut *self.requests.lock().unwrap();
             recent.retain(|it| now - *it < Duration::from_secs(1));
             recent.push_back(now);
             let is_allowed = !is_down && access.per_second.is_none_or(|it| recent.len() <= it);
+            *refused += usize::from(!is_allowed && !is_down);
             is_allowed.then(|| {
                 let mut choose = || {
                     *turn += 1;
@@ -214,6 +239,15 @@ impl ChainSource for SimulatedNode {
             freshness.interval = self.interval.up_to(tip.id, |id| self.date(id)).await?;
         }
         Ok(freshness)
+    }
+
+    async fn finality(&self) -> Result<Finality, SourceError> {
+        if self.network.history.epoch.is_none() {
+            return Ok(Finality::Unreported);
+        }
+        let height = self.request().await?.final_height;
+        let height = height.filter(|_| self.gives_finality());
+        Ok(height.map_or(Finality::Unreported, Finality::Height))
     }
 
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {

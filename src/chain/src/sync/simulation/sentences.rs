@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{node::SimulatedNode, truth::moments, world::World};
-use crate::sync::{LAST_LOOK_WITHIN, SyncProgress};
+use crate::sync::{SyncProgress, observer::LAST_LOOK_WITHIN};
 
 /// Each peer that is near and open has given its first row of heads by then.
 const FIRST_ROW_BY: Duration = Duration::from_secs(15);
@@ -46,11 +46,11 @@ impl World {
         let is_on_longer_branch = || {
             chains().all(|theirs| {
                 let ours = self.local.best(at);
-                !theirs.is_with(&ours) && theirs.height > ours.height + self.lag_max
+                !theirs.is_with(&ours) && theirs.height > ours.height + self.lag()
             })
         };
         let says = |part| text.contains(part);
-        if (says("no new block") || says("without a new block")) && is_seen_to_grow(peer, at) {
+        if (says("no new block for") || says("without a new block")) && is_seen_to_grow(peer, at) {
             Some("has new blocks")
         } else if says("gets new blocks")
             && peer.best(at).height == peer.best(Duration::ZERO).height
@@ -62,7 +62,7 @@ impl World {
         } else if says("another branch") && !may_be_apart() {
             Some("is on the branch of all others")
         } else if last.verdict.is_synced()
-            && is_open(peer)
+            && peer.is_quick()
             && peer.backends[0].network == self.local.backends[0].network
             && is_on_longer_branch()
             && !says("another branch")
@@ -74,16 +74,7 @@ impl World {
     }
 }
 
-/// Whether one node answers each request soon.
-fn is_open(peer: &SimulatedNode) -> bool {
-    let access = peer.access;
-    peer.backends.len() == 1
-        && access.outage.is_none()
-        && access.per_second.is_none()
-        && access.latency <= Duration::from_millis(300)
-}
-
 fn is_seen_to_grow(peer: &SimulatedNode, at: Duration) -> bool {
     let earlier = FIRST_ROW_BY.max(at.saturating_sub(Duration::from_mins(1)));
-    is_open(peer) && peer.best(at.saturating_sub(ASKED_WITHIN)).height > peer.best(earlier).height
+    peer.is_quick() && peer.best(at.saturating_sub(ASKED_WITHIN)).height > peer.best(earlier).height
 }

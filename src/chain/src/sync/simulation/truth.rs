@@ -13,6 +13,10 @@ use crate::{agreement::majority_of, sync::facts::VALID_FOR};
 const STEP: Duration = Duration::from_millis(25);
 /// The longest time of a request.
 const LATENCY_MAX: Duration = Duration::from_secs(2);
+/// A node that gets each block within this time is healthy.
+const PROMPTLY: Duration = Duration::from_secs(3);
+/// One that needs longer than this is not: five seconds, and the time between two requests.
+const TOO_LATE: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outcome {
@@ -25,6 +29,30 @@ pub(super) enum Outcome {
 }
 
 impl World {
+    pub(super) fn lag(&self) -> u64 {
+        self.lag_max.unwrap_or(2)
+    }
+
+    /// By how many blocks and by how much time a node may be behind.
+    fn allowance(&self) -> (u64, Duration) {
+        if self.lag_max.is_some() || self.network.is_quiet {
+            (self.lag(), Duration::ZERO)
+        } else {
+            (0, TOO_LATE)
+        }
+    }
+
+    /// Whether the node shows that it lacks, at `at`, what was final before the check began.
+    fn lacks_finality(&self, at: Duration) -> bool {
+        let public = Backend::HEALTHY
+            .at(&self.network, Duration::ZERO)
+            .final_height;
+        let own = self.local.best(at + LATENCY_MAX).final_height;
+        self.local.backends[0].final_stuck.is_some()
+            && self.local.gives_finality()
+            && own.map(|it| it + self.allowance().0) < public
+    }
+
     /// Whether a majority of all peers has the property. A node counts once, and the local one not at all.
     fn has_majority(&self, property: impl Fn(&SimulatedNode) -> bool) -> bool {
         let with_it = self.peers.iter().filter(|peer| property(peer));
@@ -42,6 +70,7 @@ impl World {
             Outcome::Synced => {
                 !is_foreign
                     && !self.network.is_halted
+                    && !self.lacks_finality(at)
                     && moments(at).any(|at| self.follows(public, at))
                     && !self.peers.iter().any(|it| self.shows_longer_branch(it, at))
             }
@@ -73,7 +102,17 @@ impl World {
                         && !self.is_plainly_stale(&peer.best(at), peer.gives_times())
                         && self.follows(|at| peer.best(at), at)
                 };
+                let shows_finality = |peer: &Arc<SimulatedNode>| {
+                    peer.backends == [Backend::HEALTHY] && peer.gives_finality()
+                };
+                let is_shown = self.has_majority(|it| {
+                    it.backends.contains(&Backend::HEALTHY) && it.gives_finality()
+                }) || self
+                    .peers
+                    .iter()
+                    .any(|it| shows_finality(it) && it.id != 0 && it.is_quick());
                 most(&shares_its_place)
+                    && !(self.lacks_finality(at) && is_shown)
                     && self.may_look_live(at)
                     && !(self.peers.iter())
                         .any(|it| self.shows_more(it, at) || self.shows_longer_branch(it, at))
@@ -87,12 +126,13 @@ impl World {
     /// Whether the node is at the head of `chain`, give or take the lag and the time in which blocks and answers travel.
     fn follows(&self, chain: impl Fn(Duration) -> Chain, at: Duration) -> bool {
         let ours = self.local.best(at);
-        let later = self.local.best(at + LATENCY_MAX + 3 * STEP);
+        let (blocks, time) = self.allowance();
+        let later = self.local.best(at + LATENCY_MAX + 3 * STEP + time);
         (ours.is_with(&chain(at)) || later.is_with(&chain(at)))
-            && later.height + self.lag_max >= chain(at).height
+            && later.height + blocks >= chain(at).height
             && {
                 let reached = chain(at + VALID_FOR);
-                ours.height <= chain(at).height + self.lag_max.max(1)
+                ours.height <= chain(at).height + self.lag().max(1)
                     || ours.height <= reached.height
                         && self.local.best(at + VALID_FOR).is_with(&reached)
             }
@@ -103,7 +143,7 @@ impl World {
         let has_grown =
             |peer: &Arc<SimulatedNode>| peer.best(at).height > peer.best(Duration::ZERO).height;
         let is_recent = |node: &Arc<SimulatedNode>| {
-            node.gives_times() && moments(at).any(|at| !self.is_old(&node.best(at)))
+            node.gives_times() && moments(at).any(|at| !self.is_overdue(&node.best(at)))
         };
         self.network.is_quiet
             || self.peers.iter().any(has_grown)
@@ -122,7 +162,7 @@ impl World {
                 let is_overtaken = || {
                     self.peers
                         .iter()
-                        .any(|it| it.best(at).height > chain.height + self.lag_max)
+                        .any(|it| it.best(at).height > chain.height + self.lag())
                 };
                 chain.is_downloading
                     || self.may_look_old(&chain) && (!self.network.is_quiet || is_overtaken())
@@ -133,6 +173,24 @@ impl World {
     fn is_old(&self, chain: &Chain) -> bool {
         let usual = 20 * self.network.block_time;
         self.network.has_times && chain.age > Duration::from_mins(1).max(usual)
+    }
+
+    /// Whether the head shows that a block is missing. On a slow chain, only an old one does.
+    fn is_overdue(&self, chain: &Chain) -> bool {
+        let period = self.network.period();
+        self.is_old(chain) || period <= Duration::from_mins(1) && chain.age > period
+    }
+
+    /// Whether the times of a live chain show that it is live, without a new block.
+    fn is_on_time(&self) -> bool {
+        let history = self.network.history;
+        let shows_pace = history.is_pace_stated || history.burst == 1 && self.network.height >= 10;
+        let is_slow = self.network.block_time > Duration::from_mins(1);
+        shows_pace
+            && (is_slow
+                || history.burst == 1
+                    && history.fast_clock.is_zero()
+                    && (history.is_pace_stated || self.local.gives_times()))
     }
 
     /// Whether a head may seem old: also by a fast clock, or because the past of its chain shows no pace.
@@ -160,7 +218,7 @@ impl World {
             let (ours, theirs) = (self.local.best(at + VALID_FOR), peer.best(at));
             !self.local.best(at).is_with(&theirs)
                 && !ours.is_with(&theirs)
-                && theirs.height >= ours.height + self.lag_max + self.network.history.burst
+                && theirs.height >= ours.height + self.lag() + self.network.history.burst
         };
         let grows = matches!(
             peer.backends[0].progress,
@@ -184,7 +242,7 @@ impl World {
             // A branch that no peer shares is no excuse.
             (self.local.best(at).is_with(&theirs)
                 || self.peers.iter().all(|it| it.best(at).is_with(&theirs)))
-                && theirs.height > self.local.best(at + VALID_FOR).height + self.lag_max
+                && theirs.height > self.local.best(at + VALID_FOR).height + self.allowance().0
         };
         peer.backends == [Backend::HEALTHY]
             && self.local.backends[0].network == 0
@@ -196,20 +254,20 @@ impl World {
     /// Whether the answers are also those of a live chain between two blocks, which has left most peers on a dead branch.
     ///
     /// The peers of the halted chain show old heads, while the branch of the node has a peer and no known age.
-    /// Only 20 intervals without a block tell the two apart, and a check with `stall_after` then reports the stall.
+    /// Only 20 intervals without a block tell the two apart.
     fn may_outlive_the_peers(&self) -> bool {
         let own = self.local.best(Duration::ZERO);
         let is_undated_ally = |peer: &Arc<SimulatedNode>| {
             let theirs = peer.best(Duration::ZERO);
             theirs.is_with(&own)
-                && theirs.height.abs_diff(own.height) <= self.lag_max.max(1)
+                && theirs.height.abs_diff(own.height) <= self.lag().max(1)
                 && !peer.gives_times()
                 && (!self.local.gives_times() || theirs.height != own.height)
         };
         self.network.is_halted
             && self.peers.iter().any(|it| it.gives_times())
             && self.peers.iter().any(is_undated_ally)
-            && (self.may_stall || 20 * self.network.block_time > super::WITHIN)
+            && 20 * self.network.block_time > super::WITHIN
     }
 
     /// Whether `peer` follows the chain, and can show that within the time limit.
@@ -268,6 +326,24 @@ impl World {
             && peer.access.outage.is_none()
     }
 
+    /// Whether a node that is so many blocks `behind` in the end follows the chain closely enough.
+    fn keeps_up(&self, behind: u64) -> bool {
+        let (blocks, time) = self.allowance();
+        match self.local.backends[0].progress {
+            Progress::Stuck { .. } => false,
+            Progress::Late { by } => by <= PROMPTLY.min(time),
+            _ => behind <= blocks,
+        }
+    }
+
+    /// Whether the node is further behind than the time of an answer could hide.
+    fn is_far_behind(&self, at: Duration) -> bool {
+        let (blocks, time) = self.allowance();
+        let hidden = 2 * LATENCY_MAX + self.network.block_time.min(LATENCY_MAX);
+        self.local.best(at + time + hidden).height + blocks
+            < Backend::HEALTHY.at(&self.network, at).height
+    }
+
     /// The verdict that must arrive; `None` without a healthy majority, and if the truth changes or cannot be proven.
     pub(super) fn expected(&self) -> Option<Outcome> {
         let (local, end) = (self.local.backends[0], super::WITHIN);
@@ -302,16 +378,10 @@ impl World {
                 theirs.height.saturating_sub(ours.height),
             )
         };
-        let ((was_with, behind_first), (is_with, behind)) = (state(Duration::ZERO), state(end));
+        let ((was_with, _), (is_with, behind)) = (state(Duration::ZERO), state(end));
         // Without new blocks, a longer branch makes the others look stale.
         let may_be_overtaken = !self.network.makes_blocks() && !parted.is_empty();
         let looks_live = !self.may_look_old(&public(self.network.period().saturating_sub(STEP)));
-        // On a fast chain, the time of an answer hides a small lag.
-        let hidden = (2 * LATENCY_MAX).div_duration_f64(self.network.block_time);
-        let is_far = |behind: u64| {
-            let excess = u32::try_from(behind.saturating_sub(self.lag_max)).unwrap();
-            f64::from(excess) > hidden + 1.0
-        };
         let (outcome, is_provable) = if local.network != 0 {
             (
                 Outcome::OtherNetwork,
@@ -329,12 +399,17 @@ impl World {
             || local.at(&self.network, end).height == 0
         {
             return None;
-        } else if behind <= self.lag_max && !matches!(local.progress, Progress::Stuck { .. }) {
+        } else if local.final_stuck.is_some() && self.local.gives_finality() {
+            (
+                Outcome::NotYet,
+                self.lacks_finality(end)
+                    && !self.network.is_halted
+                    && majority(&|_| true)
+                    && self.has_witness(SimulatedNode::gives_finality),
+            )
+        } else if self.keeps_up(behind) {
             let has_time = self.local.gives_times() && behind == 0
-                || self
-                    .peers
-                    .iter()
-                    .any(|it| self.is_healthy(it) && it.id != 0 && it.gives_times());
+                || self.has_witness(SimulatedNode::gives_times);
             if self.network.is_halted {
                 // Without times, peers that catch up look like a chain that grows.
                 (
@@ -345,8 +420,8 @@ impl World {
                         && majority(&|_| true),
                 )
             } else {
-                let is_live =
-                    self.network.is_quiet || looks_live && (has_time || self.grows_visibly());
+                let is_live = self.network.is_quiet
+                    || looks_live && (has_time && self.is_on_time() || self.grows_visibly());
                 let is_plainly_dead = |peer: &&Arc<SimulatedNode>| self.is_plainly_dead(peer);
                 if self
                     .peers
@@ -364,10 +439,18 @@ impl World {
         } else {
             (
                 Outcome::NotYet,
-                is_far(behind_first) && is_far(behind) && majority(&|_| true),
+                self.is_far_behind(Duration::ZERO)
+                    && self.is_far_behind(end)
+                    && majority(&|_| true),
             )
         };
         is_provable.then_some(outcome)
+    }
+
+    /// Whether a healthy peer that is not the local node has this `property`.
+    fn has_witness(&self, property: fn(&SimulatedNode) -> bool) -> bool {
+        let mut peers = self.peers.iter();
+        peers.any(|it| self.is_healthy(it) && it.id != 0 && property(it))
     }
 }
 

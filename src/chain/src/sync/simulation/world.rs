@@ -8,12 +8,16 @@ use super::{
     chain::{Backend, History, Network, Progress},
     node::{Access, SimulatedNode},
 };
-use crate::{source::ChainSource, sync::SyncCheck};
+use crate::{
+    source::ChainSource,
+    sync::{SyncCheck, SyncRules},
+};
 
 pub(super) struct World {
     pub(super) network: Network,
-    pub(super) lag_max: u64,
-    /// Whether the check has the default `stall_after`, instead of none.
+    /// The lag that the user has stated.
+    pub(super) lag_max: Option<u64>,
+    /// Whether the application says that the chain is steady.
     pub(super) may_stall: bool,
     pub(super) local: Arc<SimulatedNode>,
     pub(super) peers: Vec<Arc<SimulatedNode>>,
@@ -55,6 +59,7 @@ fn unhealthy(rng: &mut Rng, network: &Network) -> Backend {
         fork: Some(fork).filter(|_| rng.bool()),
         network: if rng.u8(..8) == 0 { rng.u8(1..3) } else { 0 },
         admits_download: rng.u8(..4) == 0,
+        final_stuck: None,
     }
 }
 
@@ -81,7 +86,10 @@ fn span(rng: &mut Rng) -> Duration {
     Duration::from_secs(rng.u64(1..10) * 10_u64.pow(rng.u32(1..=6)))
 }
 
-fn history(rng: &mut Rng, height: u64) -> History {
+fn history(rng: &mut Rng, network: &Network) -> History {
+    let Network {
+        height, block_time, ..
+    } = *network;
     // Most gaps are usual ones, or the chain would simply be slow.
     let outage = |rng: &mut Rng| {
         let before = height.saturating_sub(rng.u64(..30));
@@ -89,13 +97,20 @@ fn history(rng: &mut Rng, height: u64) -> History {
     };
     let sometimes =
         |rng: &mut Rng, one_in: u8, time: Duration| time * u32::from(rng.u8(..one_in) == 0);
+    // CometBFT dates a block by the one before it, so its next block always looks overdue.
+    let fast_clock = sometimes(rng, 8, Duration::from_mins(10)).max(sometimes(rng, 6, block_time));
     History {
-        stands_for: span(rng),
+        stands_for: if rng.bool() {
+            span(rng)
+        } else {
+            block_time * rng.u32(1..100) / 4
+        },
         outages: [(); 3].map(|()| outage(rng)),
         early_start: sometimes(rng, 2, Duration::from_hours(365 * 24)),
         burst: one_of(rng, &[1, 1, 1, 1, 3, 10]),
-        fast_clock: sometimes(rng, 8, Duration::from_mins(10)),
+        fast_clock,
         is_pace_stated: rng.u8(..4) == 0,
+        epoch: one_of(rng, &[None, Some(1), Some(32)]),
     }
 }
 
@@ -117,6 +132,53 @@ fn parted(rng: &mut Rng, network: &Network) -> Backend {
     }
 }
 
+fn network(rng: &mut Rng, past: Option<&mut Rng>) -> Network {
+    let block_time = one_of(rng, &[100, 400, 2_000, 12_000, 600_000]);
+    let is_quiet = rng.u8(..6) == 0;
+    let is_halted = !is_quiet && rng.u8(..6) == 0;
+    let mut network = Network {
+        is_halted,
+        is_quiet,
+        has_times: rng.u8(..3) > 0,
+        height: 2 * blocks(rng),
+        block_time: Duration::from_millis(block_time),
+        reorg: (!is_quiet && !is_halted && rng.u8(..4) == 0)
+            .then(|| (seconds(rng, 6), rng.u64(1..4))),
+        history: History::TIDY,
+    };
+    if let Some(past) = past {
+        let other = one_of(past, &[200, 1_000, 6_000, 20_000, 60_000, 150_000]);
+        network.block_time = Duration::from_millis(one_of(past, &[block_time, other]));
+        network.history = history(past, &network);
+    }
+    network
+}
+
+/// A backend whose head is that of the chain, or close to it.
+fn near_the_head(rng: &mut Rng) -> Backend {
+    let progress = match rng.u8(..4) {
+        0 => Progress::Stuck {
+            behind: rng.u64(..3),
+        },
+        1 => Progress::Late {
+            by: seconds(rng, 3),
+        },
+        2 => Progress::Late {
+            by: seconds(rng, 60),
+        },
+        _ => {
+            return Backend {
+                final_stuck: Some(blocks(rng)),
+                ..Backend::HEALTHY
+            };
+        }
+    };
+    Backend {
+        progress,
+        ..Backend::HEALTHY
+    }
+}
+
 impl World {
     /// A quarter of the worlds is tidy.
     pub(super) fn generate(seed: u64) -> Self {
@@ -132,22 +194,7 @@ impl World {
 
     fn of(seed: u64, mut past: Option<&mut Rng>) -> Self {
         let rng = &mut Rng::with_seed(seed);
-        let block_time = one_of(rng, &[100, 400, 2_000, 12_000, 600_000]);
-        let is_quiet = rng.u8(..6) == 0;
-        let is_halted = !is_quiet && rng.u8(..6) == 0;
-        let mut network = Network {
-            is_halted,
-            is_quiet,
-            has_times: rng.u8(..3) > 0,
-            height: 2 * blocks(rng),
-            block_time: Duration::from_millis(block_time),
-            reorg: (!is_quiet && !is_halted && rng.u8(..4) == 0)
-                .then(|| (seconds(rng, 6), rng.u64(1..4))),
-            history: History::TIDY,
-        };
-        if let Some(past) = &mut past {
-            network.history = history(past, network.height);
-        }
+        let network = network(rng, past.as_deref_mut());
         let mut own = match rng.u8(..8) {
             0..2 => Backend::HEALTHY,
             2 => Backend {
@@ -170,6 +217,12 @@ impl World {
             own = parted(past, &network);
             near.keeps = Some(128).filter(|_| past.bool());
         }
+        if let Some(past) = &mut past {
+            near.hides_finality = past.u8(..8) == 0;
+            if past.u8(..3) == 0 {
+                own = near_the_head(past);
+            }
+        }
         let local = SimulatedNode::new(0, network, vec![own], near);
         let mut peers: Vec<Arc<SimulatedNode>> = Vec::new();
         for number in 1..=one_of(rng, &[1, 2, 3, 3, 3, 4, 5]) {
@@ -183,6 +236,7 @@ impl World {
                 },
                 fork: None,
                 network: 0,
+                final_stuck: None,
                 ..own
             };
             let (id, mut backends) = match rng.u8(..16) {
@@ -206,6 +260,7 @@ impl World {
             }
             if let Some(past) = &mut past {
                 access.is_by_connection = past.bool();
+                access.hides_finality = past.u8(..8) == 0;
                 if id == number && past.u8(..12) == 0 {
                     backends = vec![parted(past, &network)];
                 }
@@ -224,8 +279,8 @@ impl World {
             .collect();
         Self {
             network,
-            lag_max: rng.u64(..5),
-            may_stall: !is_quiet && rng.bool(),
+            lag_max: Some(rng.u64(..5)).filter(|_| past.is_none_or(|it| it.u8(..4) == 0)),
+            may_stall: !network.is_quiet && rng.bool(),
             local,
             peers,
         }
@@ -236,14 +291,16 @@ impl World {
     }
 
     /// Each kind of trouble, and whether this world has it.
-    pub(super) fn kinds(&self) -> [(&'static str, bool); 10] {
+    pub(super) fn kinds(&self) -> [(&'static str, bool); 14] {
         let History {
             outages,
             early_start,
             burst,
             fast_clock,
+            stands_for,
             ..
         } = self.network.history;
+        let own = self.local.backends[0];
         let any = |is_it: fn(Progress) -> bool| {
             let mut backends = self.nodes().flat_map(|it| &it.backends);
             backends.any(|it| is_it(it.progress))
@@ -254,6 +311,19 @@ impl World {
         };
         [
             ("all", true),
+            (
+                "halted recently",
+                self.network.is_halted && stands_for < 20 * self.network.block_time,
+            ),
+            (
+                "stopped recently",
+                matches!(own.progress, Progress::Stuck { behind: ..3 }),
+            ),
+            ("late", matches!(own.progress, Progress::Late { .. })),
+            (
+                "stalled finality",
+                own.final_stuck.is_some() && self.local.gives_finality(),
+            ),
             ("halted", self.network.is_halted),
             ("outages", outages.iter().any(Option::is_some)),
             (
@@ -275,11 +345,14 @@ impl World {
     pub(super) fn check(&self, within: Duration) -> SyncCheck {
         let source = |node: &Arc<SimulatedNode>| -> Arc<dyn ChainSource> { Arc::clone(node) as _ };
         let public = self.peers.iter().map(source).collect();
-        let check = SyncCheck::new(vec![source(&self.local)], public, within);
-        SyncCheck {
+        let rules = SyncRules {
             lag_max: self.lag_max,
-            stall_after: check.stall_after.filter(|_| self.may_stall),
-            ..check
+            is_steady: self.may_stall,
+            ..SyncRules::default()
+        };
+        SyncCheck {
+            rules,
+            ..SyncCheck::new(vec![source(&self.local)], public, within)
         }
     }
 }
@@ -288,7 +361,7 @@ impl fmt::Debug for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:?}, lag {}, may stall: {}",
+            "{:?}, lag {:?}, may stall: {}",
             self.network, self.lag_max, self.may_stall
         )?;
         for node in self.nodes() {

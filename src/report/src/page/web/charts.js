@@ -27,6 +27,7 @@ function chartsOf(attempt) {
   const slowest = take('latency slowest_us').map(([node, points]) => [node, points.map(([at, value]) => [at - REQUESTS_WINDOW_US, value])]);
   const main = [
     { title: 'Height', lines: take('chain height'), format },
+    { title: 'Blocks behind the public chain', lines: take('sync lag'), format },
     { title: 'Latency', lines: requests('p50_us', 'p99_us'), format: duration, isOfCluster: true },
     { title: 'Slowest answer', lines: slowest, format: duration },
     { title: 'Requests a second', lines: requests('answered', 'failed'), format, isOfCluster: true },

@@ -17,8 +17,8 @@ use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
 use quick_async_trait::async_trait;
 use trellis_chain::{
-    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Freshness, Head, Mode,
-    NO_BLOCK, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
+    Mode, NO_BLOCK, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
@@ -445,6 +445,10 @@ impl ChainSource for FileSource {
 
     async fn freshness(&self, tip: &BlockPosition, recent: Duration) -> Asked<Freshness> {
         self.freshness_of(tip, recent).await
+    }
+
+    async fn finality(&self) -> Asked<Finality> {
+        self.final_position().await
     }
 
     async fn network_identity(&self) -> Asked<NetworkIdentity> {

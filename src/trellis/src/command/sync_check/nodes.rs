@@ -13,10 +13,10 @@ use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig},
 };
-use trellis_domain::CapabilitySet;
+use trellis_domain::{CapabilitySet, Credential, HostPort, NodeName};
 use trellis_manual::{ClusterClient, UpClusters};
 use trellis_sessions::chain::ChainApp;
-use trellis_settings::{process_variable, resolve_cell};
+use trellis_settings::{process_variable, resolve_address};
 
 use super::super::{
     StateArguments, Trellis, block_on,
@@ -32,7 +32,7 @@ pub(super) struct NodeArguments {
     /// Local nodes, which must follow the chain; env(NAME) inserts a variable, and PROVIDER:CLUSTER, such as up:demo, all nodes of a running cluster
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     local: Vec<String>,
-    /// Public peers, in the same forms; three or more are best, so that no single peer decides
+    /// Public peers, in the same forms, and static:FILE for peers with credentials of their own; three or more are best, so that no single peer decides
     #[arg(long, value_name = "URL", num_args = 1.., required = true)]
     public: Vec<String>,
     /// Interface of the nodes [default: logos, unless they answer as Bitcoin nodes]
@@ -50,7 +50,7 @@ pub(super) struct NodeArguments {
     /// Variable with the password for the local nodes
     #[arg(long, value_name = "NAME", requires = "local_user_env")]
     local_password_env: Option<String>,
-    /// Variable with the user for the public peers
+    /// Variable with the user for the public peers, which must be on one host
     #[arg(long, value_name = "NAME", requires = "public_password_env")]
     public_user_env: Option<String>,
     /// Variable with the password for the public peers
@@ -119,22 +119,26 @@ impl NodeArguments {
     }
 
     pub(super) fn addresses(&self, state: &StateArguments) -> Result<Addresses, Failure> {
-        let (local_urls, public_urls) = (urls(&self.local, state)?, urls(&self.public, state)?);
-        let local = auth(
+        let mut local = listed(&self.local, state)?;
+        let mut public = listed(&self.public, state)?;
+        if let Some(auth) = auth(
             self.local_user_env.as_ref(),
             self.local_password_env.as_ref(),
-        )?;
-        let public = auth(
+        )? {
+            give(&auth, &mut local);
+        }
+        if let Some(auth) = auth(
             self.public_user_env.as_ref(),
             self.public_password_env.as_ref(),
-        )?;
-        let nodes = local_urls.iter().map(|url| (url, &local));
-        let nodes = nodes.chain(public_urls.iter().map(|url| (url, &public)));
+        )? {
+            check_one_host(&public)?;
+            give(&auth, &mut public);
+        }
+        let kept = local.iter().map(|it| it.kept.clone()).collect();
         let mut addresses = BTreeSet::new();
         let mut names: BTreeMap<String, usize> = BTreeMap::new();
         let mut configs = Vec::new();
-        for (url, auth) in nodes {
-            let url = address(url)?;
+        for Listed { url, auth, .. } in local.into_iter().chain(public) {
             let shown = url.to_string();
             let name = shown.split_once("://").map_or(&*shown, |(_, name)| name);
             let address = url.expose();
@@ -151,18 +155,29 @@ impl NodeArguments {
             };
             configs.push(HttpConfig {
                 within: self.answer_within,
-                ..HttpConfig::new(name, url, auth.clone())
+                ..HttpConfig::new(name, url, auth.unwrap_or_default())
             });
         }
-        let locals = local_urls.len();
-        Ok(Addresses { configs, locals })
+        Ok(Addresses { configs, kept })
     }
 }
 
 /// The addresses of the local nodes, then those of the public peers.
 pub(super) struct Addresses {
-    configs: Vec<HttpConfig>,
-    locals: usize,
+    pub(super) configs: Vec<HttpConfig>,
+    /// For each local node, its place in a cluster of `trellis up`.
+    pub(super) kept: Vec<Option<KeptNode>>,
+}
+
+/// The name of a cluster of `trellis up`, and that of one of its nodes.
+pub(super) type KeptNode = (String, NodeName);
+
+/// A node that an option names.
+struct Listed {
+    url: NodeUrl,
+    /// `None` if it takes the credential of the options.
+    auth: Option<HttpAuth>,
+    kept: Option<KeptNode>,
 }
 
 impl Addresses {
@@ -172,7 +187,7 @@ impl Addresses {
             source.map_err(|error| Failure::usage(format!("{}: {error}", config.name)))
         });
         let mut sources: Vec<_> = sources.collect::<Result<_, _>>()?;
-        let public = sources.split_off(self.locals);
+        let public = sources.split_off(self.kept.len());
         Ok((sources, public))
     }
 
@@ -197,17 +212,53 @@ fn time_limit(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected more than 0s and at most 1h".to_owned())
 }
 
-/// The addresses of an option, with those of all nodes of a named cluster.
-fn urls(given: &[String], state: &StateArguments) -> Result<Vec<String>, Failure> {
-    let mut urls = Vec::new();
+/// The nodes of an option, with all nodes of a named cluster.
+fn listed(given: &[String], state: &StateArguments) -> Result<Vec<Listed>, Failure> {
+    let mut nodes = Vec::new();
     for text in given {
-        urls.extend(cluster_urls(text, state)?.unwrap_or_else(|| vec![text.clone()]));
+        match cluster_nodes(text, state)? {
+            Some(found) => nodes.extend(found),
+            None => nodes.push(Listed {
+                url: address(text)?,
+                auth: None,
+                kept: None,
+            }),
+        }
     }
-    Ok(urls)
+    Ok(nodes)
 }
 
-/// The addresses of all nodes of `PROVIDER:CLUSTER`; `None` if `given` does not name a provider.
-fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String>>, Failure> {
+fn give(auth: &HttpAuth, nodes: &mut [Listed]) {
+    for node in nodes {
+        node.auth.get_or_insert_with(|| auth.clone());
+    }
+}
+
+/// Peers on different hosts may have different operators, who must not get each other's password.
+fn check_one_host(peers: &[Listed]) -> Result<(), Failure> {
+    let takers = peers.iter().filter(|it| it.auth.is_none());
+    let hosts = takers.filter_map(|it| {
+        Some(
+            HostPort::new(it.url.expose().host_str()?, 0)
+                .host()
+                .to_owned(),
+        )
+    });
+    let hosts = Vec::from_iter(hosts.collect::<BTreeSet<_>>());
+    match hosts.len() {
+        0 => Err(Failure::usage(
+            "no peer takes --public-password-env, since their file has credentials; remove the option",
+        )),
+        1 => Ok(()),
+        _ => Err(Failure::usage(format!(
+            "--public-password-env would send one password to {}; list the peers in a file, with a `credential` for each that needs one, and pass --public static:FILE",
+            hosts.join(" and ")
+        ))),
+    }
+}
+
+/// All nodes of `PROVIDER:CLUSTER`; `None` if `given` does not name a provider.
+fn cluster_nodes(given: &str, state: &StateArguments) -> Result<Option<Vec<Listed>>, Failure> {
     let Some((name, cluster)) = given.split_once(':').filter(|_| !given.contains("://")) else {
         return Ok(None);
     };
@@ -239,16 +290,30 @@ fn cluster_urls(given: &str, state: &StateArguments) -> Result<Option<Vec<String
     if found.nodes.is_empty() {
         return Err(Failure::new(FAILED, format!("{given} has no nodes")));
     }
-    let mut urls = Vec::new();
+    // Where some have a credential, the others are meant to have none.
+    let has_credentials = found.nodes.iter().any(|it| it.credential.is_some());
+    let mut nodes = Vec::new();
     for node in &found.nodes {
         let mut endpoints = node.endpoints.iter();
         let Some(http) = endpoints.find(|it| it.name().as_str() == "http") else {
             let text = format!("{} of {given} has no endpoint http", node.name);
             return Err(Failure::usage(text));
         };
-        urls.push(http.url().expose().to_string());
+        let auth = match &node.credential {
+            Some(Credential::Basic { user, password }) => HttpAuth::Basic {
+                user: user.clone(),
+                password: password.expose().to_owned(),
+            },
+            Some(Credential::Bearer(token)) => HttpAuth::Bearer(token.expose().to_owned()),
+            None => HttpAuth::None,
+        };
+        nodes.push(Listed {
+            url: http.url().clone(),
+            auth: has_credentials.then_some(auth),
+            kept: (name == UpClusters::NAME).then(|| (cluster.to_owned(), node.name.clone())),
+        });
     }
-    Ok(Some(urls))
+    Ok(Some(nodes))
 }
 
 /// Adds the missing nodes of a cluster of `trellis up` by their last addresses, so that they count like any node that is down.
@@ -277,23 +342,23 @@ fn add_stopped(
 }
 
 /// The credential in the variables `user` and `password`.
-fn auth(user: Option<&String>, password: Option<&String>) -> Result<HttpAuth, Failure> {
+fn auth(user: Option<&String>, password: Option<&String>) -> Result<Option<HttpAuth>, Failure> {
     let read = |name: &String| {
         let value = process_variable(name).filter(|value| !value.is_empty());
         value.ok_or_else(|| Failure::usage(format!("the variable {name} is not set")))
     };
     let Some((user, password)) = user.zip(password) else {
-        return Ok(HttpAuth::None);
+        return Ok(None);
     };
     let (user, password) = (read(user)?, read(password)?);
     readable::conceal(&password);
-    Ok(HttpAuth::Basic { user, password })
+    Ok(Some(HttpAuth::Basic { user, password }))
 }
 
 fn address(url: &str) -> Result<NodeUrl, Failure> {
-    let url = resolve_cell(url, process_variable);
+    let url = resolve_address(url, process_variable);
     let url = url.map_err(|error| Failure::usage(error.to_string()))?;
-    url.text().parse().map_err(|error| {
+    url.parse().inspect(NodeUrl::conceal_keys).map_err(|error| {
         // The text may contain a password.
         Failure::usage(format!(
             "invalid node address: {error}; expected a URL such as http://127.0.0.1:8080"

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use trellis_chain::{
     BlockId, BlockRef,
-    sync::{LocalState, LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, Verdict},
+    sync::{LocalStatus, NoTarget, PeerState, PeerStatus, SyncProgress, Verdict},
 };
 
 pub(super) fn to_json(progress: &SyncProgress) -> Value {
@@ -75,19 +75,10 @@ fn peer(status: &PeerStatus) -> Value {
 }
 
 fn local(status: &LocalStatus) -> Value {
-    let state = match &status.state {
-        LocalState::Synced { .. } => "synced",
-        LocalState::Ahead { .. } => "ahead",
-        LocalState::Behind { .. } => "behind",
-        LocalState::Forked { .. } => "forked",
-        LocalState::Unreachable { .. } => "unreachable",
-        LocalState::NoTarget => "no_target",
-        LocalState::Undecided => "undecided",
-    };
     json!({
         "name": &*status.name,
         "height": status.height,
-        "state": state,
+        "state": status.state.word(),
         "says": status.state.to_string(),
         "behind": status.behind,
         "blocks_per_second": status.blocks_per_second,

@@ -3,6 +3,8 @@
 use std::{
     fs,
     sync::{Mutex, MutexGuard, PoisonError},
+    thread,
+    time::Duration,
 };
 
 use test_support::{
@@ -13,6 +15,7 @@ use test_support::{
 use crate::{assert_steps, trellis};
 
 const NETWORK: &str = "Given nodes must be ready within 2 minutes\nAnd a cluster of 4 nodes";
+const VALIDATORS: [&str; 4] = ["NODE_1", "NODE_2", "NODE_3", "NODE_4"];
 
 /// The project, and the turn of its test, since one network keeps two cores busy.
 fn project() -> Option<(TrellisCommand, MutexGuard<'static, ()>)> {
@@ -91,33 +94,71 @@ fn a_new_node_follows_a_manual_cluster() {
     Printed::from(test.output().unwrap()).assert(0, &["1 passed"]);
 }
 
+/// The options of a sync check of `local` against the other validators of the cluster.
+fn sync_check_of(trellis: &TrellisCommand, local: &str) -> Vec<String> {
+    let url = |name: &str| {
+        let node = trellis.node("cosmos", name);
+        node["endpoints"]["http"].as_str().unwrap().to_owned()
+    };
+    let others = VALIDATORS.into_iter().filter(|it| *it != local).map(url);
+    let options = [
+        "sync-check",
+        "--app",
+        "cosmos",
+        "--local",
+        &url(local),
+        "--public",
+    ];
+    options
+        .map(str::to_owned)
+        .into_iter()
+        .chain(others)
+        .collect()
+}
+
+fn with<'a>(options: &'a [String], more: &[&'a str]) -> Vec<&'a str> {
+    let options = options.iter().map(String::as_str);
+    options.chain(more.iter().copied()).collect()
+}
+
 #[test]
-fn validators_that_halt_at_height_5_fail_the_sync_check() {
+fn a_node_that_was_cut_off_and_a_network_that_has_halted_seconds_ago_fail_the_sync_check() {
     let Some((trellis, _turn)) = project() else {
         return;
     };
-    let file = fs::read_to_string(trellis.path("apps/cosmos.toml")).unwrap();
-    let halting = file.replace("api.enable = false", "halt-height = 5\napi.enable = false");
-    trellis.write(
-        "apps/cosmos.toml",
-        &halting.replace("alarms.fail", "# alarms.fail"),
-    );
+    let _up = trellis.up(&["cosmos", "--nodes", "4", "--network-faults"]);
+    let check = sync_check_of(&trellis, "NODE_4");
+    trellis.ok(&with(&check, &[]));
+    let fails_after_cutting = |node, code, part| {
+        trellis.ok(&["network", "isolate", node]);
+        thread::sleep(Duration::from_secs(15));
+        let printed = trellis.call(&with(&check, &["--within", "15s"]));
+        printed.assert(code, &[part]);
+    };
+    fails_after_cutting("NODE_4", 1, "blocks behind");
+    trellis.ok(&["network", "heal"]);
+    trellis.ok(&with(&check, &[]));
+    // Two of four validators cannot make a block, and all keep the last one.
+    trellis.ok(&["network", "isolate", "NODE_1"]);
+    fails_after_cutting("NODE_2", 3, "the next block is overdue");
+}
+
+#[test]
+fn a_validator_stays_synced_for_five_minutes_while_the_others_restart_in_turn() {
+    let Some((trellis, _turn)) = project() else {
+        return;
+    };
     let _up = trellis.up(&["cosmos", "--nodes", "4"]);
-    let urls = ["NODE_1", "NODE_2", "NODE_3", "NODE_4"].map(|name| {
-        let node = trellis.node("cosmos", name);
-        node["endpoints"]["http"].as_str().unwrap().to_owned()
-    });
-    // A head from the last minute counts as a live chain.
-    let waits = format!(
-        "Given external nodes:\n| node | url |\n| NODE_1 | {} |\nWhen the nodes are ready
-        Then NODE_1 is at height 4 in 60 seconds
-        When the cluster runs for 70 seconds",
-        urls[0]
-    );
-    assert_steps(&trellis, &waits, 0, &["1 passed"]);
-    let mut check = vec!["sync-check", "--app", "cosmos", "--within", "15s"];
-    check.extend([
-        "--local", &urls[0], "--public", &urls[1], &urls[2], &urls[3],
-    ]);
-    trellis.call(&check).assert(3, &["stall"]);
+    let check = sync_check_of(&trellis, "NODE_4");
+    trellis.ok(&with(&check, &[]));
+    let mut claim = trellis.start(&with(&check, &["--for", "5m", "--json"]));
+    let mut pass_seconds = |count| (0..count).for_each(|_| claim.wait_for(r#""look""#));
+    for node in &VALIDATORS[..3] {
+        pass_seconds(20);
+        trellis.ok(&["restart", node]);
+        pass_seconds(75);
+    }
+    let (code, printed) = claim.wait();
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("stayed synced for 5m"), "{printed}");
 }

@@ -1,4 +1,4 @@
-//! Which network the node of a `[chain]` table is on, and how current its tip is.
+//! Which network the node of a `[chain]` table is on, how current its tip is, and where its final block is.
 
 use std::{
     sync::Arc,
@@ -7,8 +7,8 @@ use std::{
 
 use futures::TryFutureExt as _;
 use trellis_chain::{
-    BlockDate, BlockId, BlockInterval, BlockPosition, Freshness, NetworkIdentity, OptionalCall,
-    SourceError, SourceErrorKind, optional,
+    BlockDate, BlockId, BlockInterval, BlockPosition, Finality, Freshness, NetworkIdentity,
+    OptionalCall, SourceError, SourceErrorKind, optional,
 };
 
 use super::{Asked, FileSource, Header, first_block::FirstBlock};
@@ -96,11 +96,8 @@ impl FileSource {
                 freshness.blocks_to_download = u64::MAX;
             }
         }
-        freshness.is_steady = self.chain.table.may_be_steady();
-        if freshness.age.is_none_or(|age| age > recent) {
-            freshness.is_steady = self.is_steady().await;
-            freshness.has_own_clock = !freshness.is_steady && !self.chain.table.is_always_steady();
-        }
+        freshness.is_steady = self.is_steady().await;
+        freshness.has_own_clock = !freshness.is_steady && !self.chain.table.is_always_steady();
         if let Some((block, above)) = timed.filter(|_| freshness.age > Some(recent)) {
             let interval = compared.interval.up_to(block.block.id, |id| self.date(id));
             freshness.interval = interval.await?;
@@ -113,6 +110,24 @@ impl FileSource {
             }
         }
         Ok(freshness)
+    }
+
+    pub(super) async fn final_position(&self) -> Asked<Finality> {
+        if let Some(depth) = self.chain.depth {
+            return Ok(Finality::Depth(depth.into()));
+        }
+        let Some(id) = self.finalized().await? else {
+            return Ok(Finality::Unreported);
+        };
+        let missing = || {
+            let problem = format!("it gives nothing for the final block {id}");
+            self.headers.invalid("block", problem)
+        };
+        let header = self.headers.get(id).await?.ok_or_else(missing)?;
+        Ok(header
+            .block
+            .slot
+            .map_or(Finality::Height(header.number), Finality::Slot))
     }
 
     /// A chain is steady until its node shows otherwise, so no error holds up a check. Gateways have many ways to refuse a method.

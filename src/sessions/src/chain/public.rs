@@ -1,0 +1,204 @@
+//! The comparison of a cluster with a public chain, as an observation of that cluster.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+};
+
+use quick_async_trait::async_trait;
+use trellis_bootstrap::SharedInventory;
+use trellis_chain::{
+    ChainSource,
+    sync::{
+        Excuse, LapseCause, LocalStatus, SyncInvariant, SyncLapse, SyncObserver, SyncRules,
+        SyncSource, SyncView, SyncWatch,
+    },
+};
+use trellis_domain::{
+    CapabilitySet, Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeState, Origin,
+    VerdictKind,
+};
+use trellis_observation::{Backlog, DynError, ObservedSource, SourceProvider};
+use trellis_report::{Fact, SyncFact};
+use trellis_runtime::{Excuses, NodeSources, Symptom};
+
+use super::{ChainSession, session::ChainSources};
+use crate::{StepError, StepResult};
+
+/// The public peers of a cluster.
+#[derive(Clone, Default)]
+pub struct PublicPeers {
+    /// Their clients, also of those that are down.
+    pub clients: Vec<Arc<dyn ChainSource>>,
+    /// Those that the user has listed, which the cluster may have among its own nodes too.
+    pub listed: Vec<ExternalNode>,
+}
+
+/// It starts with its first use, so that a scenario without one sends no request to the peers.
+pub(super) struct Comparison {
+    peers: Arc<Mutex<PublicPeers>>,
+    observer: SyncObserver,
+    watch: OnceLock<SyncWatch>,
+}
+
+struct Sources {
+    inventory: SharedInventory,
+    clients: ChainSources,
+    peers: Arc<Mutex<PublicPeers>>,
+}
+
+impl Default for Comparison {
+    fn default() -> Self {
+        Self {
+            peers: Arc::default(),
+            observer: SyncObserver::new(SyncRules::default()),
+            watch: OnceLock::new(),
+        }
+    }
+}
+
+impl ChainSession {
+    /// Sets the peers with which its nodes are compared, and the `rules` of their chain.
+    pub fn set_public_peers(&self, peers: PublicPeers, rules: SyncRules) {
+        self.comparison().observer.set_rules(rules);
+        *lock(&self.comparison().peers) = peers;
+    }
+
+    /// The comparison of its nodes with the public peers; it starts with the first call.
+    ///
+    /// # Errors
+    /// No public peer, or a node without the necessary endpoints.
+    pub fn sync(&self) -> StepResult<&SyncWatch> {
+        let Comparison {
+            peers,
+            observer,
+            watch,
+        } = self.comparison();
+        if lock(peers).clients.is_empty() {
+            return Err(StepError::mistake(
+                "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
+            ));
+        }
+        for node in self.followers() {
+            self.source(&node)?;
+        }
+        Ok(watch.get_or_init(|| {
+            let cluster = self.cluster();
+            let deployment = Arc::clone(self.deployment());
+            let client = move |node: &NodeHandle| deployment.source(node).ok();
+            let sources = Sources {
+                inventory: cluster.inventory().clone(),
+                clients: NodeSources::new(cluster.inventory().clone(), Box::new(client)),
+                peers: Arc::clone(peers),
+            };
+            let observation =
+                cluster.observe_sources(observer.clone(), sources, SyncObserver::config());
+            cluster.record(&observation, facts);
+            SyncWatch::new(observer.clone(), observation)
+        }))
+    }
+
+    /// The nodes that should follow the public chain now.
+    pub fn followers(&self) -> Vec<NodeHandle> {
+        let nodes = self.cluster().inventory().snapshot();
+        let peers = lock(&self.comparison().peers);
+        followers(&nodes, &peers.listed).cloned().collect()
+    }
+
+    /// The claim that those stay synced from now on, unless a fault of the cluster excuses them.
+    ///
+    /// # Errors
+    /// As for [`ChainSession::sync`].
+    pub fn sync_invariant(&self) -> StepResult<SyncInvariant> {
+        let timeline = self.cluster().timeline().clone();
+        let recovery = Excuses(&timeline.view()).failover().max(self.silence_max());
+        let excuses = move |node: &str| {
+            let view = timeline.view();
+            let fault = Excuses(&view).last_of(&node.parse().ok()?, Symptom::Failure)?;
+            Some(Excuse {
+                began: timeline.instant(fault.begin_us),
+                ended: fault.end_us.map(|it| timeline.instant(it)),
+            })
+        };
+        let invariant = SyncInvariant::new(self.sync()?.clone(), self.silence_max(), excuses);
+        Ok(invariant.with_recovery(recovery))
+    }
+}
+
+#[async_trait]
+impl SourceProvider<SyncSource> for Sources {
+    async fn sources(&self) -> Result<Vec<ObservedSource<SyncSource>>, DynError> {
+        let nodes = self.inventory.snapshot();
+        let peers = lock(&self.peers);
+        let local = followers(&nodes, &peers.listed).filter_map(|it| self.clients.client(it));
+        Ok(SyncSource::all(local.collect(), peers.clients.clone()))
+    }
+}
+
+impl StepError {
+    /// The failure of a claim about the public chain.
+    pub fn of_lapse(lapse: SyncLapse) -> Self {
+        let kind = match lapse.cause {
+            LapseCause::Left | LapseCause::OtherNetwork => VerdictKind::Violation,
+            LapseCause::Silent | LapseCause::Unconfirmed => VerdictKind::Inconclusive,
+            LapseCause::Ended => VerdictKind::Environment,
+        };
+        Self::of(kind, lapse.text)
+    }
+}
+
+/// Whether two nodes have an address in common.
+pub fn has_same_place(some: &BTreeSet<Endpoint>, others: &BTreeSet<Endpoint>) -> bool {
+    // Two nodes may be behind one gateway, at paths or with keys of their own.
+    let place = |endpoint: &Endpoint| {
+        let url = endpoint.url().expose();
+        let path = url.path().trim_end_matches('/').to_owned();
+        (
+            endpoint.address().clone(),
+            path,
+            url.query().map(str::to_owned),
+        )
+    };
+    let places: Vec<_> = some.iter().map(place).collect();
+    others.iter().any(|it| places.contains(&place(it)))
+}
+
+/// The nodes that are up, but not those that the others have only joined.
+///
+/// Such a node is among the listed `peers`, or is an external node of an attached cluster. It would pass in place of the others, and lose its vote as a peer.
+fn followers<'a>(
+    nodes: &'a NodeInventory,
+    peers: &[ExternalNode],
+) -> impl Iterator<Item = &'a NodeHandle> {
+    let is_operated = |node: &NodeHandle| {
+        node.capabilities.intersection(CapabilitySet::OPT_IN) != CapabilitySet::NONE
+    };
+    let is_public = |node: &NodeHandle| {
+        node.origins
+            .iter()
+            .any(|it| matches!(it, Origin::Attached { .. }))
+            || peers
+                .iter()
+                .any(|it| has_same_place(&it.endpoints, &node.endpoints))
+    };
+    let has_joined = nodes.nodes().any(is_operated);
+    let up = nodes
+        .nodes()
+        .filter(|it| it.state.is_running() || it.state == NodeState::Unreachable);
+    up.filter(move |node| !has_joined || is_operated(node) || !is_public(node))
+}
+
+fn facts(view: &SyncView, _: &Backlog<()>) -> Vec<Fact> {
+    let fact = |node: &LocalStatus| {
+        let fact = SyncFact {
+            state: node.state.word().to_owned(),
+            lag: node.behind,
+        };
+        Fact::new("sync", Some(&node.name), fact)
+    };
+    view.locals.iter().map(fact).collect()
+}
+
+fn lock(peers: &Mutex<PublicPeers>) -> MutexGuard<'_, PublicPeers> {
+    peers.lock().unwrap_or_else(PoisonError::into_inner)
+}
