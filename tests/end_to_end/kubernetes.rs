@@ -207,12 +207,15 @@ fn nothing_is_left_of_a_job_that_is_interrupted_or_abandoned() {
 }
 
 #[test]
-fn running_pods_are_borrowed_by_their_labels_or_by_those_of_a_service() {
+fn running_pods_are_borrowed_by_their_labels_by_those_of_helm_or_by_those_of_a_service() {
     let Some(trellis) = project() else { return };
     let (theirs, namespace) =
         foreign_pods(&trellis, "theirs", 2379, &["apps/etcd.toml", "--nodes=1"]);
     kubectl(&format!("-n {namespace} label service node-1 role=store"));
-    for selector in ["app=theirs", "role=store"] {
+    let release = "app.kubernetes.io/instance=kv,app.kubernetes.io/name=etcd";
+    let labels = release.replace(',', " ");
+    kubectl(&format!("-n {namespace} label pod node-1 {labels}"));
+    for selector in ["app=theirs", release, "role=store"] {
         let attach = format!(
             "Given the attached cluster \"kubernetes:{namespace}/{selector}\"\nWhen the nodes are ready"
         );

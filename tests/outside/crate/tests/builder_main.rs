@@ -10,9 +10,7 @@ use trellis::{
 fn main() -> StepResult {
     trellis::systems::serve_as_node();
     tokio::runtime::Runtime::new()?.block_on(async {
-        let scenario = ScenarioBuilder::topology_with(|t| t.validators(2).executors(1))
-            .da_with(|da| da.channel_rate(1).blob_rate(1))
-            .enable_node_control()
+        let scenario = ScenarioBuilder::topology_with(|t| t.validators(3))
             .chaos_with(|chaos| {
                 chaos
                     .restart()
