@@ -12,7 +12,7 @@ use test_support::{
     steps::{Programs, foreign},
 };
 use trellis::{
-    Program, SuiteApp,
+    AppFile, FileApp, Program, SuiteApp,
     command::Trellis,
     systems::{
         bitcoin::{BitcoinApp, BitcoinPort},
@@ -41,9 +41,15 @@ fn main() -> ExitCode {
     let squatted = PortConflict::new(app.clone());
     let closed = app.clone().with_token(foreign::secret());
     let closed = closed.called("openraft-kv-with-token".parse().expect("a valid name"));
+    let fetching = include_str!("../fixtures/openraft-kv/fetching.toml");
+    let mut fetching =
+        AppFile::parse("openraft-kv-fetching".as_ref(), fetching).expect("a valid file");
+    fetching.program = Some(env!("CARGO_BIN_EXE_cfgsync-client-command").into());
+    let fetching = FileApp::new(fetching).with_value("node", program);
     let described = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/apps");
     trellis::harness(Path::new(env!("CARGO_MANIFEST_DIR")).join("../features"))
         .app(SuiteApp::new(app.clone()).with_kv(OpenRaftPort::new(app.clone())))
+        .app(SuiteApp::new(fetching).with_kv(OpenRaftPort::new(app.clone())))
         .app(SuiteApp::new(squatted).with_kv(OpenRaftPort::new(app)))
         .app(SuiteApp::new(closed.clone()).with_kv(OpenRaftPort::new(closed)))
         .app(SuiteApp::new(devchain_app.clone()).with_chain(LogosPort::devchain(devchain_app)))

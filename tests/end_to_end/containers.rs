@@ -413,6 +413,33 @@ fn a_kept_container_of_a_rebuilt_image_is_refused() {
 }
 
 #[test]
+fn the_end_of_the_tunnel_to_cfgsync_fails_the_scenario() {
+    let Some(trellis) = in_containers() else {
+        return;
+    };
+    let file = r#"program = 'sh'
+        args = ['-c', 'echo up; sh -c "kill -STOP \$\$" & wait']
+        ready = ['log up']
+        env.SERVER = '{{ cfgsync.url }}'"#;
+    trellis.write("apps/mine.toml", file);
+    trellis.write(
+        "docker.sh",
+        &OWN_CONTAINER.replace("node-1", "trellis-tunnel"),
+    );
+    trellis.write_scenario(
+        r#"Given a cluster of 1 node
+        When I run "sh docker.sh kill" on NODE_1
+        Then NODE_1 logs "more" within 60 seconds"#,
+    );
+    let parts = [
+        "the cfgsync server of the cluster has failed",
+        "kind: environment",
+    ];
+    trellis.call(&["test"]).assert(1, &parts);
+    trellis.assert_clean();
+}
+
+#[test]
 fn only_named_log_files_are_read() {
     let Some(trellis) = in_containers() else {
         return;

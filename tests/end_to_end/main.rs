@@ -4,6 +4,8 @@
 
 mod attach;
 mod bootstrap;
+#[cfg(feature = "command")]
+mod cfgsync;
 #[cfg(feature = "docker")]
 mod compose_copies;
 #[cfg(any(feature = "docker", feature = "kubernetes"))]

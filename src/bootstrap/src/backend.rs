@@ -13,6 +13,7 @@ pub mod supervision;
 
 pub use container::{ContainerCluster, ContainerNode, StartRequest, container_ports, host_name};
 pub use container_control::ContainerControl;
+pub(crate) use container_control::write_public;
 pub use ledger_entry::LedgerEntry;
 pub use node_run::{NodeProcess, NodeRun, RunEnd, Signal};
 pub use placed_nodes::{NodeLock, PlacedNodes};

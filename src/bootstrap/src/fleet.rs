@@ -1,6 +1,6 @@
 //! The managed nodes of a cluster, from their placement to their starts.
 //!
-//! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them.
+//! Every node registers with the cluster's cfgsync registry. Its files are made from all registrations, and the backend writes them, unless the node fetches them itself.
 
 mod placing;
 mod provision;
@@ -10,7 +10,7 @@ mod saved_data;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -23,8 +23,10 @@ use trellis_domain::{
 };
 
 use crate::{
-    Address, Application, BootstrapError, ClusterRequest, Deployer, Instance, NodeAction,
-    NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
+    Address, Application, ArtifactFile, BootstrapError, ClusterRequest, Deployer, Instance,
+    NodeAction, NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
+    backend::write_public,
+    config_server::ConfigServer,
     node_files::{NodeFiles, NodeRecord},
     program_files::{ProgramFiles, find_program},
 };
@@ -49,6 +51,8 @@ pub struct Fleet {
     init_within: Duration,
     registry: RegistrationStore<NodeRecord>,
     node_files: NodeFiles,
+    /// Set if its application uses cfgsync.
+    config_server: OnceLock<ConfigServer>,
     /// The folder with the logs of all nodes.
     logs: PathBuf,
     /// The commands of the launches of each node.
@@ -90,10 +94,26 @@ impl Fleet {
             init_within,
             registry: RegistrationStore::default(),
             node_files: NodeFiles::new(app),
+            config_server: OnceLock::new(),
             changes: Mutex::default(),
             reserved: Mutex::default(),
             imported: Mutex::default(),
         })
+    }
+
+    /// Starts the cfgsync server, if its application uses one. It answers only while [`Fleet::serve_config`] runs.
+    pub(crate) async fn start_config_server(&self) -> Result<(), ProviderError> {
+        if self.provisioning().is_some_and(|it| it.uses_cfgsync()) {
+            let server = ConfigServer::start(&self.control, self.is_local(), self.init_within);
+            let server = Box::pin(server).await?;
+            self.config_server.get_or_init(|| server);
+        }
+        Ok(())
+    }
+
+    /// The work of its cfgsync server, which ends only with a failure; `None` without such a server.
+    pub fn serve_config(&self) -> Option<impl Future<Output = ProviderError> + Send + use<>> {
+        self.config_server.get().map(ConfigServer::run)
     }
 
     /// The backend's control of the nodes.
@@ -183,6 +203,9 @@ impl Fleet {
             config_dir: placement.config_dir,
             data_dir: placement.data_dir,
         };
+        if let Some((server, app)) = self.config_server.get().zip(self.provisioning()) {
+            app.set_cfgsync(&plan.name, &server.url, &server.admit(&plan.name)?);
+        }
         let sighting = self.sighting(&plan)?;
         self.register(NodeRecord {
             plan,
@@ -309,14 +332,22 @@ impl Fleet {
         matches!(&self.origin, Origin::Managed { deployer } if deployer == "local")
     }
 
-    /// Makes and writes the files of a node again, for its next start.
+    /// Makes the files of a node again, and writes or serves them for its next start.
     ///
     /// # Errors
     /// The application or the backend failed, or the backend has its own configuration.
     pub async fn configure(&self, node: &NodeName) -> Result<(), BootstrapError> {
-        self.check_configures(node)?;
-        let files = self.registry.files(&self.node_files, &self.record(node)?)?;
+        let mut files = self.files_of(node)?;
+        if let Some(server) = self.config_server.get() {
+            let is_fetched = self.profile(node).fetches_files;
+            server.set_files(node, files.extract_if(.., |_| is_fetched).collect());
+        }
         Ok(self.control.configure(node, &files).await?)
+    }
+
+    fn files_of(&self, node: &NodeName) -> Result<Vec<ArtifactFile>, BootstrapError> {
+        self.check_configures(node)?;
+        self.registry.files(&self.node_files, &self.record(node)?)
     }
 
     /// Adds configuration overrides to a node; [`Fleet::configure`] writes them.
@@ -371,6 +402,12 @@ impl Fleet {
             self.control.read_log_files(node.name()).await;
             if let Err(error) = self.control.collect(&node, &target).await {
                 warn!(node = %node.name(), %error, "cannot collect the configuration");
+            }
+            if let Some(server) = self.config_server.get()
+                && let Err(error) =
+                    write_public(&target.join("config"), &server.files(node.name())).await
+            {
+                warn!(node = %node.name(), %error, "cannot keep the served files");
             }
         }
     }

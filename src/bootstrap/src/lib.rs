@@ -12,6 +12,7 @@ mod blind_spots;
 mod cluster_files;
 mod cluster_hooks;
 mod compatibility;
+mod config_server;
 mod delegate;
 mod deployer;
 mod discovery;

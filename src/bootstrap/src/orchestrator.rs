@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt, future::OptionFuture, stream};
 use tokio::{sync::Mutex, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
@@ -158,18 +158,12 @@ impl Attempt<'_> {
         if let Some(provisioning) = app.provisioning() {
             provisioning.attach(&inventory);
         }
-        let since = self.launch_in_waves(&inventory).await?;
-        // Steps 7 and 8: readiness and preflight.
-        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
-        let (barrier, policy) = (self.barrier(&inventory), self.request.spec.readiness);
-        let unknown = barrier
-            .admit(&nodes, policy, borrowed.missing.len(), since)
-            .await?;
-        if let Some(fleet) = &self.fleet {
-            let all = inventory.snapshot();
-            let nodes: Vec<NodeHandle> = all.nodes().cloned().collect();
-            fleet.set_up(&nodes, &all).await?;
-        }
+        let server = self.fleet.as_ref().and_then(|it| it.serve_config());
+        let unknown = tokio::select! {
+            biased;
+            Some(error) = OptionFuture::from(server) => return Err(error.into()),
+            started = self.start(&inventory, borrowed.missing.len()) => started?,
+        };
         info!(
             nodes = inventory.snapshot().len(),
             missing = borrowed.missing.len(),
@@ -183,6 +177,25 @@ impl Attempt<'_> {
             missing: borrowed.missing,
             unknown,
         })
+    }
+
+    /// Steps 6 to 8, from the first start to the setup. `missing` counts the expected nodes that were not found.
+    async fn start(
+        &self,
+        inventory: &SharedInventory,
+        missing: usize,
+    ) -> Result<Vec<UnknownField>, BootstrapError> {
+        let since = self.launch_in_waves(inventory).await?;
+        // Steps 7 and 8: readiness and preflight.
+        let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
+        let (barrier, policy) = (self.barrier(inventory), self.request.spec.readiness);
+        let unknown = barrier.admit(&nodes, policy, missing, since).await?;
+        if let Some(fleet) = &self.fleet {
+            let all = inventory.snapshot();
+            let nodes: Vec<NodeHandle> = all.nodes().cloned().collect();
+            fleet.set_up(&nodes, &all).await?;
+        }
+        Ok(unknown)
     }
 
     /// Step 4: reserves ports and folders for the managed nodes. If there are borrowed nodes, the managed ones join their network, with numbers that are unique there.
@@ -215,6 +228,7 @@ impl Attempt<'_> {
         let fleet = Arc::new(fleet);
         self.fleet = Some(Arc::clone(&fleet));
         drop(opening);
+        fleet.start_config_server().await?;
         let placed = fleet.place(nodes, borrowed.is_empty()).await?;
         fleet.reserve_early().await?;
         Ok(placed)

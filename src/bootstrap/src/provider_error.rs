@@ -22,6 +22,12 @@ pub enum ProviderError {
         /// The reason, with its causes.
         detail: String,
     },
+    /// A failure of the server from which nodes fetch their files.
+    #[error("the cfgsync server of the cluster has failed: {detail}")]
+    ConfigServer {
+        /// The reason.
+        detail: String,
+    },
     /// No free port.
     #[error("cannot reserve a {endpoint} port for {node}: {detail}")]
     NoPort {
@@ -97,6 +103,7 @@ impl ProviderError {
                 VerdictKind::Mistake
             }
             Self::Failed { .. }
+            | Self::ConfigServer { .. }
             | Self::NoPort { .. }
             | Self::Backend { .. }
             | Self::LeftBehind { .. }

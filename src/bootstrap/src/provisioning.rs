@@ -36,6 +36,16 @@ pub trait Provisioning: Send + Sync + 'static {
         false
     }
 
+    /// Whether any of its kinds [fetches its files](NodeProfile::fetches_files), so that the cluster must serve them.
+    fn uses_cfgsync(&self) -> bool {
+        false
+    }
+
+    /// Called for each new node of such a cluster, with the address of the server and the token of the node.
+    fn set_cfgsync(&self, node: &NodeName, url: &str, token: &str) {
+        let _ = (node, url, token);
+    }
+
     /// Called once, before any node starts.
     fn attach(&self, inventory: &SharedInventory);
 
@@ -227,6 +237,8 @@ pub struct NodeProfile {
     pub shutdown: Option<Shutdown>,
     /// The artifact that accepts configuration overrides.
     pub config_artifact: Option<String>,
+    /// Whether it fetches its files through cfgsync, so that the backend does not write them.
+    pub fetches_files: bool,
     /// The patterns for its log.
     pub alarms: LogAlarms,
     /// The paths of the files that an upgrade to its kind makes out of the old ones.

@@ -19,6 +19,7 @@ use crate::{
     control::During as _,
     helper::{self, Reply, Setup},
     sys,
+    tunnel::is_entrance,
 };
 
 /// The deadline for a helper to answer.
@@ -159,7 +160,8 @@ impl HelperNetwork {
 impl NetworkControl for HelperNetwork {
     async fn nodes(&self) -> Vec<NodeName> {
         let network = self.lock().await;
-        network.by_key.values().map(|it| it.node.clone()).collect()
+        let nodes = network.by_key.values().map(|it| it.node.clone());
+        nodes.filter(|it| !is_entrance(it)).collect()
     }
 
     async fn apply(&self, state: &NetworkState) -> Result<(), NetworkError> {
@@ -205,7 +207,7 @@ impl Members {
             node,
             addresses: own,
             ..
-        } in self.by_key.values()
+        } in self.by_key.values().filter(|it| !is_entrance(&it.node))
         {
             addresses.extend(own.iter().map(|address| (node.clone(), *address)));
         }
@@ -215,7 +217,11 @@ impl Members {
             let setup = sets_up.then(|| Setup {
                 node: node.clone(),
                 state: self.state.clone(),
-                addresses: addresses.clone(),
+                addresses: if is_entrance(node) {
+                    Vec::new()
+                } else {
+                    addresses.clone()
+                },
                 ports: self.ports.clone(),
             });
             Some(helper.as_mut()?.exchange(node, setup))

@@ -15,6 +15,7 @@ mod fault;
 mod ports;
 mod relay;
 mod rule;
+mod tunnel;
 
 pub use control::{NetworkControl, NetworkError};
 pub use counters::{Counters, LinkCounters};
@@ -22,6 +23,7 @@ pub use fault::{Impairment, InvalidFault, NetworkFault, NetworkState};
 pub use ports::NamedPort;
 pub use relay::connect_past_relay;
 pub use rule::{Loss, Rate, Rule};
+pub use tunnel::Tunnel;
 
 #[cfg(target_os = "linux")]
 mod activation;

@@ -16,10 +16,8 @@ use std::{
 
 use rustix::thread::{UnshareFlags, move_into_link_name_space, unshare_unsafe};
 
-use crate::{helper, keeper};
-
-/// The variable that makes this program a child process of this crate.
-pub(crate) const ROLE: &str = "__TRELLIS_NETWORK";
+pub(crate) use crate::tunnel::ROLE;
+use crate::{helper, keeper, tunnel};
 
 // The harness may be any program, such as a test binary, so its copies take their role before `main`.
 // SAFETY: `.init_array` holds pointers to C functions, which may ignore their arguments. The C library is initialised by then.
@@ -32,6 +30,7 @@ extern "C" fn before_main() {
         Ok(keeper::ROLE) => keeper::serve(),
         Ok(helper::ROUTE) => helper::serve(),
         Ok(helper::GATE) => helper::close_gate(),
+        Ok(tunnel::ENTRANCE) => tunnel::serve(),
         _ => return,
     };
     if let Err(error) = &served {

@@ -171,6 +171,7 @@ impl Cluster {
                 announcing: tokio::sync::Mutex::default(),
             }),
         };
+        cluster.serve_config();
         cluster.record_nodes();
         let states = NodeRecord::of(&cluster).follow();
         cluster.tasks().spawn("node states", states);
@@ -186,6 +187,18 @@ impl Cluster {
                 .spawn("kept nodes", Arc::clone(kept).follow(record));
         }
         Ok(cluster)
+    }
+
+    /// Serves cfgsync, if the templates of the application name its address.
+    fn serve_config(&self) {
+        let fleet = self.inner.fleet.as_ref();
+        if let Some(server) = fleet.and_then(|fleet| fleet.serve_config()) {
+            let journal = self.journal().clone();
+            self.tasks().spawn("cfgsync", async move {
+                let error = server.await;
+                journal.failed(error.verdict_kind(), error.to_string());
+            });
+        }
     }
 
     /// Its nodes.

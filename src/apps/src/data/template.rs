@@ -21,8 +21,8 @@ pub type Variables = BTreeMap<String, Value>;
 pub const SEQUENCE: &str = "sequence";
 
 /// The variables of all templates.
-pub(crate) const ROOTS: [&str; 9] = [
-    "node", "nodes", "kinds", "cluster", "values", "secrets", "needs", "app", "tls",
+pub(crate) const ROOTS: [&str; 10] = [
+    "node", "nodes", "kinds", "cluster", "values", "secrets", "needs", "app", "tls", "cfgsync",
 ];
 
 pub(super) static ENGINE: LazyLock<Environment<'static>> = LazyLock::new(engine);

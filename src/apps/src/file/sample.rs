@@ -78,6 +78,7 @@ pub(super) fn variables(
         ("values", Value::from(table(&values))),
         ("secrets", variables::table(secrets)),
         ("needs", variables::table(needs)),
+        ("cfgsync", variables::sample_of_cfgsync()),
         ("tls", tls::paths(Path::new("/sample/tls"))),
     ];
     variables

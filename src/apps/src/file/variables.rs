@@ -106,6 +106,16 @@ pub(crate) fn of_cluster<'a>(
     ])
 }
 
+/// `cfgsync`, for a node with this `token`.
+pub(crate) fn of_cfgsync(url: &str, token: &str) -> Value {
+    table([("url", url.into()), ("token", token.into())])
+}
+
+/// The same without a cluster.
+pub(crate) fn sample_of_cfgsync() -> Value {
+    of_cfgsync("http://127.0.0.1:4400", "token")
+}
+
 /// `app`, for a file in `folder`.
 pub(crate) fn of_app(folder: &Path) -> Value {
     table([("dir", folder.display().to_string().into())])

@@ -64,7 +64,7 @@ impl Vocabulary {
     pub(super) fn unknown(&self, name: &str, scope: Scope) -> Option<Unknown> {
         let mut parts = name.split('.');
         let root = parts.next().unwrap_or_default();
-        if root == "secrets" && scope == Scope::CommandLine {
+        if (root == "secrets" || name == "cfgsync.token") && scope == Scope::CommandLine {
             let message = "secrets are not allowed in a command line, which every user of the machine can read";
             return Some(Unknown {
                 message: message.to_owned(),
@@ -103,6 +103,7 @@ impl Vocabulary {
             "needs" => &self.needs,
             "kinds" => &self.kinds,
             "app" => return nearest(name, member, ["dir"].into_iter()),
+            "cfgsync" => return nearest(name, member, ["url", "token"].into_iter()),
             "tls" => return nearest(name, member, tls::MEMBERS.into_iter()),
             _ => return None,
         };

@@ -25,6 +25,16 @@ impl AppFile {
         self.written.implied.contains(key)
     }
 
+    /// Whether a template names the address of cfgsync, from which its nodes then fetch their files.
+    pub(crate) fn fetches_files(&self) -> bool {
+        static USE: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r"\{[{%][^}]*\bcfgsync\.url\b").expect("the expression is valid")
+        });
+        has_template(&self.written.fields, &|text| {
+            text.contains("cfgsync") && USE.is_match(text)
+        })
+    }
+
     /// Its fields that only the owner of a kept cluster uses, in all kinds, as a text.
     pub(crate) fn fields_of_start(&self) -> String {
         const KEYS: [&str; 12] = [

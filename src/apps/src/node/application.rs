@@ -205,9 +205,12 @@ impl FileApp {
         variables.insert("node".to_owned(), own);
         variables.insert("cluster".to_owned(), Value::from(node.network.as_str()));
         variables.insert("needs".to_owned(), variables::table(needs));
+        let mut cfgsync = Some(variables::sample_of_cfgsync());
         if self.logs.is_some() {
             variables.extend(self.cluster.tls_variable());
+            cfgsync = self.cluster.with_node(&node.name, |it| it.cfgsync.clone());
         }
+        variables.extend(cfgsync.map(|it| ("cfgsync".to_owned(), it)));
         variables
     }
 

@@ -75,6 +75,8 @@ pub(crate) struct NodeState {
     pub(crate) traits: Traits,
     /// Its plan and the variables with which its files were last rendered; its command uses the same.
     pub(crate) configured: Option<(NodePlan, Variables)>,
+    /// Its variable `cfgsync`, if the cluster has such a server.
+    pub(crate) cfgsync: Option<Value>,
     /// What the `confirm` of each declared fault gave before it was last injected.
     pub(crate) before_faults: BTreeMap<String, Look>,
     /// One of its starts, and the number of the entries of `after_start` that have succeeded since.

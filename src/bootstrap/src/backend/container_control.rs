@@ -465,7 +465,7 @@ fn check_paths(node: &NodeName, files: &[ArtifactFile]) -> Result<(), ProviderEr
 }
 
 /// Writes the files without secrets to `folder`.
-async fn write_public(folder: &Path, files: &[ArtifactFile]) -> io::Result<()> {
+pub(crate) async fn write_public(folder: &Path, files: &[ArtifactFile]) -> io::Result<()> {
     const READ_BY_OTHERS: u32 = 0o044;
     for file in files {
         if file.mode.bits() & READ_BY_OTHERS != 0 {

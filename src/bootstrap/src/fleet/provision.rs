@@ -170,7 +170,8 @@ impl Fleet {
             return Ok(());
         };
         if stage == InitStage::BeforeStart {
-            self.configure(node).await?;
+            // Its commands fetch nothing.
+            self.control.configure(node, &self.files_of(node)?).await?;
         }
         let record = self.record(node)?;
         let peers = self.node_files.peers(&record, &self.registry.nodes());

@@ -41,6 +41,9 @@ const INTERPRETER: &str = "interpreter";
 /// A shell and programs that copy files: for users, and for backends that can only run commands in a container.
 const TOOLS: [&str; 4] = ["sh", "cp", "head", "tar"];
 
+/// The beginning of a Linux program.
+const ELF: &[u8] = b"\x7fELF";
+
 /// The users, for programs that look one up.
 const USERS: &str = "root:x:0:0::/trellis:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n";
 
@@ -81,7 +84,8 @@ pub struct Images {
     registry: Option<String>,
     /// Images that another process has built.
     prebuilt: BTreeMap<PathBuf, ContainerProgram>,
-    built: Mutex<HashMap<PathBuf, ContainerProgram>>,
+    /// By the program, and the one that it runs in turn.
+    built: Mutex<HashMap<(PathBuf, Option<PathBuf>), ContainerProgram>>,
     docker: OnceCell<Docker>,
 }
 
@@ -112,7 +116,12 @@ impl Images {
     /// The reason, with advice.
     pub async fn of_command(&self, command: &NodeCommand) -> Result<ContainerProgram, String> {
         match (command.program.as_deref(), &command.image) {
-            (Some(program), image) if self.builds(image.is_some()) => self.build(program).await,
+            (Some(program), image) if self.builds(image.is_some()) => {
+                // A wrapper such as `cfgsync-client` runs the program that follows `--`.
+                let wrapped = command.args.iter().skip_while(|it| *it != "--").nth(1);
+                let wrapped = wrapped.filter(|it| !it.split('/').any(|part| part == ".."));
+                self.build_with(program, wrapped.map(PathBuf::from)).await
+            }
             (program, Some(image)) => {
                 let name = program.filter(|program| program.components().count() == 1);
                 Ok(ContainerProgram {
@@ -130,21 +139,30 @@ impl Images {
     /// # Errors
     /// The reason, with advice.
     pub async fn build(&self, program: &Path) -> Result<ContainerProgram, String> {
+        self.build_with(program, None).await
+    }
+
+    async fn build_with(
+        &self,
+        program: &Path,
+        wrapped: Option<PathBuf>,
+    ) -> Result<ContainerProgram, String> {
         if let Some(prebuilt) = self.prebuilt.get(program) {
             return Ok(prebuilt.clone());
         }
         let docker = self.docker.get_or_try_init(connect).await;
         let docker = docker.map_err(|error| error.to_string())?;
+        let key = (program.to_owned(), wrapped.clone());
         // Locked during the build, so that concurrent nodes build one image.
         let mut built = self.built.lock().await;
         // The image may have been removed by `trellis clean --images`.
-        if let Some(known) = built.get(program)
+        if let Some(known) = built.get(&key)
             && has(docker, &known.image).await?
         {
             return Ok(known.clone());
         }
         let path = program.to_owned();
-        let reading = tokio::task::spawn_blocking(move || Contents::of(&path));
+        let reading = tokio::task::spawn_blocking(move || Contents::of(&path, wrapped.as_deref()));
         let contents = reading.await.map_err(|error| error.to_string())??;
         let registry = self.registry.iter().map(|it| it.trim_end_matches('/'));
         let repository = registry.chain([REPOSITORY]).collect::<Vec<_>>().join("/");
@@ -164,7 +182,7 @@ impl Images {
         if self.registry.is_some() {
             push(&new.image).await?;
         }
-        built.insert(program.to_owned(), new.clone());
+        built.insert(key, new.clone());
         Ok(new)
     }
 }
@@ -209,12 +227,12 @@ struct Contents {
 }
 
 impl Contents {
-    fn of(program: &Path) -> Result<Self, String> {
+    fn of(program: &Path, wrapped: Option<&Path>) -> Result<Self, String> {
         let path = find(program)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let name = format!("{PROGRAM}/{name}");
         let content = read(&path)?;
-        if !content.starts_with(b"\x7fELF") {
+        if !content.starts_with(ELF) {
             return Err(format!(
                 "{} is not a Linux program; scripts need an image with their interpreter",
                 path.display()
@@ -229,6 +247,15 @@ impl Contents {
             if let Ok(path) = find(Path::new(tool)) {
                 files.extend(libraries(&path)?);
                 files.insert(format!("bin/{tool}"), read(&path)?);
+            }
+        }
+        if let Some((wrapped, path)) = wrapped.and_then(|it| Some((it, find_program(it)?))) {
+            let content = read(&path)?;
+            if content.starts_with(ELF) {
+                // At its own path, or on the search path.
+                let place = Path::new("/bin").join(wrapped);
+                files.insert(place.to_string_lossy()[1..].to_owned(), content);
+                files.extend(libraries(&path)?);
             }
         }
         files.extend(libraries(&path)?);

@@ -49,6 +49,7 @@ impl Provisioning for FileApp {
         profile.after.clone_from(&file.after);
         profile.shutdown = file.shutdown;
         profile.config_artifact = file.config_artifact().map(str::to_owned);
+        profile.fetches_files = file.fetches_files();
         profile.alarms = file.alarms.clone();
         profile.migrated_files = file
             .migrate
@@ -80,6 +81,16 @@ impl Provisioning for FileApp {
         probes.is_empty()
             || probes.iter().any(|it| matches!(it, Ready::Logged(_)))
             || !self.answers_when_not_ready(node)
+    }
+
+    fn uses_cfgsync(&self) -> bool {
+        self.file.with_kinds().any(|(_, file)| file.fetches_files())
+    }
+
+    fn set_cfgsync(&self, node: &NodeName, url: &str, token: &str) {
+        let variable = crate::file::variables::of_cfgsync(url, token);
+        self.cluster
+            .with_node(node, |it| it.cfgsync = Some(variable));
     }
 
     fn attach(&self, inventory: &SharedInventory) {

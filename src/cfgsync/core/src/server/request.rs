@@ -15,7 +15,10 @@ pub(super) async fn receive(
     server: &CfgsyncServerState,
     mut request: Request,
 ) -> Result<NodeRegistration, Refusal> {
-    authorize(server, request.headers())?;
+    check_headers(server, request.headers())?;
+    // The body says whose token it must be.
+    let tokens = server.node_tokens.as_ref();
+    let tokens = tokens.map(|it| (it, bearer(request.headers()).map(<[u8]>::to_vec)));
     // As a layer, the limit would cost each request another boxed service.
     DefaultBodyLimit::max(server.limits.body_bytes_max).apply(&mut request);
     let within = server.limits.read_within;
@@ -27,11 +30,27 @@ pub(super) async fn receive(
             message,
         ));
     };
-    check_identifier(body?.0, &server.limits)
+    let node = check_identifier(body?.0, &server.limits)?;
+    if let Some((token_of, given)) = tokens {
+        let both = token_of(&node.identifier).zip(given);
+        if !both.is_some_and(|(token, given)| token.matches(&given)) {
+            return Err(unauthorised("the token of that node"));
+        }
+    }
+    Ok(node)
 }
 
-/// Checks the size of the headers, and the token.
+/// Checks a request about all nodes.
 pub(super) fn authorize(server: &CfgsyncServerState, headers: &HeaderMap) -> Result<(), Refusal> {
+    check_headers(server, headers)?;
+    match server.node_tokens {
+        Some(_) => Err(unauthorised("a token for all nodes, and has none")),
+        None => Ok(()),
+    }
+}
+
+/// Checks the size of the headers, and the token of the server.
+fn check_headers(server: &CfgsyncServerState, headers: &HeaderMap) -> Result<(), Refusal> {
     let ServerLimits {
         headers_max,
         headers_bytes_max,
@@ -48,15 +67,15 @@ pub(super) fn authorize(server: &CfgsyncServerState, headers: &HeaderMap) -> Res
     }
     match &server.token {
         Some(token) if !bearer(headers).is_some_and(|given| token.matches(given)) => {
-            let message = "the server needs `Authorization: Bearer <token>` with its token";
-            Err(Refusal(
-                StatusCode::UNAUTHORIZED,
-                "unauthorised",
-                message.to_owned(),
-            ))
+            Err(unauthorised("its token"))
         }
         _ => Ok(()),
     }
+}
+
+fn unauthorised(token: &str) -> Refusal {
+    let message = format!("the server needs `Authorization: Bearer <token>` with {token}");
+    Refusal(StatusCode::UNAUTHORIZED, "unauthorised", message)
 }
 
 fn bearer(headers: &HeaderMap) -> Option<&[u8]> {

@@ -19,6 +19,8 @@ use crate::{
     RegistrationStore,
 };
 
+type NodeTokens = dyn Fn(&str) -> Option<BearerToken> + Send + Sync;
+
 /// A source with the limits and the token of its server. Clones share the source.
 #[derive(Clone)]
 #[must_use]
@@ -28,6 +30,7 @@ pub struct CfgsyncServerState {
     pub(super) deployment: Option<Arc<RegistrationStore>>,
     pub(super) limits: ServerLimits,
     pub(super) token: Option<BearerToken>,
+    pub(super) node_tokens: Option<Arc<NodeTokens>>,
     pub(super) held: Arc<AtomicUsize>,
     /// Its sender is dropped when the server shuts down; `None` for a router in another server.
     pub(super) running: Option<watch::Receiver<()>>,
@@ -41,6 +44,7 @@ impl CfgsyncServerState {
             deployment: None,
             limits: ServerLimits::default(),
             token: None,
+            node_tokens: None,
             held: Arc::default(),
             running: None,
         }
@@ -75,6 +79,15 @@ impl CfgsyncServerState {
     /// The same source, for clients that send `token`. `GET /healthz` needs no token.
     pub fn with_bearer_token(mut self, token: impl Into<BearerToken>) -> Self {
         self.token = Some(token.into());
+        self
+    }
+
+    /// The same source, where each node must send the token that `token_of` gives for its identifier. `GET /registrations` is refused.
+    pub fn with_node_tokens(
+        mut self,
+        token_of: impl Fn(&str) -> Option<BearerToken> + Send + Sync + 'static,
+    ) -> Self {
+        self.node_tokens = Some(Arc::new(token_of));
         self
     }
 
