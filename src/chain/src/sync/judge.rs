@@ -320,7 +320,7 @@ impl<'a> Judge<'a> {
         }
         let blocks_per_second = node.blocks_per_second();
         let pace = target.map_or(0.0, |target| target.facts.node.blocks_per_second());
-        let is_closing = blocks_per_second > pace && !matches!(state, LocalState::Forked { .. });
+        let is_closing = blocks_per_second > pace && matches!(state, LocalState::Behind { .. });
         let blocks = behind.map(|blocks| f64::from(u32::try_from(blocks).unwrap_or(u32::MAX)));
         let seconds = blocks.filter(|_| is_closing);
         let seconds = seconds.map(|blocks| blocks / (blocks_per_second - pace));

@@ -260,7 +260,11 @@ impl fmt::Display for SyncProgress {
             }
             if let Some(behind) = local.behind.filter(|behind| *behind > 0) {
                 let pace = local.blocks_per_second;
-                write!(f, ", {behind} to go at {pace:.1} blocks/s")?;
+                if local.state.is_synced() {
+                    write!(f, ", keeps up {behind} behind")?;
+                } else {
+                    write!(f, ", {behind} to go at {pace:.1} blocks/s")?;
+                }
             }
             if let Some(time) = local.time_to_go.filter(|time| *time > Duration::ZERO) {
                 write!(f, ", done in {time:.0?}")?;

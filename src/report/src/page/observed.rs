@@ -102,7 +102,8 @@ impl Observed {
             }
             return;
         }
-        for (field, points) in numbers(&spans, gap_us, matches!(kind, "requests" | "latency")) {
+        let keeps_peaks = matches!(kind, "requests" | "latency" | "sync");
+        for (field, points) in numbers(&spans, gap_us, keeps_peaks) {
             let chart = self.charts.entry(format!("{kind} {field}")).or_default();
             chart.insert(node.to_owned(), points);
         }

@@ -24,7 +24,13 @@ use super::{
 ///
 /// A node is synced when a majority of the peers that are not stale sees it reach their head within 5 seconds and their final block, their chain is live, and no peer shows that the chain goes on without it. All nodes must be synced at the same time.
 ///
-/// Exit code: 0 synced; 1 not synced: behind, or on a fork; 2 invalid arguments, such as the wrong interface; 3 no chain to follow, or Trellis cannot tell: the peers are too few, split or stale; 4 a node is on another network; 130 interrupted.
+/// Exit codes:
+///   0 synced
+///   1 not synced in time, or not for the time of --for: behind, or on a fork
+///   2 invalid arguments, such as the wrong interface
+///   3 no chain to follow, or Trellis cannot tell: the peers are too few, split or stale
+///   4 a node is on another network
+///   130 interrupted
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Arguments {

@@ -214,7 +214,7 @@ fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
     ];
     for (app, serve) in kinds {
         let peers = [150; 3].map(Chain::up_to).map(serve);
-        let options = format!("--app {app} --json --every-ms 50");
+        let options = format!("--app {app} --json --every-ms 50 --lag 2");
         let synced = check(&trellis, &options, &serve(Chain::up_to(149)), &peers);
         synced.assert(0, &["synced, 1 behind"]);
         let forked = Chain {

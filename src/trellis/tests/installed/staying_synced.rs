@@ -85,5 +85,5 @@ fn the_reports_show_the_lag_of_each_node() {
         "{history}"
     );
     let page = fs::read_to_string(trellis.path("target/trellis/latest/run.html")).unwrap();
-    assert!(page.contains(r#""kind":"sync""#));
+    assert!(page.contains(r#""sync lag":{"NODE_1":[["#));
 }

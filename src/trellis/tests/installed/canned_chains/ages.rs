@@ -122,7 +122,10 @@ fn a_head_that_is_dated_tomorrow_does_not_show_that_the_chain_is_live() {
 fn a_stated_block_time_replaces_the_measured_one() {
     // The blocks came every 30 seconds, up to 5 minutes ago.
     let node = || described(Chain::up_to(140), 0, Some(300));
-    for (stated, part) in [("", SYNCED), ("block_time = '2s'", STALLED)] {
+    for (stated, part) in [
+        ("block_time = '10m'", SYNCED),
+        ("block_time = '2s'", STALLED),
+    ] {
         let trellis = with_file(&format!("{TABLE}\n{stated}"));
         assert_reports(&trellis, "--app mine", &node(), node(), part);
     }
