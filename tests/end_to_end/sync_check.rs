@@ -449,7 +449,7 @@ async fn each_peer_gets_only_its_own_credential_and_no_error_page_shows_one() {
     let nodes = format!(
         "nodes:
         - {{ name: A, url: '{url}/a', credential: {{ bearer: {{ token_env: A }} }} }}
-        - {{ name: B, url: '{url}/b', credential: {{ bearer: {{ token_env: B }} }} }}
+        - {{ name: B, url: '{url}/b', credential: {{ basic: {{ user: qa, password_env: B }} }} }}
         - {{ name: C, url: '{url}/c' }}"
     );
     std::fs::write(&listing, nodes).unwrap();
@@ -464,10 +464,12 @@ async fn each_peer_gets_only_its_own_credential_and_no_error_page_shows_one() {
     let printed = Printed::from(ran.await.unwrap().unwrap());
     server.abort();
     printed.assert(3, &["no access to /d/"]);
-    assert!(!format!("{printed:?}").contains("secret"), "{printed:?}");
+    for secret in ["secret", "cWE6c2VjcmV0LWI"] {
+        assert!(!format!("{printed:?}").contains(secret), "{printed:?}");
+    }
     let expected = [
         ("a", "Bearer secret-a"),
-        ("b", "Bearer secret-b"),
+        ("b", "Basic cWE6c2VjcmV0LWI="),
         ("c", ""),
         ("d", ""),
         ("e", ""),

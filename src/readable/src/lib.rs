@@ -19,7 +19,7 @@ pub use error::{in_one_line, panic_text, with_causes};
 pub use lists::{abridged, counted, joined};
 pub use node_url::NodeUrl;
 pub use secrets::{
-    conceal, mask, mask_json, masked, masked_own,
+    conceal, conceal_basic, mask, mask_json, masked, masked_own,
     received::{
         conceal_after, conceal_all_of, conceal_named, conceal_variable, conceal_variables_in,
         is_distinct, is_received, masked_source, without_values,

@@ -17,6 +17,7 @@ use std::{
     },
 };
 
+use base64::{Engine as _, prelude::BASE64_STANDARD_NO_PAD};
 use serde_json::Value;
 
 use received::{ends_in_label, found_after_names, is_in_word, variable_of};
@@ -46,6 +47,11 @@ pub fn conceal(secret: &str) {
     let mut secrets = SECRETS.write().unwrap_or_else(PoisonError::into_inner);
     secrets.add(secret);
     HAS_SECRETS.store(true, Ordering::Release);
+}
+
+/// The same for the form in which basic authentication sends a password, since an error page may repeat the header.
+pub fn conceal_basic(user: &str, password: &str) {
+    conceal(&BASE64_STANDARD_NO_PAD.encode(format!("{user}:{password}")));
 }
 
 /// `text` with stars for each concealed secret: plain, quoted for a shell, JSON, Rust, a URL or XML, or cut off.

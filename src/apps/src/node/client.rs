@@ -24,7 +24,7 @@ use node_http::Connections;
 use opaque::Opaque;
 use reqwest::Client;
 use trellis_clock::timeout;
-use trellis_domain::NodeHandle;
+use trellis_domain::{Credential, NodeHandle};
 
 pub(super) use crate::request::guess::Purpose;
 pub use exchange::Transport;
@@ -90,6 +90,9 @@ impl NodeClient {
         http: &Opaque<Client>,
         node: &NodeHandle,
     ) -> Self {
+        if let Some(Credential::Basic { user, password }) = &node.credential {
+            readable::conceal_basic(user, password.expose());
+        }
         // Borrowed nodes do not know a generated authority.
         let is_given = matches!(file.tls, Some(TlsSource::Given { .. }));
         let is_ours = node.is_managed() || cluster.lent.get().is_some();

@@ -38,6 +38,9 @@ impl HttpClient {
             let scheme = url.scheme().to_owned();
             return Err(HttpConfigError::Scheme { scheme });
         }
+        if let HttpAuth::Basic { user, password } = &config.auth {
+            readable::conceal_basic(user, password);
+        }
         let client = node_http::builder().pool_max_idle_per_host(idle_max);
         Ok(Self(Opaque::new(Shared {
             client: client.build().expect("the TLS configuration is valid"),

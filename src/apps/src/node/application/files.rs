@@ -119,6 +119,7 @@ impl AppFile {
     fn uses_secret(&self, template: &str) -> bool {
         let mut outputs = self.secret_outputs.iter();
         template.contains("secrets")
+            || template.contains("cfgsync.token")
             || template.contains("init") && outputs.any(|name| template.contains(name))
     }
 }
