@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::symlink, process::Command};
 
 use serde_json::Value;
-use test_support::trellis_command::TrellisCommand;
+use test_support::trellis_command::{Printed, TrellisCommand};
 
 use super::{kubectl, project};
 
@@ -77,8 +77,18 @@ fn its_shards_find_a_bug_and_together_cover_the_workload() {
     let mut merge = vec!["explore", "features/store.feature", "--crash-points"];
     merge.extend(["--for=0s", "--resume=all"]);
     merge.extend(folders.iter().map(String::as_str));
+    // The tables are of the shell of the image.
+    trellis.call(&merge).assert(2, &["it is of another build"]);
+    fs::create_dir(trellis.path("bin")).unwrap();
+    symlink(run("which", &["busybox"]), trellis.path("bin/sh")).unwrap();
+    let path = format!(
+        "{}:{}",
+        trellis.path("bin").display(),
+        std::env::var("PATH").unwrap()
+    );
+    let merged = trellis.command(&merge).env("PATH", path).output().unwrap();
     // A kill before a second start can hit the same gap, which is a finding of its own.
-    trellis.call(&merge).assert(1, &["exit code 3"]);
+    Printed::from(merged).assert(1, &["exit code 3"]);
     let points = fs::read(trellis.path("all/crash-points.json")).unwrap();
     let mut points: Vec<Value> = serde_json::from_slice(&points).unwrap();
     points.retain(|it| it["phase"] == "workload" && it["outcome"] != "not_tried");

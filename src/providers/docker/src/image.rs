@@ -333,7 +333,7 @@ pub(crate) fn portable_command(program: &Path, folder: &str) -> Result<Vec<Strin
 fn find(program: &Path) -> Result<PathBuf, String> {
     find_program(program).ok_or_else(|| {
         let name = program.display();
-        format!("cannot find the program {name}; install it, or add its folder to PATH")
+        format!("cannot find an executable program {name}; install it, or add its folder to PATH")
     })
 }
 

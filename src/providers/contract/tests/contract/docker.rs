@@ -130,6 +130,8 @@ async fn a_missing_image_is_an_error_with_advice() {
     };
     let script = cluster.home.path().join("script");
     std::fs::write(&script, "#!/bin/sh\n").unwrap();
+    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+    std::fs::set_permissions(&script, executable).unwrap();
     let program = NodeCommand::program;
     for (command, part) in [
         (no_image, advice.as_str()),
