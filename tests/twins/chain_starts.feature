@@ -74,7 +74,7 @@ Feature: Claims about starting and syncing a chain node fail when they are false
 
     # fails with: NODE_1 did not stay synced
     @false
-    Scenario: A node loses its peers in the last step
+    Scenario Outline: A node loses its peers just before the end: <last>
       Given node "NODE_1" has user config override "leads" as "false"
       And a cluster of 1 node
       And I wait for all nodes to be synced to the chain in 30 seconds
@@ -83,6 +83,13 @@ Feature: Claims about starting and syncing a chain node fail when they are false
         """json
         ["*"]
         """
+      And <last>
+
+      Examples:
+        | last              |
+        | NODE_1 is running |
+        | I stop all nodes  |
+        | I kill NODE_1     |
 
     # fails with: NODE_1 (
     @silent

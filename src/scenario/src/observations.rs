@@ -178,6 +178,9 @@ impl Observations {
             if let Some(kv) = self.kv.as_ref().filter(|_| settles) {
                 kv.settle().await;
             }
+            if let Some(chain) = &self.chain {
+                chain.confirm_sync(false).await;
+            }
             match &self.chain {
                 Some(chain) if is_last => chain.finish_finality().await,
                 Some(chain) => chain.settle_finality().await,
@@ -192,7 +195,7 @@ impl Observations {
         }
     }
 
-    /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer and the final blocks of a scenario that `has_passed` so far.
+    /// Takes the last look while the nodes still run: stops the clients, writes their history to `history`, and checks the background writer, the sync and the final blocks of a scenario that `has_passed` so far.
     ///
     /// Whatever fails the scenario is an incident in the journal. Returns the link to the dashboard, if there is one.
     pub async fn finish(&self, history: PathBuf, has_passed: bool) -> Option<String> {
@@ -206,6 +209,7 @@ impl Observations {
             kv.save_history(history).await;
         }
         if let Some(chain) = self.chain.as_ref().filter(|_| has_passed) {
+            chain.confirm_sync(true).await;
             chain.finish_finality().await;
         }
         self.monitoring.note_dashboard()

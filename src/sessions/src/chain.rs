@@ -25,6 +25,7 @@ pub(crate) mod search;
 mod session;
 mod signing;
 mod stalls;
+mod staying;
 mod transactions;
 mod waits;
 mod wallets;

@@ -302,7 +302,13 @@ impl Facts {
         finality: Finality,
         asked: trellis_clock::Instant,
     ) {
-        self.locals[index].finality = Some(finality);
+        // A node that no longer gives a final block stays at its last one.
+        let known = &mut self.locals[index].finality;
+        let finality = *known.insert(
+            known
+                .filter(|_| finality == Finality::Unreported)
+                .unwrap_or(finality),
+        );
         let Some(position) = finality.position() else {
             return;
         };

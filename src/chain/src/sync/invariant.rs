@@ -112,9 +112,14 @@ impl SyncInvariant {
 
     /// Checks the claim until the peers have confirmed anew each node without a lasting fault. It belongs at the beginning and at the end.
     ///
+    /// Returns what was compared, if all nodes were.
+    ///
     /// # Errors
     /// The claim is false, or unknown for too long.
-    pub async fn confirm(&mut self, report: impl FnMut(&SyncProgress)) -> Result<(), SyncLapse> {
+    pub async fn confirm(
+        &mut self,
+        report: impl FnMut(&SyncProgress),
+    ) -> Result<Option<String>, SyncLapse> {
         let watch = self.watch.clone();
         let question = watch.observer.ask(SYNCED_WITHIN);
         self.since = self.since.min(question);
@@ -125,7 +130,9 @@ impl SyncInvariant {
             let is_down = |name| (self.excuses)(name).is_some_and(|it| it.ended.is_none());
             let mut locals = view.locals.iter();
             let is_confirmed = locals.all(|it| it.state.is_synced() || is_down(&it.name));
-            (view.question >= question && is_confirmed).then_some(Ok(()))
+            let passed = view.conclusion.as_ref().filter(|it| !it.report.timed_out);
+            (view.question >= question && is_confirmed)
+                .then(|| Ok(passed.map(|it| it.text.clone())))
         };
         if let Ok(followed) = timeout(SYNCED_WITHIN, watch.follow(question, report, check)).await {
             return followed?;

@@ -146,7 +146,7 @@ async fn rare_worlds_get_their_verdicts() {
     let worlds = format!("{:?}", RARE_WORLDS.map(World::tidy));
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&worlds)),
-        "26515d572b29e038",
+        "a7d78fb5f3fcddef",
         "the generator has replaced these worlds; keep them, unless only their description has changed:\n{worlds}"
     );
     for seed in RARE_WORLDS {

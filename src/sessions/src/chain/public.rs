@@ -9,20 +9,17 @@ use quick_async_trait::async_trait;
 use trellis_bootstrap::SharedInventory;
 use trellis_chain::{
     ChainSource,
-    sync::{
-        Excuse, LapseCause, LocalStatus, SyncInvariant, SyncLapse, SyncObserver, SyncRules,
-        SyncSource, SyncView, SyncWatch,
-    },
+    sync::{LapseCause, SyncLapse, SyncObserver, SyncRules, SyncSource, SyncView, SyncWatch},
 };
 use trellis_domain::{
     CapabilitySet, Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeState, Origin,
     VerdictKind,
 };
-use trellis_observation::{Backlog, DynError, ObservedSource, SourceProvider};
+use trellis_observation::{DynError, ObservedSource, SourceProvider};
 use trellis_report::{Fact, SyncFact};
-use trellis_runtime::{Excuses, NodeSources, Symptom};
+use trellis_runtime::NodeSources;
 
-use super::{ChainSession, session::ChainSources};
+use super::{ChainSession, session::ChainSources, staying::Claims};
 use crate::{StepError, StepResult};
 
 /// The public peers of a cluster.
@@ -39,6 +36,7 @@ pub(super) struct Comparison {
     peers: Arc<Mutex<PublicPeers>>,
     observer: SyncObserver,
     watch: OnceLock<SyncWatch>,
+    pub(super) claims: Claims,
 }
 
 struct Sources {
@@ -53,6 +51,7 @@ impl Default for Comparison {
             peers: Arc::default(),
             observer: SyncObserver::new(SyncRules::default()),
             watch: OnceLock::new(),
+            claims: Claims::default(),
         }
     }
 }
@@ -73,6 +72,7 @@ impl ChainSession {
             peers,
             observer,
             watch,
+            ..
         } = self.comparison();
         if lock(peers).clients.is_empty() {
             return Err(StepError::mistake(
@@ -93,7 +93,8 @@ impl ChainSession {
             };
             let observation =
                 cluster.observe_sources(observer.clone(), sources, SyncObserver::config());
-            cluster.record(&observation, facts);
+            let known = Mutex::default();
+            cluster.record(&observation, move |view, _| facts(view, &known));
             SyncWatch::new(observer.clone(), observation)
         }))
     }
@@ -103,25 +104,6 @@ impl ChainSession {
         let nodes = self.cluster().inventory().snapshot();
         let peers = lock(&self.comparison().peers);
         followers(&nodes, &peers.listed).cloned().collect()
-    }
-
-    /// The claim that those stay synced from now on, unless a fault of the cluster excuses them.
-    ///
-    /// # Errors
-    /// As for [`ChainSession::sync`].
-    pub fn sync_invariant(&self) -> StepResult<SyncInvariant> {
-        let timeline = self.cluster().timeline().clone();
-        let recovery = Excuses(&timeline.view()).failover().max(self.silence_max());
-        let excuses = move |node: &str| {
-            let view = timeline.view();
-            let fault = Excuses(&view).last_of(&node.parse().ok()?, Symptom::Failure)?;
-            Some(Excuse {
-                began: timeline.instant(fault.begin_us),
-                ended: fault.end_us.map(|it| timeline.instant(it)),
-            })
-        };
-        let invariant = SyncInvariant::new(self.sync()?.clone(), self.silence_max(), excuses);
-        Ok(invariant.with_recovery(recovery))
     }
 }
 
@@ -188,17 +170,21 @@ fn followers<'a>(
     up.filter(move |node| !has_joined || is_operated(node) || !is_public(node))
 }
 
-fn facts(view: &SyncView, _: &Backlog<()>) -> Vec<Fact> {
-    let fact = |node: &LocalStatus| {
+/// The state of each node that was ever compared. `known` keeps their names.
+fn facts(view: &SyncView, known: &Mutex<BTreeSet<Arc<str>>>) -> Vec<Fact> {
+    let mut known = lock(known);
+    known.extend(view.locals.iter().map(|it| Arc::clone(&it.name)));
+    let fact = |name: &Arc<str>| {
+        let node = view.locals.iter().find(|it| it.name == *name);
         let fact = SyncFact {
-            state: node.state.word().to_owned(),
-            lag: node.behind,
+            state: node.map_or("down", |it| it.state.word()).to_owned(),
+            lag: node.and_then(|it| it.behind),
         };
-        Fact::new("sync", Some(&node.name), fact)
+        Fact::new("sync", Some(name), fact)
     };
-    view.locals.iter().map(fact).collect()
+    known.iter().map(fact).collect()
 }
 
-fn lock(peers: &Mutex<PublicPeers>) -> MutexGuard<'_, PublicPeers> {
-    peers.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -268,12 +268,14 @@ fn sync_check_tells_synced_behind_and_forked_nodes_apart() {
     check_until(&trellis, &local, &peers, r#""10 blocks behind""#);
     check_until(&trellis, &forked, &peers, r#""forked, 5 blocks above "#);
     local.mine(9, 1);
-    let (local, public) = (local.url(), peers.each_ref().map(Anvil::url).join(" "));
+    let (node, local) = (&local, local.url());
+    let public = peers.each_ref().map(Anvil::url).join(" ");
     let check = |options: &str| {
         let line = format!("sync-check {options} --local {local} --public {public}");
         trellis.call(&line.split(' ').collect::<Vec<_>>())
     };
     check("--app ethereum").assert(0, &["all nodes follow the chain of", "(height 20)"]);
+    node.mine(2, 1);
     let stalls = format!(
         "sync-check --app ethereum --stall-after 1m --json --local {local} --public {public}"
     );

@@ -208,13 +208,17 @@ fn each_notation_of_blocks_gives_the_same_verdicts_of_sync_check() {
     let trellis = with_file(SLOTS);
     trellis.write("apps/idle.toml", &idle_substrate());
     let kinds = [
-        ("cometbft", Chain::cometbft as fn(Chain) -> String),
+        // It is steady, and its stand-in never grows.
+        (
+            "cometbft --lag 2 --stall-after 10m",
+            Chain::cometbft as fn(Chain) -> String,
+        ),
         ("idle", Chain::substrate),
         ("apps/mine.toml", Chain::with_slots),
     ];
     for (app, serve) in kinds {
         let peers = [150; 3].map(Chain::up_to).map(serve);
-        let options = format!("--app {app} --json --every-ms 50 --lag 2");
+        let options = format!("--app {app} --json --every-ms 50");
         let synced = check(&trellis, &options, &serve(Chain::up_to(149)), &peers);
         synced.assert(0, &["synced, 1 behind"]);
         let forked = Chain {

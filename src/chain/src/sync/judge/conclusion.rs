@@ -186,7 +186,7 @@ impl Judge<'_> {
             (Some(Standing::AwaitsBlock), _) => match facts.freshness.age {
                 Some(age) => format!(
                     "agrees, but its head is {} old, and the next block is overdue",
-                    shown_age(age)
+                    shown_age(age.max(facts.node.unchanged_for()))
                 ),
                 None => "agrees, but its head has no known age and has not grown".to_owned(),
             },

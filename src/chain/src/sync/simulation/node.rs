@@ -39,6 +39,8 @@ pub(super) struct Access {
     pub(super) hides_identity: bool,
     pub(super) hides_times: bool,
     pub(super) hides_finality: bool,
+    /// From then on, it says that nothing is final.
+    pub(super) loses_finality: Option<Duration>,
     /// Whether it takes another request to learn if its head is current.
     pub(super) freshness_is_asked: bool,
     /// Its balancer chooses a backend for each connection, instead of each request.
@@ -246,7 +248,8 @@ impl ChainSource for SimulatedNode {
             return Ok(Finality::Unreported);
         }
         let height = self.request().await?.final_height;
-        let height = height.filter(|_| self.gives_finality());
+        let is_lost = (self.access.loses_finality).is_some_and(|it| self.began.elapsed() > it);
+        let height = height.filter(|_| self.gives_finality() && !is_lost);
         Ok(height.map_or(Finality::Unreported, Finality::Height))
     }
 

@@ -126,6 +126,27 @@ async fn the_claim_fails_soon_after_a_node_stops_following() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_loses_its_final_block_falls_behind() {
+    let network = network(1_000);
+    let access = Access {
+        loses_finality: Some(Duration::from_secs(10)),
+        ..Access::default()
+    };
+    let mut check = check(network, Backend::HEALTHY, Backend::HEALTHY);
+    check.local = vec![SimulatedNode::new(
+        0,
+        network,
+        vec![Backend::HEALTHY],
+        access,
+    )];
+    let (watch, _runtime) = check.start();
+
+    let lapse = lapse_of(SyncInvariant::new(watch, SILENCE_MAX, |_| None), 120).await;
+
+    assert_eq!(lapse.map(|it| it.0), Some(LapseCause::Left));
+}
+
+#[tokio::test(start_paused = true)]
 async fn silence_is_neither_a_pass_nor_a_breach() {
     let network = network(1_000);
     for (is_local, outage_s, expected) in [

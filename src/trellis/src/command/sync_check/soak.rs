@@ -101,13 +101,13 @@ impl Nodes {
         line["timed_out"] = json!(false);
         let stated = humantime::format_duration(duration);
         let (code, word, says) = match held {
-            Ok(()) => (
-                0,
-                "synced",
-                format!(
-                    "all nodes stayed synced for {stated}; the highest lag was {lag_max} blocks"
-                ),
-            ),
+            Ok(compared) => {
+                let stayed = format!(
+                    "all nodes stayed synced for {stated}, at most {lag_max} blocks behind"
+                );
+                let at_the_end = compared.map(|it| format!("; at the end, {it}"));
+                (0, "synced", stayed + &at_the_end.unwrap_or_default())
+            }
             Err(lapse) => match lapse.cause {
                 LapseCause::Left if line["verdict"] == "forked" => (FAILED, "forked", lapse.text),
                 LapseCause::Left | LapseCause::Silent => (FAILED, "not_yet", lapse.text),

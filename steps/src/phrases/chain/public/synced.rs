@@ -2,64 +2,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
-use tokio::sync::{oneshot, watch};
-use trellis_chain::sync::{
-    self, Conclusion, LocalState, SYNCED_WITHIN, SyncInvariant, SyncProgress,
-};
-use trellis_clock::{Instant, check_polling};
+use tokio::sync::watch;
+use trellis_chain::sync::{self, Conclusion, LocalState, SYNCED_WITHIN, SyncProgress};
 use trellis_domain::{Evidence, VerdictKind};
-use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession, fail_in_background};
+use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession};
 
 use super::{PHRASE, Proxies};
 use crate::{
     phrase::{Within, phrase},
     phrases::{chain::chain_for_invariant, values::invariants::INVARIANT},
-    world::{Ending, Extension, Passed, TrellisWorld, Verdict},
+    world::{Passed, TrellisWorld, Verdict},
 };
 
 const NOT_ASKED: &str = "no node was queried yet";
-
-/// The claims that the nodes stay synced.
-#[derive(Default)]
-struct Claims(Vec<Claim>);
-
-struct Claim {
-    step: String,
-    begun: Instant,
-    silence_max: Duration,
-    /// Has its task hand it back, unless it has failed.
-    end: oneshot::Sender<()>,
-    ended: oneshot::Receiver<SyncInvariant>,
-}
-
-#[async_trait]
-impl Extension for Claims {
-    async fn finish(&mut self, ending: &Ending) {
-        let journal = ending.cluster.journal();
-        for claim in std::mem::take(&mut self.0) {
-            drop(claim.end);
-            let Ok(mut invariant) = claim.ended.await else {
-                continue;
-            };
-            let judged = async {
-                // The last step may have stopped a node from following, which takes seconds to show.
-                if ending.steps_passed {
-                    invariant
-                        .confirm(|_| {})
-                        .await
-                        .map_err(StepError::of_lapse)?;
-                    check_polling(claim.begun, claim.silence_max)?;
-                }
-                invariant.evidence().map_err(StepError::of_lapse)
-            };
-            match judged.await {
-                Ok(evidence) => journal.passed(claim.step, evidence),
-                Err(error) => fail_in_background(journal, &error),
-            }
-        }
-    }
-}
 
 /// Waits up to 5 minutes until all running nodes are [synced](../how-to/sync-check.md#verdicts) to the public peers.
 /// A public node that your nodes have joined does not count as one of them.
@@ -105,7 +60,6 @@ async fn synced_in(world: &mut TrellisWorld, within: Within) -> Verdict {
 #[then(expr = "from now on, all nodes stay synced to the public chain")]
 async fn stay_synced(world: &mut TrellisWorld) -> Verdict {
     let chain = chain_for_invariant(world)?;
-    let begun = Instant::now();
     let mut invariant = chain.sync_invariant()?;
     check_followers(&chain)?;
     let (sender, latest) = watch::channel(NOT_ASKED.to_owned());
@@ -113,28 +67,9 @@ async fn stay_synced(world: &mut TrellisWorld) -> Verdict {
     let goal = "the public peers to confirm all nodes";
     let seen = || latest.borrow().clone();
     let confirmed = world.watched(Needs::AnyNode, goal, SYNCED_WITHIN, seen, confirmed);
-    confirmed.await?.map_err(StepError::of_lapse)?;
-
-    let (end, is_ended) = oneshot::channel();
-    let (hand_back, ended) = oneshot::channel();
-    let journal = world.attempt.journal.clone();
-    world.extension_mut::<Claims>().0.push(Claim {
-        step: journal.step(),
-        begun,
-        silence_max: chain.silence_max(),
-        end,
-        ended,
-    });
-    let tasks = chain.cluster().tasks();
-    let interrupted = tasks.token().clone();
-    tasks.spawn("watching the sync", async move {
-        tokio::select! {
-            biased;
-            () = interrupted.cancelled() => {}
-            lapse = invariant.breached(|_| {}) => fail_in_background(&journal, &StepError::of_lapse(lapse)),
-            _ = is_ended => drop(hand_back.send(invariant)),
-        }
-    });
+    let compared = confirmed.await?.map_err(StepError::of_lapse)?;
+    compared.inspect(|text| world.report(text));
+    chain.keep_synced(invariant);
     Ok(Passed::pending())
 }
 

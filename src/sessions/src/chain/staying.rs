@@ -1,0 +1,97 @@
+//! The claims that the nodes of a cluster stay synced to the public chain.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{
+    mpsc::{UnboundedSender, unbounded_channel},
+    oneshot,
+};
+use trellis_chain::sync::{Excuse, SyncInvariant};
+use trellis_clock::{Instant, check_polling};
+use trellis_runtime::{Excuses, Symptom};
+
+use super::ChainSession;
+use crate::{StepError, StepResult, fail_in_background};
+
+/// The task of each claim. That of a failed one has ended.
+#[derive(Default)]
+pub(super) struct Claims(Mutex<Vec<UnboundedSender<Checkpoint>>>);
+
+/// Asks a claim for a new confirmation.
+struct Checkpoint {
+    /// Whether the claim ends with it.
+    is_last: bool,
+    /// Dropped when the journal has what was found.
+    _done: oneshot::Sender<()>,
+}
+
+impl ChainSession {
+    /// The claim that its followers stay synced from now on, unless a fault of the cluster excuses them.
+    ///
+    /// # Errors
+    /// As for [`ChainSession::sync`].
+    pub fn sync_invariant(&self) -> StepResult<SyncInvariant> {
+        let timeline = self.cluster().timeline().clone();
+        let recovery = Excuses(&timeline.view()).failover().max(self.silence_max());
+        let excuses = move |node: &str| {
+            let view = timeline.view();
+            let fault = Excuses(&view).last_of(&node.parse().ok()?, Symptom::Failure)?;
+            Some(Excuse {
+                began: timeline.instant(fault.begin_us),
+                ended: fault.end_us.map(|it| timeline.instant(it)),
+            })
+        };
+        let invariant = SyncInvariant::new(self.sync()?.clone(), self.silence_max(), excuses);
+        Ok(invariant.with_recovery(recovery))
+    }
+
+    /// Checks `claim` in the background, for the current step. The journal gets its result.
+    pub fn keep_synced(&self, mut claim: SyncInvariant) {
+        let (sender, mut checkpoints) = unbounded_channel::<Checkpoint>();
+        self.claims().push(sender);
+        let (journal, tasks) = (self.cluster().journal().clone(), self.cluster().tasks());
+        let (step, begun, silence_max) = (journal.step(), Instant::now(), self.silence_max());
+        let held = async move {
+            let mut current = None;
+            let judged = async {
+                while current.as_ref().is_none_or(|it: &Checkpoint| !it.is_last) {
+                    current = None;
+                    tokio::select! {
+                        biased;
+                        lapse = claim.breached(|_| {}) => return Err(StepError::of_lapse(lapse)),
+                        Some(checkpoint) = checkpoints.recv() => current = Some(checkpoint),
+                    }
+                    claim.confirm(|_| {}).await.map_err(StepError::of_lapse)?;
+                }
+                check_polling(begun, silence_max)?;
+                claim.evidence().map_err(StepError::of_lapse)
+            };
+            match judged.await {
+                Ok(evidence) => journal.passed(step, evidence),
+                Err(error) => fail_in_background(&journal, &error),
+            }
+        };
+        let held = tasks.token().clone().run_until_cancelled_owned(held);
+        tasks.spawn("watching the sync", async move { _ = held.await });
+    }
+
+    /// Waits until the peers have confirmed the nodes anew for each such claim, and ends those if this `is_last`.
+    ///
+    /// A node that has stopped following takes seconds to show that.
+    pub async fn confirm_sync(&self, is_last: bool) {
+        let claims = self.claims().clone();
+        for claim in claims {
+            let (done, is_done) = oneshot::channel();
+            drop(claim.send(Checkpoint {
+                is_last,
+                _done: done,
+            }));
+            drop(is_done.await);
+        }
+    }
+
+    fn claims(&self) -> MutexGuard<'_, Vec<UnboundedSender<Checkpoint>>> {
+        let claims = self.comparison().claims.0.lock();
+        claims.unwrap_or_else(PoisonError::into_inner)
+    }
+}
