@@ -178,7 +178,7 @@ impl Peer {
             self.facts.announce();
         }
         // Both are asked before the first error ends it, so that several refused calls take no longer than one.
-        let finalized = self.ask_finality(&peer, &listed).await;
+        let finalized = self.ask_finality(&peer, &listed, is_counting).await;
         identified.and(voted).and(finalized)?;
         for (index, local) in locals {
             self.search(index, local, peer).await?;
@@ -296,10 +296,12 @@ impl Peer {
         &mut self,
         peer: &Chain<'_>,
         listed: &[Arc<Local>],
+        is_counting: bool,
     ) -> Result<(), SourceError> {
+        // Once in a row of heads is enough, which takes long with a distant peer.
         let is_due = self
             .finalized_at
-            .is_none_or(|it| it.elapsed() >= COMPARE_EVERY);
+            .is_none_or(|it| it.elapsed() >= COMPARE_EVERY && !is_counting);
         if !is_due || listed.iter().all(|it| self.streak(it.index) == 0) {
             return Ok(());
         }

@@ -29,6 +29,8 @@ const WORLDS: u64 = 1_000;
 const RARE_WORLDS: [u64; 8] = [
     16_134, 17_554, 23_435, 43_684, 46_745, 53_025, 68_377, 77_648,
 ];
+/// The same for worlds with a past: a late node beside a forked peer, a peer that goes down early, and distant balancers.
+const RARE_ROUGH_WORLDS: [u64; 4] = [20_057, 92_860, 68_026, 93_635];
 /// The time in which the true verdict must arrive.
 const WITHIN: Duration = Duration::from_mins(2);
 /// How long a check goes on after the true verdict, in which it could give a false one.
@@ -143,15 +145,17 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
 
 #[tokio::test(start_paused = true)]
 async fn rare_worlds_get_their_verdicts() {
-    let worlds = format!("{:?}", RARE_WORLDS.map(World::tidy));
+    let rough = RARE_ROUGH_WORLDS.map(World::generate);
+    let worlds = Vec::from_iter(RARE_WORLDS.map(World::tidy).into_iter().chain(rough));
+    let text = format!("{worlds:?}");
     assert_eq!(
-        format!("{:.16x}", Sha256::digest(&worlds)),
-        "a7d78fb5f3fcddef",
-        "the generator has replaced these worlds; keep them, unless only their description has changed:\n{worlds}"
+        format!("{:.16x}", Sha256::digest(&text)),
+        "e09fcc62e0fe6299",
+        "the generator has replaced these worlds; keep them, unless only their description has changed:\n{text}"
     );
-    for seed in RARE_WORLDS {
-        if let Err(failure) = simulate(&World::tidy(seed)).await {
-            panic!("seed {seed}: {failure}");
+    for world in &worlds {
+        if let Err(failure) = simulate(world).await {
+            panic!("{failure}");
         }
     }
 }

@@ -246,11 +246,17 @@ impl SyncRules {
         let height = local.head.map_or(head.height, |it| it.height);
         let goes_on = if peer.is_forked_from(index) {
             let is_outvoted = opposing.count() >= quorum && !self.may_still_grow(peer);
+            let height = height.saturating_add(self.blocks_under_way(facts, index));
             self.is_far_above(head.height, height) && !is_outvoted
-                || self.lead_of_live_branch(peer, index).is_some()
+                || self.lead_of_live_branch(facts, peer, index).is_some()
         } else {
+            // It may have gone down before it could say whether the chain is steady.
+            let lag = confirming
+                .iter()
+                .map(|it| self.allowed_lag(it.0.facts))
+                .min();
             // Beyond a stated distance too, the node may merely be the slower of the two.
-            self.reach(peer, index, height) != Reach::KeepsUp
+            head.height.saturating_sub(height) > lag.unwrap_or_default()
                 && peer.pairs[index].head.reach() != Reach::KeepsUp
                 || lacks_final_block(facts, index, peer)
         };
@@ -260,10 +266,24 @@ impl SyncRules {
     /// How much longer the branch of `peer` is than that of the node with this `index`, if that exceeds the lag and the branch may still grow.
     ///
     /// It goes by the moment of its answer, since the last head of a slow peer is soon overtaken.
-    pub(super) fn lead_of_live_branch(&self, peer: &PeerFacts, index: usize) -> Option<u64> {
+    pub(super) fn lead_of_live_branch(
+        &self,
+        facts: &Facts,
+        peer: &PeerFacts,
+        index: usize,
+    ) -> Option<u64> {
         let lead = peer.node.head.and(peer.pairs.get(index))?.lead;
+        let lead = lead.saturating_sub(self.blocks_under_way(facts, index));
         (self.may_still_grow(peer) && lead > self.lag() && peer.is_forked_from(index))
             .then_some(lead)
+    }
+
+    /// The blocks of its branch that the node with this `index` gets within seconds, which are many on a fast chain.
+    fn blocks_under_way(&self, facts: &Facts, index: usize) -> u64 {
+        let timed = facts.peers.iter().filter(|it| self.distance(it).is_none());
+        let pairs = timed.map(|it| &it.pairs[index]);
+        let confirmed = pairs.filter(|it| it.vote.confirmation.is_some());
+        confirmed.map(|it| it.lead).max().unwrap_or_default()
     }
 
     /// Without a known interval, no standstill shows that its branch has ended.

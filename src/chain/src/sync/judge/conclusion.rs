@@ -203,7 +203,7 @@ impl Judge<'_> {
         let standing = self.standings.get(&index)?.get(&peer)?;
         let lead = self
             .rules
-            .lead_of_live_branch(&self.facts.peers[peer], index);
+            .lead_of_live_branch(self.facts, &self.facts.peers[peer], index);
         lead.filter(|_| *standing != Standing::OtherNetwork)
     }
 

@@ -379,9 +379,9 @@ impl World {
             )
         };
         let ((was_with, _), (is_with, behind)) = (state(Duration::ZERO), state(end));
-        // Without new blocks, a longer branch makes the others look stale.
-        let may_be_overtaken = !self.network.makes_blocks() && !parted.is_empty();
         let looks_live = !self.may_look_old(&public(self.network.period().saturating_sub(STEP)));
+        // Without new blocks, or with old dates, a longer branch makes the others look stale.
+        let may_be_overtaken = !(self.network.makes_blocks() && looks_live || parted.is_empty());
         let (outcome, is_provable) = if local.network != 0 {
             (
                 Outcome::OtherNetwork,
@@ -404,6 +404,7 @@ impl World {
                 Outcome::NotYet,
                 self.lacks_finality(end)
                     && !self.network.is_halted
+                    && looks_live
                     && majority(&|_| true)
                     && self.has_witness(SimulatedNode::gives_finality),
             )

@@ -98,7 +98,7 @@ impl FileSource {
         }
         freshness.is_steady = self.is_steady().await;
         freshness.has_own_clock = !freshness.is_steady && !self.chain.table.is_always_steady();
-        if let Some((block, above)) = timed.filter(|_| freshness.age > Some(recent)) {
+        if let Some((block, above)) = timed.filter(|it| freshness.age > Some(recent) || it.1 > 0) {
             let interval = compared.interval.up_to(block.block.id, |id| self.date(id));
             freshness.interval = interval.await?;
             if above > 0 {
