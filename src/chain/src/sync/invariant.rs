@@ -74,6 +74,8 @@ struct Watched {
     /// Since when it is on another branch, and the height of the target then.
     forked: Option<(Instant, u64)>,
     recovery: Option<Recovery>,
+    /// The start of a node that came later, which must catch up as after a fault.
+    joined: Option<Excuse>,
 }
 
 /// A period after the fault that `ended`.
@@ -192,13 +194,14 @@ impl SyncInvariant {
             }
             _ => {}
         }
+        let is_late = !self.nodes.is_empty();
         for local in &seen.locals {
             let node = self.nodes.entry(Arc::clone(&local.name));
-            node.or_insert_with(|| Watched::new(self.silence_max));
+            node.or_insert_with(|| Watched::new(self.silence_max, is_late));
         }
         for (name, node) in &mut self.nodes {
             let local = seen.locals.iter().find(|it| it.name == *name);
-            let excuse = (self.excuses)(name);
+            let excuse = (self.excuses)(name).or(node.joined);
             let mut is_excused =
                 |local| excuse.is_some_and(|it| node.is_excused(local, it, self.recovery));
             let (answer, confirmation) = match local {
@@ -231,13 +234,18 @@ impl SyncInvariant {
 }
 
 impl Watched {
-    fn new(silence_max: Duration) -> Self {
-        let now = Instant::now().into_std();
+    fn new(silence_max: Duration, has_joined: bool) -> Self {
+        let began = Instant::now();
+        let now = began.into_std();
         Self {
             answers: InvariantMonitor::new(silence_max, now),
             confirmations: InvariantMonitor::new(UNCONFIRMED_MAX, now),
             forked: None,
             recovery: None,
+            joined: has_joined.then_some(Excuse {
+                began,
+                ended: Some(began),
+            }),
         }
     }
 

@@ -49,8 +49,10 @@ impl ChainSession {
     pub fn keep_synced(&self, mut claim: SyncInvariant) {
         let (sender, mut checkpoints) = unbounded_channel::<Checkpoint>();
         self.claims().push(sender);
-        let (journal, tasks) = (self.cluster().journal().clone(), self.cluster().tasks());
-        let (step, begun, silence_max) = (journal.step(), Instant::now(), self.silence_max());
+        let journal = self.cluster().journal().clone();
+        let step = journal.step();
+        let begun = Instant::now();
+        let silence_max = self.silence_max();
         let held = async move {
             let mut current = None;
             let judged = async {
@@ -71,6 +73,7 @@ impl ChainSession {
                 Err(error) => fail_in_background(&journal, &error),
             }
         };
+        let tasks = self.cluster().tasks();
         let held = tasks.token().clone().run_until_cancelled_owned(held);
         tasks.spawn("watching the sync", async move { _ = held.await });
     }

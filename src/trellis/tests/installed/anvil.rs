@@ -268,7 +268,8 @@ fn sync_check_tells_synced_behind_and_forked_nodes_apart() {
     check_until(&trellis, &local, &peers, r#""10 blocks behind""#);
     check_until(&trellis, &forked, &peers, r#""forked, 5 blocks above "#);
     local.mine(9, 1);
-    let (node, local) = (&local, local.url());
+    let node = &local;
+    let local = node.url();
     let public = peers.each_ref().map(Anvil::url).join(" ");
     let check = |options: &str| {
         let line = format!("sync-check {options} --local {local} --public {public}");

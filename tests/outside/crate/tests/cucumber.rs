@@ -20,10 +20,8 @@ fn main() -> std::process::ExitCode {
 
 #[then(expr = "the public chain reaches height {int}")]
 async fn public_chain_reaches(world: &mut TrellisWorld, height: u64) -> StepResult {
-    let (sync, within) = (
-        world.observations()?.sync()?,
-        std::time::Duration::from_mins(1),
-    );
+    let sync = world.observations()?.sync()?;
+    let within = std::time::Duration::from_mins(1);
     let reached = sync.wait_until(within, |it| it.target.is_some_and(|it| it.height >= height));
     let seen = &reached.await?.snapshot;
     assert_eq!((seen.locals.len(), seen.peers.len()), (1, 2));

@@ -248,6 +248,27 @@ async fn a_node_that_comes_and_goes_does_not_hide_another_that_stops() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_starts_later_has_time_to_catch_up() {
+    let network = network(1_000);
+    for (stop_s, expected) in [(32, None), (FOREVER, Some(LapseCause::Left))] {
+        let SyncCheck { local, public, .. } = check(network, Backend::HEALTHY, Backend::HEALTHY);
+        let later = near_nodes(network)(9, vec![stops(0, stop_s)]);
+        let sources = Changing(Arc::new(Mutex::new(SyncSource::all(local, public))));
+        let (watch, _runtime) = SyncWatch::start(sources.clone(), SyncRules::default());
+        let start = async {
+            sleep(Duration::from_secs(20)).await;
+            let later = SyncSource::all(vec![later], Vec::new());
+            sources.0.lock().unwrap().extend(later);
+        };
+
+        let claim = lapse_of(SyncInvariant::new(watch, SILENCE_MAX, |_| None), 120);
+        let (lapse, ()) = tokio::join!(claim, start);
+
+        assert_eq!(lapse.map(|it| it.0), expected, "{stop_s} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_hour_stays_within_the_limits_of_the_peers() {
     for (block_ms, per_second) in [(200, 5), (12_000, 5), (2_000, 2)] {
         let network = network(block_ms);
