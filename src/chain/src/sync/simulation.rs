@@ -146,7 +146,8 @@ async fn no_verdict_is_false_and_a_healthy_majority_gives_the_true_one() {
 #[tokio::test(start_paused = true)]
 async fn rare_worlds_get_their_verdicts() {
     let rough = RARE_ROUGH_WORLDS.map(World::generate);
-    let worlds = Vec::from_iter(RARE_WORLDS.map(World::tidy).into_iter().chain(rough));
+    let rare = RARE_WORLDS.map(World::tidy).into_iter();
+    let worlds: Vec<_> = rare.chain(rough).collect();
     let text = format!("{worlds:?}");
     assert_eq!(
         format!("{:.16x}", Sha256::digest(&text)),
