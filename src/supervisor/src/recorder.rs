@@ -3,7 +3,7 @@
 //! The folder as it is gives the state of a kill. The model of the disk gives those of power losses.
 
 mod archive;
-mod attributes;
+use crate::attributes;
 mod restore;
 mod sampling;
 mod scan;

@@ -9,12 +9,12 @@ use rustix::{
 };
 
 /// Their values, by their names.
-pub(super) type Attributes = BTreeMap<Vec<u8>, Vec<u8>>;
+pub(crate) type Attributes = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Linux allows no longer value, and no longer list of names.
 const BYTES_MAX: usize = 64 << 10;
 
-pub(super) fn read(path: &Path) -> io::Result<Attributes> {
+pub(crate) fn read(path: &Path) -> io::Result<Attributes> {
     let mut names = Vec::with_capacity(BYTES_MAX);
     match listxattr(path, spare_capacity(&mut names)) {
         Ok(_) | Err(Errno::NOTSUP) => {}
@@ -31,7 +31,7 @@ pub(super) fn read(path: &Path) -> io::Result<Attributes> {
     Ok(attributes)
 }
 
-pub(super) fn change(path: &Path, present: &Attributes, wanted: &Attributes) -> io::Result<()> {
+pub(crate) fn change(path: &Path, present: &Attributes, wanted: &Attributes) -> io::Result<()> {
     if present == wanted {
         return Ok(());
     }
