@@ -14,6 +14,8 @@ pub struct SearchError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Extent {
     Scenario,
+    /// The scenario has nothing to test, which is no obstacle for a series.
+    Coverage,
     /// The other scenarios of a series would meet it too.
     Series,
     /// The same, for nodes that have started and do not serve their clients.

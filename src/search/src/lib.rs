@@ -120,6 +120,10 @@ async fn explore_scenario(
     }
     let mut table = open_table(trials, arguments)?;
     let seed = arguments.seed.unwrap_or(table.first_seed);
+    let only_merges = arguments.search_for.is_zero() && !table.rows().is_empty();
+    if actions.is_some() && !only_merges {
+        points::try_request(trials, arguments, seed).await?;
+    }
     loop {
         let rows = table.rows();
         let mut strategy: Box<dyn Strategy> = match actions {

@@ -9,6 +9,7 @@ mod names;
 mod paths;
 mod plan;
 mod queue;
+mod request;
 mod share;
 mod states;
 mod turns;
@@ -20,6 +21,7 @@ use std::{
 
 use readable::counted;
 use tokio_util::sync::CancellationToken;
+use trellis_bootstrap::Recording;
 use trellis_steps::keeps_trials;
 
 pub(crate) use self::{
@@ -27,6 +29,7 @@ pub(crate) use self::{
     choice::Choice,
     coverage::Covered,
     plan::{Actions, Aim, Crash, Crashes, named},
+    request::try_request,
 };
 use self::{coverage::Coverage, plan::Plan, queue::Queue, states::States};
 use crate::{
@@ -138,10 +141,12 @@ impl<'a> Points<'a> {
             .queue
             .insert(Queue::of(rows, self.actions, self.arguments));
         if queue.names.is_empty() {
-            return Err(SearchError::new(match &self.arguments.during {
-                Some(request) => format!("there is no crash point: the node made no call in its data folder before it answered {request}"),
-                None => "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step".to_owned(),
-            }));
+            return Err(match &self.arguments.during {
+                Some(request) => request::without_calls(request),
+                None => SearchError::new(
+                    "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
+                ),
+            });
         }
         let points = Coverage::of(queue, rows).count();
         if points == 0 {
@@ -202,11 +207,15 @@ impl<'a> Points<'a> {
         let Some(states) = &mut self.states else {
             return self.plan(Trial::Profile(number), self.seed);
         };
-        states.add_worker(number);
+        let stops = states.add_worker(number);
         let seed = self.seed.wrapping_add(number as u64 - 1);
         let plan = Plan::new(self.trials, self.arguments, self.actions.window, None, None);
-        let (feature, script) =
-            plan.for_worker(self.trials, self.actions.power_losses.then_some(seed));
+        let recording = Recording {
+            seed,
+            has_losses: self.actions.power_losses,
+            ..Recording::default()
+        };
+        let (feature, script) = plan.for_worker(self.trials, recording, stops);
         Planned {
             job: Some(Job::Record(number, feature, script)),
             ..self.plan(Trial::Profile(number), seed)
@@ -414,10 +423,10 @@ impl Strategy for Points<'_> {
     }
 
     fn conclude(&self, rows: &[Row]) -> Result<Conclusion, SearchError> {
-        let trials = Runs::of(rows).to_string();
+        let runs = Runs::of(rows);
         let Some(queue) = &self.queue else {
             return Ok(Conclusion {
-                covered: trials,
+                covered: runs.to_string(),
                 points: Covered::default(),
                 futility: None,
             });
@@ -441,13 +450,15 @@ impl Strategy for Points<'_> {
         }
         let states = self.states.as_ref().filter(|_| self.effort.states > 0);
         let states = states.filter(|it| it.go_on());
-        let rest = match states.map_or(0, States::left) + queue.left(states.is_some()) {
+        let states_left = states.map_or(0, States::left);
+        let points = coverage.covered(self.actions, rows, states_left);
+        let rest = match states_left + queue.left(states.is_some()) {
             0 => String::new(),
             left => format!(", and --resume can run {left} more"),
         };
         Ok(Conclusion {
-            covered: format!("{trials}; they cover {}{rest}", coverage.covered()),
-            points: coverage.covered(),
+            covered: format!("{}; they cover {points}{rest}", points.of_runs(runs)),
+            points,
             futility: coverage.futility().map(str::to_owned),
         })
     }

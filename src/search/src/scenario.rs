@@ -1,6 +1,7 @@
 //! The explored scenario, which can be written with other faults in place of its random steps.
 
 use std::{
+    cell::OnceCell,
     fmt::Write as _,
     fs,
     hash::Hash,
@@ -29,14 +30,9 @@ pub(crate) trait Faults: Clone + Eq + Hash {
     /// For a line of progress.
     fn summary(&self) -> String;
 
-    /// The node that is started a second time in the end.
-    fn restarted(&self) -> Option<String> {
-        None
-    }
-
     /// The steps that follow the claims.
-    fn last_step(&self) -> Option<String> {
-        None
+    fn last_steps(&self, _: &Template) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -56,6 +52,8 @@ pub(crate) struct Template {
     /// Without `@retry`, which would hide the failure.
     tags: Vec<String>,
     steps: Vec<Step>,
+    /// The step that sends the request of `--during` once more, if the node accepts that without a fault.
+    pub(crate) request_again: OnceCell<String>,
 }
 
 struct Step {
@@ -167,6 +165,7 @@ impl Template {
             name: pickle.name().replace('\n', " "),
             tags: tags.filter(|tag| !is_retry(tag)).collect(),
             steps: pickle.steps().map(step).collect(),
+            request_again: OnceCell::new(),
         }
     }
 
@@ -200,8 +199,8 @@ impl Template {
 
     /// Whether a node can be restarted after its last step: no step after the random one changes the nodes.
     pub(crate) fn allows_restart(&self) -> bool {
-        let is_harmless =
-            |it: &PlannedStep| it.role.is_some_and(|role| role != StepRole::StartsClients);
+        let starts_work = |role| matches!(role, StepRole::StartsClients | StepRole::StartsWriter);
+        let is_harmless = |it: &PlannedStep| it.role.is_some_and(|role| !starts_work(role));
         self.last_steps()
             .all(|step| step.is_claim() || step.planned.iter().all(is_harmless))
     }
@@ -227,7 +226,9 @@ impl Template {
     /// Whether `text` is one of its own steps, and none that injects random faults or comes from their schedule.
     pub(crate) fn has_step(&self, text: &str) -> bool {
         let mut own = self.steps.iter().filter(|it| it.faults().is_none());
-        own.any(|it| it.text == text) || self.repeated_claims().iter().any(|it| it.text == text)
+        own.any(|it| it.text == text)
+            || self.repeated_claims().iter().any(|it| it.text == text)
+            || self.request_again.get().is_some_and(|it| it == text)
     }
 
     /// Whether `text` is one of its claims.
@@ -262,6 +263,33 @@ impl Template {
 
     /// A feature with this scenario alone. `comment` is its first lines.
     pub(crate) fn with(&self, faults: &impl Faults, comment: &str) -> String {
+        self.written(&self.steps, faults, comment)
+    }
+
+    /// The same without the steps after the random one.
+    pub(crate) fn ending_with(&self, faults: &impl Faults) -> String {
+        self.written(&self.steps[..=self.steps_around_faults().0], faults, "")
+    }
+
+    /// The steps that would stop the writer and the clients in place of the random one.
+    pub(crate) fn steps_until_quiet(&self) -> Vec<&'static str> {
+        let earlier = &self.steps[..self.steps_around_faults().0];
+        let (mut has_writer, mut has_clients) = (false, false);
+        for role in earlier.iter().flat_map(|it| &it.planned).map(|it| it.role) {
+            match role {
+                Some(StepRole::StartsWriter) => has_writer = true,
+                Some(StepRole::StopsWriter) => has_writer = false,
+                Some(StepRole::StartsClients) => has_clients = true,
+                Some(StepRole::ClaimsWorkOfClients) => (has_writer, has_clients) = (false, false),
+                _ => {}
+            }
+        }
+        let writer = has_writer.then_some("I stop writing");
+        let clients = has_clients.then_some("no acknowledged write is lost");
+        writer.into_iter().chain(clients).collect()
+    }
+
+    fn written(&self, own: &[Step], faults: &impl Faults, comment: &str) -> String {
         let (mut text, mut sources) = (String::new(), 0..);
         let mut add = |indent: &str, lines: &str| {
             for line in lines.lines() {
@@ -276,11 +304,11 @@ impl Template {
             .iter()
             .map(|it| format!("@{}", it.trim_start_matches('@')));
         add("  ", &tags.collect::<Vec<_>>().join(" "));
-        let is_outline = self.steps.iter().any(|step| step.text.contains('\n'));
+        let is_outline = own.iter().any(|step| step.text.contains('\n'));
         let outline = if is_outline { " Outline" } else { "" };
         add("  ", &format!("Scenario{outline}: {}", self.name));
         let mut previous = None;
-        for step in &self.steps {
+        for step in own {
             if step.faults().is_none() {
                 add("    ", &step.after(previous.replace(step.kind)));
                 continue;
@@ -296,10 +324,7 @@ impl Template {
             add("    ", &steps);
             previous = Some(StepType::Action);
         }
-        if let Some(node) = faults.restarted() {
-            add("    ", &self.second_start(&node));
-        }
-        add("    ", &faults.last_step().unwrap_or_default());
+        add("    ", &faults.last_steps(self).join("\n"));
         if is_outline {
             add("    ", LINE_BREAK_EXAMPLE);
         }
@@ -312,7 +337,7 @@ impl Template {
         (self.steps.len() - later - 1, later)
     }
 
-    /// The steps that check a saved state of `node`, as the end of a trial would.
+    /// The steps that begin the check of a saved state of `node`, as the end of a trial would.
     pub(crate) fn check_of_state(&self, node: &str) -> String {
         let mut steps = vec![format!("When I kill {node}\nAnd I start {node}")];
         let mut previous = Some(StepType::Action);
@@ -320,12 +345,11 @@ impl Template {
             self.last_steps()
                 .map(|it| it.after(previous.replace(it.kind))),
         );
-        steps.push(self.second_start(node));
         steps.join("\n")
     }
 
-    /// The steps that kill and start `node` in the end, and repeat the claims about data.
-    fn second_start(&self, node: &str) -> String {
+    /// The steps that start `node` once more in the end, and repeat the claims about data. It `is_stopped` first, or else killed.
+    pub(crate) fn second_start(&self, node: &str, is_stopped: bool) -> String {
         let claims = self.repeated_claims();
         let needs_clients = claims
             .iter()
@@ -334,8 +358,9 @@ impl Template {
         let clients = planned.rfind(|it| it.role == Some(StepRole::StartsClients));
         let clients = clients.filter(|_| needs_clients);
         let mut steps = Vec::from_iter(clients.map(|it| format!("Given {}", it.text)));
-        // An orderly stop would let the store flush what its recovery has left wrong on the disk.
-        steps.push(format!("When I kill {node}\nAnd I start {node}"));
+        // A kill shows what the recovery has left wrong on the disk, and a stop what it has left wrong in memory.
+        let verb = if is_stopped { "stop" } else { "kill" };
+        steps.push(format!("When I {verb} {node}\nAnd I start {node}"));
         // Only after a new write can a trial tell a loss from a node that is still loading.
         steps
             .extend(needs_clients.then(|| "And I write 1 time, for at most 30 seconds".to_owned()));
@@ -515,7 +540,7 @@ Feature: F
             step("no loss", StepRole::ClaimsWorkOfClients),
         ];
 
-        let steps = template.second_start("A");
+        let steps = template.second_start("A", false);
 
         assert_eq!(
             steps,

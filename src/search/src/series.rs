@@ -30,7 +30,7 @@ pub(crate) struct Totals {
     pub(crate) spent: Duration,
     pub(crate) runs: Runs,
     pub(crate) points: Covered,
-    /// The scenarios whose faults have met no write.
+    /// The scenarios whose faults have met no write, or whose request makes no file call.
     pub(crate) uncovered: usize,
     /// The scenarios that were left out.
     unsearched: usize,
@@ -44,7 +44,7 @@ impl fmt::Display for Totals {
         if self.unsearched > 0 {
             write!(f, ", {} not searched", self.unsearched)?;
         }
-        write!(f, "; {}", self.runs)?;
+        write!(f, "; {}", self.points.of_runs(self.runs))?;
         if self.points.all > 0 {
             write!(f, ", covering {}", self.points)?;
         }
@@ -118,6 +118,10 @@ pub(crate) async fn explore_all(
                 let (details, result) = text.rsplit_once('\n').unwrap_or_default();
                 findings.push(format!("{details}\n"));
                 result.to_owned()
+            }
+            Err(error) if error.extent == Extent::Coverage => {
+                totals.uncovered += 1;
+                format!("not covered, because {error}")
             }
             Err(error) if error.extent != Extent::Scenario && findings.is_empty() => {
                 return Err(error);

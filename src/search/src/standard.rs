@@ -35,6 +35,7 @@ pub(crate) struct Promises {
     write_once: bool,
     needs_majority: bool,
     needs_peers: bool,
+    strict_disks: bool,
     /// Its file and line.
     place: String,
 }

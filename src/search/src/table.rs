@@ -212,6 +212,8 @@ impl Row {
 pub(crate) struct Runs {
     pub(crate) states: usize,
     pub(crate) trials: usize,
+    /// The saved states that are still to be checked.
+    pub(crate) states_left: usize,
 }
 
 impl Runs {
@@ -233,12 +235,16 @@ impl Runs {
     }
 }
 
-/// Such as `20 states and 1 trial`.
+/// Such as `20 states and 1 trial`, or `5 of 20 states (25 %)`.
 impl fmt::Display for Runs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let states = counted(self.states, "state");
+        let mut states = counted(self.states + self.states_left, "state");
+        if self.states_left > 0 {
+            let percent = 100 * self.states / (self.states + self.states_left);
+            states = format!("{} of {states} ({percent} %)", self.states);
+        }
         let trials = counted(self.trials, "trial");
-        match (self.states, self.trials) {
+        match (self.states + self.states_left, self.trials) {
             (0, _) => write!(f, "{trials}"),
             (_, 0) => write!(f, "{states}"),
             _ => write!(f, "{states} and {trials}"),

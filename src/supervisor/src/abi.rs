@@ -55,6 +55,7 @@ pub(crate) mod call {
     pub(crate) const SYMLINK: u32 = 88;
     pub(crate) const GETTIMEOFDAY: u32 = 96;
     pub(crate) const UTIME: u32 = 132;
+    pub(crate) const FSTATFS: u32 = 138;
     pub(crate) const SYNC: u32 = 162;
     pub(crate) const TIME: u32 = 201;
     pub(crate) const FUTEX: u32 = 202;
@@ -82,6 +83,7 @@ pub(crate) mod call {
     pub(crate) const PWRITEV: u32 = 296;
     pub(crate) const SYNCFS: u32 = 306;
     pub(crate) const RENAMEAT2: u32 = 316;
+    pub(crate) const MEMFD_CREATE: u32 = 319;
     pub(crate) const COPY_FILE_RANGE: u32 = 326;
     pub(crate) const PWRITEV2: u32 = 328;
     pub(crate) const STATX: u32 = 332;

@@ -1,6 +1,6 @@
 //! How a new process comes under its supervisor.
 //!
-//! Between fork and exec it sends the supervisor one end of a new socket pair, and waits on the other for one byte: 0 or an error number.
+//! Between fork and exec it sends the supervisor one end of a new socket pair, and waits on the other for one byte: an error number, or which filter it needs.
 //! A pair of its own keeps the answers apart when several processes start at once.
 //! Then it installs its filter, and sends the listener of that.
 
@@ -28,11 +28,16 @@ use crate::{Scope, filter, notification::Listener, sys};
 const SOCKET: u8 = 0;
 const LISTENER: u8 = 1;
 
+// The answers that are no error number.
+const ADMITTED: u8 = 0;
+const ADMITTED_WITH_BOOT_ID: u8 = u8::MAX;
+
 /// The side of the new process. All that needs memory is prepared before the fork.
 #[derive(Debug)]
 pub(crate) struct Hook {
-    notifying: Option<Vec<libc::sock_filter>>,
-    stopping: Vec<libc::sock_filter>,
+    /// Each without and with the rules for a boot id, which cost a stop for each file that is read.
+    notifying: Option<[Vec<libc::sock_filter>; 2]>,
+    stopping: [Vec<libc::sock_filter>; 2],
     /// Yama must be told about one that has no privilege.
     supervisor: Option<Pid>,
     announce: OwnedFd,
@@ -40,9 +45,10 @@ pub(crate) struct Hook {
 
 impl Hook {
     pub(crate) fn new(scope: &Scope, supervisor: Option<Pid>, announce: OwnedFd) -> Self {
+        let compile = |notifies| [false, true].map(|it| filter::compile(scope, notifies, it));
         Self {
-            notifying: scope.data.is_some().then(|| filter::compile(scope, true)),
-            stopping: filter::compile(scope, false),
+            notifying: scope.data.is_some().then(|| compile(true)),
+            stopping: compile(false),
             supervisor,
             announce,
         }
@@ -56,16 +62,18 @@ impl Hook {
         }
         let answers = self.announce()?;
         let mut answer = [0];
-        match (retry_on_intr(|| read(&answers, &mut answer))?, answer) {
+        let index = match (retry_on_intr(|| read(&answers, &mut answer))?, answer) {
             (0, _) => return Err(Errno::PIPE.into()),
-            (_, [0]) => {}
+            (_, [ADMITTED]) => 0,
+            (_, [ADMITTED_WITH_BOOT_ID]) => 1,
             (_, [code]) => return Err(io::Error::from_raw_os_error(code.into())),
-        }
+        };
         set_no_new_privs(true)?;
-        match self.notifying.as_deref().map(sys::install_notifying_filter) {
+        let notifying = self.notifying.as_ref().map(|it| &it[index][..]);
+        match notifying.map(sys::install_notifying_filter) {
             Some(Ok(listener)) => self.send(LISTENER, &listener),
             // A process can have one listener, and some sandboxes have taken it.
-            _ => sys::install_filter(&self.stopping),
+            _ => sys::install_filter(&self.stopping[index]),
         }
     }
 
@@ -91,9 +99,11 @@ impl Hook {
 }
 
 /// The supervisor's side: answers one waiting process with the result of `seize`, or returns its listener.
+///
+/// `seize` returns whether the node has a boot id of its own.
 pub(crate) fn admit(
     arrivals: impl AsFd,
-    seize: impl FnOnce(Pid) -> io::Result<()>,
+    seize: impl FnOnce(Pid) -> io::Result<bool>,
 ) -> io::Result<Option<Listener>> {
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
@@ -110,7 +120,8 @@ pub(crate) fn admit(
     if let Some(socket) = descriptor {
         // The kernel names the creator of the pair, so no other process can be seized by mistake.
         let code = match seize(socket_peercred(&socket)?.pid) {
-            Ok(()) => 0,
+            Ok(false) => ADMITTED.into(),
+            Ok(true) => ADMITTED_WITH_BOOT_ID.into(),
             Err(error) => error.raw_os_error().unwrap_or(libc::EPERM),
         };
         // The process may have been killed meanwhile.

@@ -1,16 +1,19 @@
 //! The model of a power loss: which changes are still unsynced.
 //!
 //! It leaves only states that Linux may leave. Only a sync makes content durable, only what it names, and only what was written before it began.
+//! Names and sizes go through the `journal`.
 //! The manual has the effect of each call.
 //!
 //! A call is first [inspected](Disk::inspect), which changes nothing, so that a crash point can stop it. Then it is [entered](Disk::enter), and some are [left](Disk::leave).
 
 pub(crate) mod blocks;
 mod changes;
+mod cut;
 mod entry;
 mod files;
 mod folders;
 mod inspect;
+mod journal;
 mod log;
 mod mapped;
 mod operation;
@@ -20,15 +23,17 @@ mod rules;
 mod states;
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     io, mem,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
 pub(crate) use self::{
     changes::index,
-    files::FileId,
+    cut::Cut,
+    files::{FileId, Place, link_to},
+    folders::NameChange,
     inspect::Inspected,
     operation::Operation,
     rollback::Rollback,
@@ -36,29 +41,31 @@ pub(crate) use self::{
 };
 use self::{
     entry::Entry,
-    files::{Folder, Inode},
+    files::{Folder, Inode, in_data},
     folders::Folders,
     log::Log,
 };
-use crate::{Loss, SupervisorError, Undone, error::During as _, tracee::Tracee};
+use crate::{Loss, Scope, SupervisorError, Undone, error::During as _, tracee::Tracee};
 
 /// Linux writes back what has been dirty for so long, with its default settings.
 const WRITTEN_BACK_AFTER: Duration = Duration::from_secs(30);
 /// How often it looks for that.
 const WRITEBACK_EVERY: Duration = Duration::from_secs(5);
 
-/// The data folder of one node.
+/// The folder of one node.
 #[derive(Debug)]
 pub(crate) struct Disk {
     folder: Folder,
     log: Log,
-    /// Set under the strict rules.
-    folders: Option<Folders>,
+    folders: Folders,
+    /// The files whose sizes are in the journal, each with the number of its last change.
+    resized: HashMap<FileId, u64>,
+    is_strict: bool,
     is_failing: bool,
     /// If set, the log has only the names of files.
     pub(crate) keeps_power: bool,
     next_writeback: Instant,
-    writes: u64,
+    writes: Writes,
     /// The files that have had a shared mapping.
     mapped: HashSet<FileId>,
     /// The files with the output of the node.
@@ -67,16 +74,27 @@ pub(crate) struct Disk {
     doubt: Option<SupervisorError>,
 }
 
+/// How often the node has written, and where.
+#[derive(Debug, Default)]
+struct Writes {
+    in_data: u64,
+    /// In the rest of its folder, and changes of names in the data folder.
+    beside: u64,
+    elsewhere: u64,
+}
+
 impl Disk {
-    pub(crate) fn new(data: PathBuf, keeps_power: bool) -> Self {
+    pub(crate) fn new(data: PathBuf, scope: &Scope) -> Self {
         Self {
-            folder: Folder::new(data),
+            folder: Folder::new(data, scope.has_home),
             log: Log::default(),
-            folders: None,
+            folders: Folders::default(),
+            resized: HashMap::new(),
+            is_strict: false,
             is_failing: false,
-            keeps_power,
+            keeps_power: scope.keeps_power,
             next_writeback: Instant::now(),
-            writes: 0,
+            writes: Writes::default(),
             mapped: HashSet::new(),
             outputs: HashSet::new(),
             doubt: None,
@@ -91,18 +109,20 @@ impl Disk {
                 .extend(output.filter(Inode::is_file).map(|it| it.id));
         }
         self.folder.forget_location();
-        self.log.drop_changed();
+        self.reopen();
     }
 
     /// The last process of the node has ended, so later changes are those of other programs.
     pub(crate) fn on_end(&mut self) {
         self.scan();
         self.log.close();
+        self.folders.close();
     }
 
-    /// From now on, names and sizes need a sync too, and nothing is written back by its age.
+    /// From now on, a name needs a sync of its folder and a size one of its file, and nothing is written back by its age.
     pub(crate) fn make_strict(&mut self) {
-        self.folders.get_or_insert_default();
+        self.commit_journal();
+        self.is_strict = true;
     }
 
     pub(crate) fn set_failing(&mut self, is_failing: bool) {
@@ -116,7 +136,7 @@ impl Disk {
             self.next_writeback
                 .saturating_duration_since(Instant::now())
         };
-        (!self.log.is_empty()).then(left)
+        (!self.log.is_empty() || !self.folders.is_empty()).then(left)
     }
 
     /// Does what the kernel does in the background.
@@ -142,8 +162,8 @@ impl Disk {
 
     pub(crate) fn forget(&mut self) {
         self.scan();
+        self.commit_journal();
         self.log.forget();
-        self.folders = self.folders.take().map(|_| Folders::default());
         self.doubt = None;
     }
 
@@ -153,14 +173,15 @@ impl Disk {
             let error = io::Error::other("it was started for a node that keeps its power");
             return Err(error).during("undo unsynced writes");
         }
-        self.log.drop_changed();
+        self.reopen();
         self.age(cut);
         let log = mem::take(&mut self.log);
-        let folders = self.folders.as_mut().map(mem::take);
+        let folders = mem::take(&mut self.folders);
+        self.resized.clear();
         if let Some(doubt) = self.doubt.take() {
             return Err(doubt);
         }
-        if self.writes == 0 {
+        if self.writes.followed() == 0 {
             let data = self.folder.path().to_owned();
             return Err(
                 match log.names(Entry::has_large_mapping).into_iter().next() {
@@ -169,40 +190,44 @@ impl Disk {
                 },
             );
         }
-        let may_return = folders.is_some();
-        let undone = log.undo(cut, loss, &self.folder, may_return, &mut |it| it.apply())?;
+        let names = self.undoes_names(loss).then(|| folders.names());
+        let undone = log.undo(cut, loss, &self.folder, names, &mut |it| it.apply())?;
+        if self.undoes_names(loss) {
+            folders.undo()?;
+        }
         Ok(Undone {
-            writes: self.writes,
-            names: folders.map_or(Ok(Vec::new()), Folders::undo)?,
+            writes: self.writes.in_data,
             ..undone
         })
     }
 
+    /// Another program may have changed files while the node was down, and may have synced them.
+    fn reopen(&mut self) {
+        if self.log.drop_changed() | self.folders.reopen() {
+            self.commit_journal();
+        }
+    }
+
     /// Finds the stores through all mappings.
     fn scan(&mut self) {
-        match self.log.scan_all() {
-            Ok(stores) => self.writes += stores,
-            Err(error) => {
-                let failed = Err::<(), _>(error).during("read a mapped file");
-                self.doubt = self.doubt.take().or(failed.err());
-            }
-        }
+        let scanned = self.log.scan_all(|name, it| self.writes.count(name, it));
+        let failed = scanned.during("read a mapped file").err();
+        self.doubt = self.doubt.take().or(failed);
     }
 
     fn age(&mut self, now: Instant) {
         if !self.is_failing
-            && self.folders.is_none()
+            && !self.is_strict
             && let Some(limit) = now.checked_sub(WRITTEN_BACK_AFTER)
         {
             self.log.commit_until(limit);
+            self.commit_names_until(limit);
         }
     }
 
     fn commit_all(&mut self, before: u64) {
         self.log.commit_all(before);
-        if let Some(folders) = &mut self.folders {
-            folders.commit_all(before);
-        }
+        self.commit_journal_before(before);
     }
 
     /// The value of `result`, or else a reason to undo nothing.
@@ -224,5 +249,21 @@ impl Disk {
             return None;
         }
         self.unless_failed(tracee, result)
+    }
+}
+
+impl Writes {
+    /// Counts so many `writes` to the file with this `name`.
+    fn count(&mut self, name: Option<&Path>, writes: u64) {
+        *match name {
+            Some(name) if in_data(name) => &mut self.in_data,
+            Some(_) => &mut self.beside,
+            None => &mut self.elsewhere,
+        } += writes;
+    }
+
+    /// Those that show that a power loss reaches the node's data. If it writes outside its folder, the others may be only its log or its lock.
+    fn followed(&self) -> u64 {
+        self.in_data + if self.elsewhere == 0 { self.beside } else { 0 }
     }
 }

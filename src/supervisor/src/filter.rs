@@ -64,13 +64,16 @@ const ARCHITECTURE: u32 = 4;
 const ARGUMENTS: u32 = 16;
 
 /// Compiles the filter for `scope`. Unless it `notifies`, the frequent calls stop too.
-pub(crate) fn compile(scope: &Scope, notifies: bool) -> Vec<sock_filter> {
+pub(crate) fn compile(scope: &Scope, notifies: bool, has_boot_id: bool) -> Vec<sock_filter> {
     let mut rules = Vec::new();
     let mut foreign = SECCOMP_RET_ALLOW;
     if scope.data.is_some() {
         rules.extend(disk_rules(notifies));
         // Any call of a 32-bit interface may be a sync.
         foreign = SECCOMP_RET_TRACE;
+    }
+    if has_boot_id {
+        rules.extend(boot_rules());
     }
     if scope.clock {
         rules.extend(clock_rules());
@@ -130,6 +133,19 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
         rules.push(trace(call::OPENAT, &[has(2, flag)]));
     }
     rules
+}
+
+fn boot_rules() -> [Rule; 3] {
+    let reads_file = |argument| Condition::Masked {
+        argument,
+        mask: (libc::O_ACCMODE | libc::O_DIRECTORY | libc::O_PATH).cast_unsigned(),
+        value: 0,
+    };
+    [
+        trace(call::OPEN, &[reads_file(1)]),
+        trace(call::OPENAT, &[reads_file(2)]),
+        trace(call::FSTATFS, &[]),
+    ]
 }
 
 fn clock_rules() -> Vec<Rule> {

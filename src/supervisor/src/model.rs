@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct Scope {
     /// The data folder as the node sees it, for power loss and sync faults. It need not exist yet.
     pub data: Option<PathBuf>,
+    /// Whether the parent of the data folder belongs to the node, so that a power loss reaches it too.
+    pub has_home: bool,
     /// Whether the wall clock can be set.
     pub clock: bool,
     /// Whether no power loss will follow. The contents of files are then not followed, which is faster, and the node may use AIO and `io_uring`.
@@ -20,6 +22,7 @@ impl Scope {
     pub fn new(data: Option<PathBuf>, clock: bool) -> Self {
         Self {
             data,
+            has_home: false,
             clock,
             keeps_power: false,
         }
@@ -42,9 +45,11 @@ pub enum Syncs {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Loss {
-    /// All of them.
+    /// All of them, and the changes of names and sizes that no sync has followed.
     #[default]
     All,
+    /// All of them, while the names and sizes are kept.
+    KeptNames,
     /// All from some point on, which lies at a multiple of 512 bytes within a write if it can.
     Torn(u64),
     /// Some of their pages, in any files.
@@ -62,7 +67,7 @@ pub struct Undone {
     pub mapped: Vec<PathBuf>,
     /// Files that may have kept unsynced writes: the `mapped` ones, and those whose earlier content could not be saved.
     pub incomplete: Vec<PathBuf>,
-    /// Under the [strict rules](crate::Supervisor::make_strict), the names whose creation, rename or deletion was undone.
+    /// The names whose creation, rename or deletion was undone.
     pub names: Vec<PathBuf>,
     /// The number of writes to the data folder since the supervisor started.
     pub writes: u64,
@@ -161,6 +166,8 @@ pub struct CrashPoint {
     pub pattern: String,
     /// Whether the call has succeeded then, instead of not having begun.
     pub is_after: bool,
+    /// Whether a write is cut short at a page, as by a kill within it. It needs `is_after`, and waits for a write of several pages.
+    pub is_within: bool,
     /// The number of the call among the matching ones of all threads, from 1.
     pub nth: u32,
     /// What happens.
@@ -174,8 +181,18 @@ impl CrashPoint {
             call,
             pattern,
             is_after: false,
+            is_within: false,
             nth: 1,
             action: PointAction::Crash,
+        }
+    }
+
+    /// `before`, `while` or `after`.
+    pub fn side(&self) -> &'static str {
+        match (self.is_within, self.is_after) {
+            (true, _) => "while",
+            (false, true) => "after",
+            (false, false) => "before",
         }
     }
 }
@@ -184,7 +201,7 @@ impl CrashPoint {
 impl fmt::Display for CrashPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (call, pattern, nth) = (self.call, &self.pattern, self.nth);
-        let side = if self.is_after { "after" } else { "before" };
+        let side = self.side();
         let suffix = match (nth % 10, nth % 100) {
             _ if nth == 1 => return write!(f, "{side} it next {call} \"{pattern}\""),
             (_, 11..=13) => "th",

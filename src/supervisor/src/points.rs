@@ -96,17 +96,27 @@ impl Points {
         })
     }
 
-    /// Counts a call that the point may wait for. Returns its action if it fires.
+    /// Whether the point is to cut a write short.
+    pub(crate) fn cuts(&self) -> bool {
+        self.armed.as_ref().is_some_and(|armed| {
+            let kills = matches!(armed.point.action, PointAction::Crash | PointAction::Stall);
+            armed.point.is_within && kills
+        })
+    }
+
+    /// Counts a call that the point may wait for. Returns its action if it fires, which needs a call that `is_suitable`.
     pub(crate) fn reach(
         &mut self,
         call: FileCall,
         path: &Path,
         is_after: bool,
+        is_suitable: bool,
     ) -> Option<PointAction> {
         let is_awaited = self.awaits(call, path, is_after);
         let armed = self.armed.as_mut().filter(|_| is_awaited)?;
         armed.matches += 1;
-        armed.fired = (armed.matches >= armed.point.nth).then(|| shown(path).to_owned());
+        let fires = is_suitable && armed.matches >= armed.point.nth;
+        armed.fired = fires.then(|| shown(path).to_owned());
         self.in_effect()
     }
 }

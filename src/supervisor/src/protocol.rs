@@ -18,6 +18,7 @@ pub(crate) enum Request {
     Undo(Loss),
     Forget,
     WriteBack,
+    FreeSpace,
     MakeStrict,
     Arm(CrashPoint),
     Fired,

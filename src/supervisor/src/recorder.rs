@@ -3,12 +3,13 @@
 //! The folder as it is gives the state of a kill. The model of the disk gives those of power losses.
 
 mod archive;
-use crate::attributes;
 mod restore;
 mod sampling;
 mod scan;
+mod tree;
 
 use std::{
+    borrow::Cow,
     fs, io,
     ops::Range,
     path::{Path, PathBuf},
@@ -27,10 +28,12 @@ use self::{
     restore::Restore,
     sampling::{STALL, Sampler},
     scan::Scanned,
+    tree::Tree,
 };
 use crate::{
     FileCall, Loss, Undone,
-    disk::Disk,
+    boot::BootId,
+    disk::{Cut, Disk, NameChange},
     states::{Moment, Recorded, Recording, Restored, State, monotonic_time},
     tracee::Tracee,
 };
@@ -56,10 +59,19 @@ pub(crate) struct Recorder {
 #[derive(Debug)]
 struct Saved {
     root: Id,
-    /// For a kill, what a power loss would have left instead.
+    /// For a kill, the same names with only the synced contents.
     durable: Option<Id>,
     undone: Option<Undone>,
     processes: Rc<[Pid]>,
+    boot_id: Option<BootId>,
+}
+
+/// A node whose threads all stand still.
+pub(crate) struct Still<'a> {
+    pub(crate) processes: Vec<Pid>,
+    pub(crate) boot_id: Option<BootId>,
+    /// Of the write that has just ended.
+    pub(crate) cut: Option<&'a Cut>,
 }
 
 /// A recording that has not been ended.
@@ -88,7 +100,7 @@ impl Recorder {
     pub(crate) fn begin(&mut self, recording: Recording) {
         self.current = Some(Current {
             recording,
-            sampler: Sampler::new(recording.stalls),
+            sampler: Sampler::new(recording),
             saving: Duration::ZERO,
             stalled: Duration::ZERO,
             result: Recorded::default(),
@@ -153,13 +165,13 @@ impl Recorder {
         }
     }
 
-    /// Saves the states of a `sample`. The `processes` of the node stand still `since` then, unless that is an error.
+    /// Saves the states of a `sample`. The node stands `still` `since` then, unless that is an error.
     pub(crate) fn save(
         &mut self,
         disk: &mut Disk,
         sample: &Sample,
         since: Instant,
-        processes: io::Result<Vec<Pid>>,
+        still: io::Result<Still<'_>>,
     ) {
         let Some(recording) = self.current.as_ref().map(|it| it.recording) else {
             return;
@@ -171,12 +183,15 @@ impl Recorder {
                 (FileCall::Syncs, false) | (FileCall::Writes, true)
             );
         // With the same seeds, the state after a write equals that before its sync.
-        let seed = recording.losses.map(|it| it ^ disk.writes() << 8);
+        let seed = recording
+            .has_losses
+            .then(|| recording.seed ^ disk.writes() << 8);
         let seeds = seed.filter(|_| may_tear).into_iter();
         let seeds = seeds.flat_map(|seed| (0..PARTIAL_LOSSES).map(move |it| seed ^ it));
         let partial = seeds.flat_map(|it| [Loss::Torn(it), Loss::Reordered(it)]);
-        let losses: Vec<Loss> = seed.map(|_| Loss::All).into_iter().chain(partial).collect();
-        let states = processes.and_then(|it| self.save_states(disk, &losses, it));
+        let plain = seed.iter().flat_map(|_| [Loss::All, Loss::KeptNames]);
+        let losses: Vec<Loss> = plain.chain(partial).collect();
+        let states = still.and_then(|it| self.save_states(disk, &losses, it));
 
         let current = self.current.as_mut().expect("it was there above");
         current.saving += since.elapsed();
@@ -196,21 +211,29 @@ impl Recorder {
         }
     }
 
-    pub(crate) fn restore(&mut self, disk: &mut Disk, number: usize) -> io::Result<Restored> {
+    /// Also sets the `boot_id` of the node.
+    pub(crate) fn restore(
+        &mut self,
+        disk: &mut Disk,
+        number: usize,
+        boot_id: &mut Option<BootId>,
+    ) -> io::Result<Restored> {
         let saved = self.states.get(number).ok_or(io::ErrorKind::NotFound)?;
         let is_in_use = |id: &Pid| test_kill_process(*id) != Err(Errno::SRCH);
         if saved.processes.iter().any(is_in_use) {
             return Ok(Restored::IdInUse);
         }
         self.scanned
-            .renew(&self.root, disk.mapped(), &mut self.archive)?;
+            .renew(&self.root, &[], disk.mapped(), &mut self.archive)?;
+        let present = self.scanned.save_for_restore(&mut self.archive);
         disk.reset();
         let durable = saved.durable.unwrap_or(saved.root);
         let root = &self.root;
-        self.change(root, Some(self.scanned.root), durable, &mut |_, _| Ok(()))?;
+        self.change(root, Some(present), durable, &mut |_, _| Ok(()))?;
         let mut unsynced = |path: &Path, range| disk.enter_own_write(path, range);
         self.change(root, Some(durable), saved.root, &mut unsynced)?;
         self.earlier_processes = Rc::clone(&saved.processes);
+        *boot_id = saved.boot_id;
         Ok(Restored::Done(saved.undone.clone()))
     }
 
@@ -240,59 +263,81 @@ impl Recorder {
         restore.change(root, present, wanted)
     }
 
-    /// The state of a kill, and those of the `losses`. A partial loss is left out if it equals an earlier state.
+    /// The states of a kill, and those of the `losses`. Beside the first of each, a state is left out if it equals an earlier one.
     fn save_states(
         &mut self,
         disk: &mut Disk,
         losses: &[Loss],
-        mut processes: Vec<Pid>,
+        mut still: Still<'_>,
     ) -> io::Result<Vec<State>> {
-        self.scanned
-            .renew(&self.root, disk.mapped(), &mut self.archive)?;
-        let mut all = vec![(None, self.scanned.root, None)];
+        let mut deleted = Vec::new();
         if !losses.is_empty() {
             disk.catch_up();
+            deleted.extend(
+                disk.names_at_stake(Loss::All)
+                    .filter_map(NameChange::deleted),
+            );
         }
-        for loss in losses {
-            let (root, undone) = self.save_loss(disk, *loss)?;
-            if *loss == Loss::All
-                || all
-                    .iter()
-                    .all(|(_, other, _)| self.archive.digest(*other) != self.archive.digest(root))
-            {
-                all.push((Some(*loss), root, Some(undone)));
+        self.scanned
+            .renew(&self.root, &deleted, disk.mapped(), &mut self.archive)?;
+        still.processes.extend(self.earlier_processes.iter());
+        let processes: Rc<[Pid]> = still.processes.into();
+        let whole = self.scanned.tree.save(&mut self.archive);
+        let mut states: Vec<State> = Vec::new();
+        let mut add = |this: &mut Self, root, loss: Option<(Loss, Undone)>| {
+            let (loss, undone) = loss.unzip();
+            let content = this.archive.digest(root);
+            if loss != Some(Loss::All) && states.iter().any(|it| it.content == content) {
+                return;
             }
-        }
-        processes.extend(self.earlier_processes.iter());
-        let processes: Rc<[Pid]> = processes.into();
-        let durable = all.get(1).map(|(_, root, _)| *root);
-        let states = all.into_iter().map(|(loss, root, undone)| {
-            self.states.push(Saved {
+            states.push(State {
+                number: this.states.len(),
+                is_cut: loss.is_none() && root != whole,
+                loss,
+                content,
+            });
+            this.states.push(Saved {
                 root,
-                durable: durable.filter(|_| loss.is_none()),
+                durable: None,
                 undone,
                 processes: Rc::clone(&processes),
+                boot_id: loss.map(|_| BootId::new()).or(still.boot_id),
             });
-            State {
-                number: self.states.len() - 1,
-                loss,
-                content: self.archive.digest(root),
-            }
-        });
-        Ok(states.collect())
-    }
-
-    fn save_loss(&mut self, disk: &Disk, loss: Loss) -> io::Result<(Id, Undone)> {
-        let mut root = self.scanned.root;
-        let undone = disk.foresee(loss, &mut |rollback| {
-            // It has been moved out of the folder.
-            let Some((path, id)) = self.scanned.find(rollback.file) else {
-                return Ok(0);
+        };
+        let of_kill = self.states.len();
+        add(self, whole, None);
+        for loss in losses {
+            let (tree, undone) = save_loss(&self.scanned.tree, &mut self.archive, disk, *loss)?;
+            let root = match tree {
+                Cow::Borrowed(_) => whole,
+                Cow::Owned(tree) => tree.save(&mut self.archive),
             };
-            let (id, bytes) = self.archive.add_undone(id, rollback)?;
-            root = self.archive.add_replaced(root, path, id);
-            Ok(bytes)
-        })?;
-        Ok((root, undone))
+            if *loss == Loss::KeptNames {
+                self.states[of_kill].durable = Some(root);
+            }
+            add(self, root, Some((*loss, undone)));
+        }
+        if let Some(rollback) = still.cut.and_then(|it| disk.rollback_of(it)) {
+            let mut tree = self.scanned.tree.clone();
+            tree.roll_back(&rollback, &mut self.archive)?;
+            let root = tree.save(&mut self.archive);
+            add(self, root, None);
+        }
+        Ok(states)
     }
+}
+
+/// What a `loss` makes of the `tree`.
+fn save_loss<'a>(
+    tree: &'a Tree,
+    archive: &mut Archive,
+    disk: &Disk,
+    loss: Loss,
+) -> io::Result<(Cow<'a, Tree>, Undone)> {
+    let mut tree = Cow::Borrowed(tree);
+    let undone = disk.foresee(loss, &mut |it| tree.to_mut().roll_back(it, archive))?;
+    for change in disk.names_at_stake(loss) {
+        tree.to_mut().undo(change)?;
+    }
+    Ok((tree, undone))
 }

@@ -37,7 +37,7 @@ pub(crate) fn serve(input: impl AsFd, output: impl AsFd, arrivals: impl AsFd) ->
     allow_many_files();
     let _ = rustix::thread::set_name(c"supervisor");
     let stops = sys::child_signals()?;
-    let tracer = Tracer::new(scope);
+    let tracer = Tracer::new(&scope);
     protocol::send(&output, &tracer.as_ref().map(drop))?;
     let mut tracer = tracer.map_err(io::Error::other)?;
     let mut listeners: Vec<Listener> = Vec::new();
@@ -93,6 +93,10 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
             output,
             &tracer.disk("write back").and_then(Disk::write_back),
         ),
+        Request::FreeSpace => {
+            let _ = tracer.disk("free space").map(Disk::commit_journal);
+            protocol::send(output, &Answer::Ok(()))
+        }
         Request::MakeStrict => protocol::send(
             output,
             &tracer.disk("change the rules").map(Disk::make_strict),

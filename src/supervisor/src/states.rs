@@ -18,11 +18,13 @@ pub struct States<'a>(pub &'a Supervisor);
 /// What a recording saves, beside the states of kills.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct Recording {
-    /// If set, also those of power losses. It is the seed of their torn and reordered writes.
-    pub losses: Option<u64>,
+    /// Chooses the later calls, and the torn and reordered writes.
+    pub seed: u64,
+    /// Whether it also has the states of power losses.
+    pub has_losses: bool,
     /// Whether some calls are held back for a moment, so that an early acknowledgement can leave.
     pub stalls: bool,
-    /// Whether it is that of a start from a restored state. It then has only plain power losses.
+    /// Whether it is that of a start from a restored state. It then has no torn or reordered writes.
     pub is_recovery: bool,
 }
 
@@ -59,6 +61,8 @@ pub struct State {
     pub number: usize,
     /// `None` for a kill.
     pub loss: Option<Loss>,
+    /// Whether that kill has come within the write of its moment.
+    pub is_cut: bool,
     /// It is the same for states with equal files, whatever their times are.
     pub content: u64,
 }
@@ -91,7 +95,7 @@ impl States<'_> {
         self.0.ask("end a recording", &Request::EndRecording)
     }
 
-    /// Gives the folder of an ended node the state with this `number`. What a kill has left unsynced is unsynced again.
+    /// Gives the folder of an ended node the state with this `number`. The contents that a kill has left unsynced are unsynced again.
     ///
     /// # Errors
     /// A file that cannot be read or written.

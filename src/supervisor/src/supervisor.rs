@@ -73,7 +73,7 @@ impl Supervisor {
         self.ask("cut the power", &Request::Freeze)
     }
 
-    /// Undoes the unsynced writes that `loss` does not spare, and lets the node start again. Kills any traced process that is left.
+    /// Undoes the unsynced writes that `loss` does not spare, and lets the node start again, with another boot id. Kills any traced process that is left.
     ///
     /// # Errors
     /// The model cannot tell what a power loss would do; nothing is undone then. The log is empty afterwards in any case.
@@ -87,6 +87,11 @@ impl Supervisor {
     /// Its syncs fail.
     pub fn write_back(&self) -> Result<(), SupervisorError> {
         self.ask("write back", &Request::WriteBack)
+    }
+
+    /// Makes the changes of names durable, so that no deleted file takes space on the node's disk.
+    pub fn free_space(&self) -> Result<(), SupervisorError> {
+        self.ask("free space", &Request::FreeSpace)
     }
 
     /// From now on, a new size needs a sync of its file, a name one of its folder, and nothing is written back by its age.

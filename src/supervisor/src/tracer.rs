@@ -21,6 +21,7 @@ use rustix::{
 
 use crate::{
     CrashPoint, Loss, Scope, SupervisorError, Syncs, Undone,
+    boot::{self, BootId},
     clock::{self, Clock},
     disk::Disk,
     error::During as _,
@@ -53,6 +54,8 @@ pub(crate) struct Tracer {
     /// From its first recording on.
     recorder: Option<Recorder>,
     pub(crate) blind_spots: BlindSpots,
+    /// `None` while the node has that of the machine.
+    boot_id: Option<BootId>,
     /// When the power was cut, until the undo.
     frozen: Option<Instant>,
 }
@@ -80,25 +83,28 @@ enum State {
     Diverted,
     Disk(Box<file_calls::Exit>),
     Clock(clock::Pending),
+    Boot(boot::Pending),
     Restart(restart::Wait),
 }
 
 impl Tracer {
-    pub(crate) fn new(scope: Scope) -> Result<Self, SupervisorError> {
+    pub(crate) fn new(scope: &Scope) -> Result<Self, SupervisorError> {
         let clock = scope.clock.then(Clock::new).transpose();
         Ok(Self {
             threads: HashMap::new(),
-            disk: scope.data.map(|data| Disk::new(data, scope.keeps_power)),
+            disk: scope.data.clone().map(|data| Disk::new(data, scope)),
             clock: clock.during("prepare a clock")?,
             syncs: SyncQueue::default(),
             points: Points::default(),
             recorder: None,
             blind_spots: BlindSpots::default(),
+            boot_id: None,
             frozen: None,
         })
     }
 
-    pub(crate) fn seize(&mut self, process: Pid) -> io::Result<()> {
+    /// Returns whether the node has a boot id of its own.
+    pub(crate) fn seize(&mut self, process: Pid) -> io::Result<bool> {
         if self.frozen.is_some() {
             return Err(Errno::BUSY.into());
         }
@@ -107,7 +113,7 @@ impl Tracer {
         if let Some(disk) = &mut self.disk {
             disk.on_start(Tracee(process));
         }
-        Ok(())
+        Ok(self.boot_id.is_some())
     }
 
     pub(crate) fn freeze(&mut self) -> Result<(), SupervisorError> {
@@ -121,6 +127,7 @@ impl Tracer {
         let cut = self.frozen.take().unwrap_or_else(Instant::now);
         let has_run = !self.threads.is_empty();
         self.kill_all().during("end the node's processes")?;
+        self.boot_id = Some(BootId::new());
         let disk = self.disk("undo unsynced writes")?;
         if has_run {
             disk.on_end();

@@ -77,7 +77,7 @@ pub(super) fn prepare(world: &mut TrellisWorld, scenario: ScenarioRef<'_>) {
     let Some(script) = script.and_then(|it| serde_json::from_str::<Script>(&it).ok()) else {
         return;
     };
-    world.attempt.plan.loses_writes |= script.recording.losses.is_some();
+    world.attempt.plan.loses_writes |= script.recording.has_losses;
     let steps = scenario.steps().zip(1..);
     let steps = steps.filter(|(_, number)| *number >= script.check);
     world.add_extension(Slot(Some(Box::new(Worker {

@@ -30,7 +30,11 @@ pub struct PlannedStep {
 pub enum StepRole {
     /// It starts the clients of a history.
     StartsClients,
-    /// It only writes, or ends the writing.
+    /// It starts the background writer.
+    StartsWriter,
+    /// It stops that writer.
+    StopsWriter,
+    /// It only writes.
     Writes,
     /// It reads all data, and can be repeated.
     ClaimsData,

@@ -32,6 +32,9 @@ pub struct Promises {
     /// Whether the file cannot start a cluster of one node.
     #[serde(default)]
     pub needs_peers: bool,
+    /// Whether it survives power losses on a file system that keeps only what POSIX promises, such as a name only after a sync of its folder.
+    #[serde(default)]
+    pub strict_disks: bool,
     /// The file and the line of the table, for the messages of the search.
     #[serde(skip_deserializing)]
     #[schemars(skip)]

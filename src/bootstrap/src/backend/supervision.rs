@@ -103,7 +103,10 @@ pub fn describe(undone: &Undone) -> String {
     let replacements = undone.files.iter().filter(|it| it.is_replacement);
     let replacements: Vec<PathBuf> = replacements.map(|it| it.path.clone()).collect();
     for (files, what) in [
-        (&undone.names, "undid unsynced names"),
+        (
+            &undone.names,
+            "undid the changes of names that no sync had followed",
+        ),
         (
             &replacements,
             "replaced without a sync, which ext4 usually hides",

@@ -406,6 +406,7 @@ impl NodeControl for LocalControl {
 
     async fn change_disk(&self, permit: &Permit, change: DiskChange) -> Result<(), ProviderError> {
         let change = move |node: &Node| {
+            node.supervisor().map_or(Ok(()), |it| it.free_space())?;
             let changed = node
                 .sandbox()
                 .and_then(|sandbox| sandbox.change_disk(change));

@@ -123,7 +123,11 @@ impl Node {
         std::fs::create_dir_all(trellis_bootstrap::shared_folder(&self.folder.data()))?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
         self.state().sandbox = own.transpose()?.map(Arc::new);
-        let supervisor = supervision.map(|it| Supervisor::start(it.scope(self.folder.data())));
+        let supervisor = supervision.map(|it| {
+            let mut scope = it.scope(self.folder.data());
+            scope.has_home = true;
+            Supervisor::start(scope)
+        });
         self.state().supervisor = supervisor.transpose()?.map(Arc::new);
         Ok(())
     }

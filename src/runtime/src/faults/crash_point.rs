@@ -192,7 +192,7 @@ impl AimedFault {
 
     async fn act(&self, cluster: &Cluster, path: PathBuf) -> Result<(), OperationError> {
         let (name, timeline) = (&self.node, cluster.timeline());
-        let place = place_of(self.point.is_after, self.point.call, &path);
+        let place = place_of(self.point.side(), self.point.call, &path);
         // An earlier slow disk outlasts it.
         let delayed = Some(kind_of_delay(self.delay))
             .filter(|it| !self.delay.is_zero() && timeline.view().open_on(*it, name).is_none());
@@ -269,8 +269,7 @@ impl AimedFault {
 }
 
 /// Such as `after it renames wal.tmp`.
-pub(super) fn place_of(is_after: bool, call: FileCall, path: &Path) -> String {
-    let side = if is_after { "after" } else { "before" };
+pub(super) fn place_of(side: &str, call: FileCall, path: &Path) -> String {
     format!("{side} it {call} {}", path.display())
 }
 
@@ -281,6 +280,7 @@ impl Crash {
             Self::Kill => ("kill", ""),
             Self::PowerLoss(Loss::Torn(_)) => (CAUSE, " with torn writes"),
             Self::PowerLoss(Loss::Reordered(_)) => (CAUSE, " with reordered writes"),
+            Self::PowerLoss(Loss::KeptNames) => (CAUSE, " with kept names"),
             Self::PowerLoss(_) => (CAUSE, ""),
         };
         let place = place.map(|it| format!(" {it}")).unwrap_or_default();

@@ -93,7 +93,12 @@ impl CrashStates {
             return Ok(None);
         };
         self.cluster.timeline().rewind(cut_us);
-        let place = place_of(moment.is_after, moment.call.call, &moment.call.example);
+        let side = match (state.is_cut, moment.is_after) {
+            (true, _) => "while",
+            (false, true) => "after",
+            (false, false) => "before",
+        };
+        let place = place_of(side, moment.call.call, &moment.call.example);
         let crash = state.loss.map_or(Crash::Kill, Crash::PowerLoss);
         let mut text = crash.describe(&self.node, Some(&place));
         if let Some(undone) = undone {

@@ -160,6 +160,7 @@ impl Cluster {
         let undone = match loss {
             Loss::Torn(seed) => undo(Loss::Torn(seed ^ salt)).await,
             Loss::Reordered(seed) => undo(Loss::Reordered(seed ^ salt)).await,
+            Loss::KeptNames => undo(loss).await,
             _ => control.undo_writes(permit).await.map_err(failed),
         };
         let result = match &undone {

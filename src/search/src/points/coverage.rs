@@ -7,15 +7,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use readable::counted;
+use readable::{counted, joined};
 use serde::Serialize;
 use trellis_bootstrap::FileCall;
 
-use super::{names::Name, queue::Queue};
+use super::{
+    names::Name,
+    plan::{Action, Actions},
+    queue::Queue,
+};
 use crate::{
     SearchError,
     error::cannot_write,
-    table::{Outcome, Phase, Row},
+    table::{Outcome, Phase, Row, Runs},
 };
 
 /// The number of points that are listed as not reached.
@@ -26,11 +30,14 @@ const MISSED_PER_PASSED_MAX: usize = 3;
 /// Sorted by node and phase.
 pub(super) struct Coverage(Vec<Point>);
 
-/// How many points have a result.
-#[derive(Clone, Copy, Default)]
+/// How many points have a result, and what is missing.
+#[derive(Clone, Default)]
 pub(crate) struct Covered {
     tried: usize,
     pub(crate) all: usize,
+    states_left: usize,
+    /// The kinds of faults that the random step names, each with whether a state or a trial has had it.
+    faults: BTreeMap<&'static str, bool>,
 }
 
 #[derive(Serialize)]
@@ -95,8 +102,31 @@ impl Coverage {
         self.0.len()
     }
 
-    pub(super) fn covered(&self) -> Covered {
+    /// For the `rows` that it is of.
+    pub(super) fn covered(&self, actions: Actions, rows: &[Row], states_left: usize) -> Covered {
+        let crashes = rows
+            .iter()
+            .filter(|it| it.has_result())
+            .flat_map(Row::all_crashes);
+        let had: BTreeSet<Action> = crashes.map(|it| it.last().0.action).collect();
+        let has = |is_of_kind: fn(Action) -> bool| had.iter().copied().any(is_of_kind);
+        let faults = [
+            (actions.kills, "a kill", has(Action::is_kill)),
+            (
+                actions.power_losses,
+                "a power loss",
+                has(|it| !it.is_kill() && !it.fails_disk()),
+            ),
+            (
+                actions.failing_disks,
+                "a failing disk",
+                has(Action::fails_disk),
+            ),
+        ];
+        let named = faults.into_iter().filter(|(is_named, ..)| *is_named);
         Covered {
+            states_left,
+            faults: named.map(|(_, fault, was_had)| (fault, was_had)).collect(),
             tried: with_state(&self.0, State::Passed) + with_state(&self.0, State::Failed),
             all: self.count(),
         }
@@ -132,19 +162,40 @@ impl Coverage {
     }
 }
 
+impl Covered {
+    /// These `runs`, with the states that are left.
+    pub(crate) fn of_runs(&self, runs: Runs) -> Runs {
+        Runs {
+            states_left: self.states_left,
+            ..runs
+        }
+    }
+}
+
 impl AddAssign for Covered {
     fn add_assign(&mut self, other: Self) {
         self.tried += other.tried;
         self.all += other.all;
+        self.states_left += other.states_left;
+        for (fault, was_had) in other.faults {
+            *self.faults.entry(fault).or_default() |= was_had;
+        }
     }
 }
 
 /// Such as `5 of 20 points (25 %)`.
 impl fmt::Display for Covered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let percent = 100 * self.tried / self.all.max(1);
-        let all = counted(self.all, "point");
-        write!(f, "{} of {all} ({percent} %)", self.tried)
+        write!(f, "{} of {}", self.tried, counted(self.all, "point"))?;
+        // One state covers a point, so that share would claim too much.
+        if self.states_left == 0 {
+            write!(f, " ({} %)", 100 * self.tried / self.all.max(1))?;
+        }
+        let missing = self.faults.iter().filter(|(_, was_had)| !**was_had);
+        match &*joined(missing.map(|(fault, _)| fault), " or ") {
+            "" => Ok(()),
+            faults => write!(f, ", but none with {faults}"),
+        }
     }
 }
 

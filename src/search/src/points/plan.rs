@@ -17,7 +17,7 @@ use crate::{
     trial::Trials,
 };
 
-const LIST: &str = "I list the file calls of";
+pub(super) const LIST: &str = "I list the file calls of";
 /// The background writer or the clients add as many again. Each trial pays for them.
 const MISSED_WRITES: &str = "I write 500 times, for at most 15 seconds";
 
@@ -36,7 +36,10 @@ pub(crate) struct Actions {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     Kill,
+    /// A kill within a write.
+    CutWrite,
     PowerLoss,
+    KeptNames,
     Torn,
     Reordered,
     /// Its disk fails, and loses power a second later.
@@ -75,6 +78,9 @@ pub(crate) struct Crashes {
     pub(super) second: Option<Crash>,
     /// Whether another row may have the same faults: a trial runs again with another seed, and a saved state to record its start.
     pub(crate) is_again: bool,
+    /// Whether the second start follows a clean stop, in place of a kill.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) stops: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -86,9 +92,13 @@ pub(crate) struct Plan {
     lags: bool,
     /// Whether the victim is started a second time in the end.
     restarts: bool,
+    /// Whether that start follows a clean stop.
+    stops: bool,
+    /// Whether the request of its aim is sent once more before that.
+    sends_again: bool,
     lists_recovery: bool,
-    /// For a worker, the steps that check a state.
-    check: Option<String>,
+    /// For a worker, the node whose states it checks.
+    checked: Option<String>,
 }
 
 /// Rare work of one node, whose calls are tried in place of those of the steady workload.
@@ -97,7 +107,7 @@ pub(crate) struct Aim {
     /// By its role or its name.
     pub(super) node: String,
     /// The request that causes the work. Without one, the node falls behind and catches up.
-    request: Option<String>,
+    pub(super) request: Option<String>,
 }
 
 impl Aim {
@@ -151,6 +161,19 @@ impl Actions {
 }
 
 impl Action {
+    pub(super) fn is_kill(self) -> bool {
+        self < Self::PowerLoss
+    }
+
+    /// The simplest action of its kind.
+    pub(super) fn plain(self) -> Self {
+        if self.is_kill() {
+            Self::Kill
+        } else {
+            Self::PowerLoss
+        }
+    }
+
     pub(super) fn fails_disk(self) -> bool {
         matches!(self, Self::DiskFailure | Self::DiskError(_))
     }
@@ -164,7 +187,7 @@ impl Crash {
 
     /// Whether it is a kill or a power loss, without torn writes or a failing disk.
     pub(super) fn is_plain(&self) -> bool {
-        self.action <= Action::PowerLoss
+        self.action <= Action::KeptNames
     }
 
     /// Whether it follows a later call than the next.
@@ -184,14 +207,16 @@ impl Crash {
     fn words(&self, node: &str, starts: bool) -> String {
         let mut point = CrashPoint::new(self.call, self.path.clone());
         point.is_after = self.is_after;
+        point.is_within = self.action == Action::CutWrite;
         point.nth = self.nth;
         let ending = match self.action {
             Action::DiskFailure | Action::DiskError(_) => {
                 return format!("the disk of {node} fails {point}");
             }
-            Action::Kill if starts => "killed",
-            Action::Kill => "is killed",
+            Action::Kill | Action::CutWrite if starts => "killed",
+            Action::Kill | Action::CutWrite => "is killed",
             Action::PowerLoss => "loses power",
+            Action::KeptNames => "loses power with kept names",
             Action::Torn => "loses power with torn writes",
             Action::Reordered => "loses power with reordered writes",
         };
@@ -214,7 +239,7 @@ impl Crash {
         let all = [
             changed(&|it| it.nth = 1),
             changed(&|it| it.action = Action::Kill),
-            changed(&|it| it.action = it.action.min(Action::PowerLoss)),
+            changed(&|it| it.action = it.action.plain()),
             changed(&|it| it.stalls = false),
             shorter.and_then(|text| changed(&|it| it.path.clone_from(&text))),
         ];
@@ -287,31 +312,39 @@ impl Plan {
         crashes: Option<Crashes>,
         peers: Option<Peers>,
     ) -> Self {
+        let restarts = trials.template.allows_restart();
         Self {
+            stops: crashes.as_ref().is_some_and(|it| it.stops),
+            sends_again: restarts && trials.template.request_again.get().is_some(),
             lists_recovery: crashes.as_ref().is_some_and(|it| it.second.is_none()),
             aim: Aim::of(&trials.system, arguments),
             lags: peers == Some(Peers::Lagging),
-            restarts: trials.template.allows_restart(),
-            check: None,
+            restarts,
+            checked: None,
             crashes,
             window,
         }
     }
 
-    /// The feature and the script of a worker that records this profile of the only node.
-    pub(super) fn for_worker(mut self, trials: &Trials, losses: Option<u64>) -> (String, Script) {
+    /// The feature and the script of a worker that makes this `recording` of the only node. It `stops` the node before each second start, or kills it.
+    pub(super) fn for_worker(
+        mut self,
+        trials: &Trials,
+        recording: Recording,
+        stops: bool,
+    ) -> (String, Script) {
         let template = &trials.template;
-        self.check = Some(template.check_of_state(&named(&trials.system.nodes[0])));
+        self.checked = Some(named(&trials.system.nodes[0]));
+        self.stops = stops;
         let (before, after) = template.steps_around_faults();
         let script = Script {
             // It follows the first list of calls.
             recorded: before as u64 + 2,
             check: (before + self.profile_steps().len() + after) as u64 + 1,
             recording: Recording {
-                losses,
                 // No step can confirm a stall during a request.
                 stalls: self.aim.is_none(),
-                is_recovery: false,
+                ..recording
             },
         };
         (template.with(&self, ""), script)
@@ -334,6 +367,7 @@ impl Plan {
             plan
         };
         let mut all = vec![changed(&|it| it.restarts = false)];
+        all.push(changed(&|it| it.sends_again = false));
         let crashes = self.crashes.iter().flat_map(|it| it.simpler(names));
         all.extend(crashes.map(|crashes| changed(&|it| it.crashes = Some(crashes.clone()))));
         all.push(changed(&|it| it.lags = false));
@@ -441,16 +475,21 @@ impl Faults for Plan {
         format!("When {}", steps.join("\nAnd "))
     }
 
-    fn restarted(&self) -> Option<String> {
-        let crashes = self.crashes.as_ref().filter(|_| self.restarts)?;
-        Some(self.victim(crashes))
-    }
-
-    /// A node that catches up lists its calls last, since the claims wait until it has caught up.
-    fn last_step(&self) -> Option<String> {
-        let is_profile = self.crashes.is_none();
-        let list = (is_profile && self.catches_up()).then(|| format!("When {LIST} {VICTIM}"));
-        list.or_else(|| self.check.clone())
+    fn last_steps(&self, template: &Template) -> Vec<String> {
+        let victim = self.crashes.as_ref().map(|it| self.victim(it));
+        let Some(node) = victim.or_else(|| self.checked.clone()) else {
+            // A node that catches up lists its calls last, since the claims wait until it has caught up.
+            return Vec::from_iter(self.catches_up().then(|| format!("When {LIST} {VICTIM}")));
+        };
+        let mut steps = Vec::from_iter(self.checked.as_ref().map(|it| template.check_of_state(it)));
+        // What a crash has left of a request mostly harms the next one.
+        let again = template.request_again.get().filter(|_| self.sends_again);
+        steps.extend(again.map(|it| format!("When {it}")));
+        steps.extend(
+            self.restarts
+                .then(|| template.second_start(&node, self.stops)),
+        );
+        steps
     }
 
     fn count(&self) -> usize {
@@ -471,11 +510,16 @@ impl Faults for Plan {
         } else {
             ""
         };
-        let restart = if self.restarts {
-            ", with a second start"
+        let again = if self.sends_again {
+            ", which is sent again"
         } else {
             ""
         };
-        format!("{crashes}{work}{lag}{restart}")
+        let restart = match (self.restarts, self.stops) {
+            (false, _) => "",
+            (true, false) => ", with a second start",
+            (true, true) => ", with a second start after a clean stop",
+        };
+        format!("{crashes}{work}{again}{lag}{restart}")
     }
 }

@@ -201,7 +201,7 @@ impl<'a> Queue<'a> {
         self.waiting.iter().filter(move |waiting| {
             let (crash, _) = waiting.crashes.last();
             let is_checked = || {
-                let kind = (waiting.crashes.point(), crash.action == Action::Kill);
+                let kind = (waiting.crashes.point(), crash.action.is_kill());
                 states_go_on || self.checked.contains(&kind)
             };
             (crash.action.fails_disk() || !is_checked())
@@ -255,7 +255,7 @@ impl<'a> Queue<'a> {
             _ => None,
         };
         if row.is_of_state() {
-            let kind = |it: Crashes| (it.point(), it.last().0.action == Action::Kill);
+            let kind = |it: Crashes| (it.point(), it.last().0.action.is_kill());
             self.checked.extend(row.all_crashes().into_iter().map(kind));
         } else {
             self.ended.extend(crashes.cloned());
@@ -312,7 +312,9 @@ impl<'a> Queue<'a> {
             repeated.push(stall);
         }
         for (round, crash) in self.disk_faults(name) {
-            repeated.extend(Some(crash.clone()).filter(|it| it.action != Action::DiskFailure));
+            repeated.extend(
+                Some(crash.clone()).filter(|it| !it.is_plain() && it.action != Action::DiskFailure),
+            );
             self.add(round, name, crash, None);
         }
         for crash in repeated {
@@ -322,7 +324,7 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// The faults at `name` that need unsynced writes.
+    /// The faults at `name` that need unsynced changes, or a write that is under way.
     fn disk_faults(&self, name: &Name) -> Vec<(Round, Crash)> {
         let has = |call| {
             self.names
@@ -333,6 +335,20 @@ impl<'a> Queue<'a> {
                 .is_some()
         };
         let mut faults = Vec::new();
+        let after = |action| crash_at(name, true, action);
+        match name.call {
+            FileCall::Writes if self.actions.kills => {
+                faults.push((Round::Before, after(Action::CutWrite)));
+            }
+            // These leave a file empty that had a content.
+            FileCall::Renames | FileCall::Resizes if self.actions.power_losses => {
+                faults.push((Round::First, after(Action::KeptNames)));
+            }
+            FileCall::Creates | FileCall::Deletes if self.actions.power_losses => {
+                faults.push((Round::Before, after(Action::KeptNames)));
+            }
+            _ => {}
+        }
         // A file has the most unsynced writes before its sync. One without a sync may have synchronous writes.
         let is_last_chance =
             name.call == FileCall::Syncs || name.call == FileCall::Writes && !has(FileCall::Syncs);
@@ -366,10 +382,10 @@ impl<'a> Queue<'a> {
         if first.action.fails_disk() {
             return;
         }
-        if first.action == Action::Kill && self.actions.power_losses {
+        if first.action.is_kill() && self.actions.power_losses {
             self.add_mixed(name, first);
         }
-        let action = first.action.min(Action::PowerLoss);
+        let action = first.action.plain();
         let [before, after] = [false, true].map(|is_after| crash_at(name, is_after, action));
         if !self.planned.contains(name) {
             // A first crash that the options leave out does not use up the name.
@@ -424,6 +440,7 @@ impl<'a> Queue<'a> {
             first,
             second,
             is_again: round == Round::Again,
+            stops: false,
         };
         // No step can set such a fault for a later request or start.
         let is_aimed = self.arguments.during.is_some() || self.arguments.catches_up;

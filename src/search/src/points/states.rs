@@ -61,6 +61,10 @@ struct Worker {
     #[expect(clippy::option_option, reason = "idle, recording or checking")]
     job: Option<Option<Member>>,
     checks: usize,
+    /// The time of those.
+    spent_ms: u64,
+    /// Whether its second starts follow a clean stop.
+    stops: bool,
     /// Each with the state whose start has shown it. Their calls get names once the queue has them.
     offers: Vec<(Option<Member>, Offer)>,
     tasks: Vec<Task>,
@@ -115,9 +119,14 @@ impl States {
         self.wants_worker() || !self.workers.is_empty()
     }
 
-    pub(super) fn add_worker(&mut self, number: usize) {
+    /// Returns whether it is to stop its node before each second start. Half of the workers kill it instead.
+    pub(super) fn add_worker(&mut self, number: usize) -> bool {
         self.wanted = self.wanted.saturating_sub(1);
-        self.workers.entry(number).or_default().job = Some(None);
+        let stops = 2 * self.workers.values().filter(|it| it.stops).count() < self.workers.len();
+        let worker = self.workers.entry(number).or_default();
+        worker.job = Some(None);
+        worker.stops = stops;
+        stops
     }
 
     /// The number of the checks of a worker so far.
@@ -151,8 +160,8 @@ impl States {
     /// The job for an idle worker, with the crashes that would confirm its failure.
     pub(super) fn next(&mut self) -> Option<(Job, Crashes)> {
         loop {
-            let mut all = self.workers.iter_mut();
-            let (&number, worker) = all.find(|(_, it)| it.job.is_none())?;
+            let idle = self.workers.iter_mut().filter(|(_, it)| it.job.is_none());
+            let (&number, worker) = idle.min_by_key(|(_, it)| it.spent_ms)?;
             let has_turn = worker.checks < CHECKS_MAX;
             let Some(index) = has_turn.then(|| worker.pop(&self.progress)).flatten() else {
                 self.remove(number);
@@ -177,6 +186,7 @@ impl States {
             };
             let crashes = Crashes {
                 is_again: records,
+                stops: worker.stops,
                 ..member.crashes.clone()
             };
             worker.job = Some(Some(member));
@@ -191,6 +201,7 @@ impl States {
         let (Job::Record(number, ..) | Job::Check(number, ..)) = job;
         let worker = self.workers.get_mut(number).expect("it has had a job");
         let member = worker.job.take().flatten();
+        worker.spent_ms += member.as_ref().map_or(0, |_| row.took_ms);
         // Another worker may have better luck with the crashes that no trial has run.
         if let (Job::Check(.., same), Some(member)) = (job, &member)
             && !row.is_of_state()
@@ -328,6 +339,7 @@ impl Progress {
             self.points.insert(kind.0.clone());
             *self.kinds.entry(kind).or_default() += 1;
         }
+        let all = all.into_iter().map(|it| Crashes { stops: false, ..it });
         self.taken.extend(all);
     }
 

@@ -98,6 +98,7 @@ mod tests {
             first,
             second: None,
             is_again: false,
+            stops: false,
         }
     }
 

@@ -26,6 +26,7 @@ const GATHER_DATA: &str = "the cluster runs for 2 seconds";
 
 /// What one scenario does between the start of its workload and its claims.
 struct Faults {
+    loses_writes: bool,
     /// Those that come before the workload.
     preparations: Vec<&'static str>,
     steps: String,
@@ -53,6 +54,9 @@ pub(super) fn feature(system: &System, promises: &Promises) -> Result<String, St
         return Err(
             r#"`promises.during` needs "kills" or "power losses" in `survives`"#.to_owned(),
         );
+    }
+    if promises.strict_disks && !RandomStep::cuts_power(&kinds) {
+        return Err(r#"`promises.strict_disks` needs "power losses" in `survives`"#.to_owned());
     }
     let is_command = |it: &&String| it.starts_with("run ") || it.starts_with("driver ");
     if let Some(command) = promises.during.iter().find(is_command) {
@@ -84,10 +88,9 @@ pub(super) fn feature(system: &System, promises: &Promises) -> Result<String, St
 
 impl Faults {
     fn new(steps: String, loses_writes: bool) -> Self {
-        // Few systems sync what their first start has written, and no promise is about that.
-        let write_back = loses_writes.then_some("all earlier writes have reached the disks");
         Self {
-            preparations: write_back.into_iter().collect(),
+            loses_writes,
+            preparations: Vec::new(),
             steps,
         }
     }
@@ -247,11 +250,18 @@ impl Writer<'_> {
     }
 
     fn scenario_on(&mut self, cluster: &str, tags: &str, name: &str, faults: &Faults) {
-        let mut given: Vec<String> = faults
-            .preparations
-            .iter()
-            .map(|it| (*it).to_owned())
-            .collect();
+        let mut given = Vec::new();
+        if faults.loses_writes {
+            // Few systems sync what their first start has written, and no promise is about that.
+            given.push("all earlier writes have reached the disks");
+            given.extend(
+                self.promises
+                    .strict_disks
+                    .then_some("the disks keep only what is synced"),
+            );
+        }
+        given.extend(&faults.preparations);
+        let mut given: Vec<String> = given.into_iter().map(str::to_owned).collect();
         given.extend(
             self.workload
                 .size

@@ -34,7 +34,7 @@ pub(super) enum Kind {
     Write,
     /// A write whose sync has failed. Its pages stay readable, but count as clean.
     Dropped,
-    /// Under the strict rules, with the new size once the call has ended.
+    /// With the new size once the call has ended.
     Resize(Option<u64>),
 }
 
@@ -45,6 +45,12 @@ impl Changes {
 
     pub(super) fn is_empty(&self) -> bool {
         self.list.is_empty()
+    }
+
+    pub(super) fn has_resizes(&self) -> bool {
+        self.list
+            .iter()
+            .any(|it| matches!(it.kind, Kind::Resize(_)))
     }
 
     pub(super) fn add(&mut self, change: Change) {

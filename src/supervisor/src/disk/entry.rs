@@ -23,7 +23,7 @@ pub(super) struct Entry {
     pub(super) handle: OwnedFd,
     /// Opened at the first overwrite.
     reader: Option<File>,
-    /// `None` outside the data folder, into which it may still be moved.
+    /// `None` outside the node's folder, into which it may still be moved.
     pub(super) name: Option<PathBuf>,
     pub(super) changes: Changes,
     /// Stands for the unsynced changes whose earlier content is not kept, until they are durable.
@@ -35,6 +35,8 @@ pub(super) struct Entry {
     pub(super) is_replacement: bool,
     /// As of the end of the node's last process.
     pub(super) stamp: Option<Stamp>,
+    /// The number of the calls that have changed it.
+    pub(super) calls: u64,
 }
 
 /// What is known of the shared, writable mappings of a file.
@@ -72,6 +74,7 @@ impl Entry {
             has_read_only_mapping: false,
             is_replacement: false,
             stamp: None,
+            calls: 0,
         }
     }
 
@@ -285,7 +288,7 @@ impl Entry {
         links > 0
     }
 
-    fn read(&mut self, range: &Range<u64>) -> io::Result<Vec<u8>> {
+    pub(super) fn read(&mut self, range: &Range<u64>) -> io::Result<Vec<u8>> {
         if range.is_empty() {
             return Ok(Vec::new());
         }
@@ -305,7 +308,7 @@ fn opened<'a>(reader: &'a mut Option<File>, handle: &OwnedFd) -> io::Result<&'a 
     }
 }
 
-fn can_save(range: &Range<u64>) -> bool {
+pub(super) fn can_save(range: &Range<u64>) -> bool {
     range.end.saturating_sub(range.start) <= SAVED_BYTES_MAX
 }
 

@@ -9,6 +9,7 @@ use std::{
         unix::fs::{MetadataExt as _, PermissionsExt as _},
     },
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use rustix::{
@@ -104,17 +105,19 @@ impl Stamp {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PathArgument {
     pub(super) folder: i32,
-    pub(super) address: u64,
+    pub(crate) address: u64,
 }
 
 /// A name in a folder, which need not exist. It follows a rename of that folder.
 #[derive(Debug)]
-pub(super) struct Place {
-    pub(super) folder: FileId,
+pub(crate) struct Place {
+    pub(crate) folder: FileId,
     pub(super) handle: OwnedFd,
-    pub(super) file_name: OsString,
-    /// Its path in the data folder, if it is there.
-    pub(super) name: Option<PathBuf>,
+    /// The time of the folder before the call.
+    pub(crate) modified: Option<SystemTime>,
+    pub(crate) file_name: OsString,
+    /// Its path from the data folder, if it is in the node's folder.
+    pub(crate) name: Option<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -156,15 +159,17 @@ impl PathArgument {
             return Ok(None);
         };
         let name = data.name_of(tracee, &link_to(&handle))?;
+        let folder = fs::metadata(link_to(&handle))?;
         Ok(Some(Place {
-            folder: Inode::of(&handle)?.id,
+            folder: FileId::of(&folder),
+            modified: folder.modified().ok(),
             name: name.map(|it| it.join(&*file_name.to_string_lossy())),
             file_name: file_name.to_owned(),
             handle,
         }))
     }
 
-    fn absolute(self, tracee: Tracee) -> io::Result<Option<PathBuf>> {
+    pub(crate) fn absolute(self, tracee: Tracee) -> io::Result<Option<PathBuf>> {
         let path = match tracee.read_path(self.address)? {
             Some(path) if path.is_relative() => path,
             other => return Ok(other),
@@ -192,19 +197,24 @@ fn resolve(tracee: Tracee, path: &Path) -> io::Result<Found> {
     })
 }
 
-/// The data folder.
+/// The folder of a node, in which all paths count from its data folder.
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
     /// Once the folder exists, its path without symbolic links, as `/proc` shows it, and its id.
     location: Option<(PathBuf, FileId)>,
+    /// Whether the parent of the data folder belongs to the node too, and the same for that.
+    has_home: bool,
+    home: Option<(PathBuf, FileId)>,
 }
 
 impl Folder {
-    pub(super) fn new(path: PathBuf) -> Self {
+    pub(super) fn new(path: PathBuf, has_home: bool) -> Self {
         Self {
             path,
             location: None,
+            has_home,
+            home: None,
         }
     }
 
@@ -239,25 +249,41 @@ impl Folder {
 
     /// Whether `file` is on its file system.
     pub(super) fn is_beside(&self, file: FileId) -> bool {
-        let device = self.location.as_ref().map(|(_, id)| id.device);
-        device == Some(file.device)
+        let mut folders = self.location.iter().chain(&self.home);
+        folders.any(|(_, id)| id.device == file.device)
     }
 
     pub(super) fn locate(&mut self, tracee: Tracee) -> io::Result<()> {
-        if self.location.is_none()
-            && let Ok(folder) = open_in(&root(tracee)?, &self.path, OFlags::DIRECTORY)
-        {
-            self.location = Some((fs::read_link(link_to(&folder))?, Inode::of(folder)?.id));
+        if self.location.is_none() {
+            let root = root(tracee)?;
+            let find = |path: &Path| -> io::Result<_> {
+                let Ok(folder) = open_in(&root, path, OFlags::DIRECTORY) else {
+                    return Ok(None);
+                };
+                let id = Inode::of(&folder)?.id;
+                Ok(Some((fs::read_link(link_to(&folder))?, id)))
+            };
+            let home = self.path.parent().filter(|_| self.has_home);
+            self.home = home.map_or(Ok(None), find)?;
+            self.location = find(&self.path)?;
         }
         Ok(())
     }
 
     pub(super) fn relative(&self, path: &Path) -> Option<PathBuf> {
-        let name = path.strip_prefix(&self.location.as_ref()?.0).ok()?;
+        let name = match path.strip_prefix(&self.location.as_ref()?.0) {
+            Ok(name) => name.to_owned(),
+            Err(_) => Path::new("..").join(path.strip_prefix(&self.home.as_ref()?.0).ok()?),
+        };
         // Names are only reported, in JSON.
         let name = name.to_string_lossy();
         Some(name.trim_end_matches(DELETED).into())
     }
+}
+
+/// Whether a name in the node's folder is one in its data folder.
+pub(super) fn in_data(name: &Path) -> bool {
+    !name.starts_with("..")
 }
 
 /// Keeps a file reachable without opening it: the node could not execute a file that is open for writing.
@@ -266,7 +292,7 @@ pub(super) fn hold(link: impl AsRef<Path>) -> io::Result<OwnedFd> {
 }
 
 /// The path through which a held file can be opened.
-pub(super) fn link_to(handle: &OwnedFd) -> String {
+pub(crate) fn link_to(handle: &OwnedFd) -> String {
     format!("/proc/self/fd/{}", handle.as_raw_fd())
 }
 

@@ -6,7 +6,7 @@ use rustix::fs::FileType;
 
 use super::{
     Disk,
-    files::{FileId, Found, Inode, PathArgument, link_to},
+    files::{FileId, Found, Inode, PathArgument, in_data, link_to},
     folders::NameChange,
     operation::{Effect, Operation, Resize, SyncTarget, can_sync},
 };
@@ -79,6 +79,18 @@ impl Disk {
 
     /// The same, but an error leaves no doubt behind.
     pub(crate) fn try_inspect(
+        &mut self,
+        tracee: Tracee,
+        operation: Operation,
+    ) -> io::Result<Option<Inspected>> {
+        let mut call = self.find_files(tracee, operation)?;
+        if let Some(call) = &mut call {
+            call.point.take_if(|(_, name)| !in_data(name));
+        }
+        Ok(call)
+    }
+
+    fn find_files(
         &mut self,
         tracee: Tracee,
         operation: Operation,
@@ -167,7 +179,7 @@ impl Disk {
         self.track(tracee, &tracee.descriptor(descriptor), may_move)
     }
 
-    /// Adds the file behind `link` to the log, if it is in the data folder, or on its file system and `may_move` there.
+    /// Adds the file behind `link` to the log, if it is in the node's folder, or on its file system and `may_move` there.
     fn track(&mut self, tracee: Tracee, link: &str, may_move: bool) -> io::Result<Option<Inode>> {
         // This one call dismisses sockets and pipes.
         let Some(inode) = Inode::at(link)?.filter(Inode::is_file) else {
@@ -178,12 +190,18 @@ impl Disk {
         }
         let name = self.folder.name_of(tracee, link)?;
         let is_near = name.is_some() || may_move && self.folder.is_beside(inode.id);
+        if !is_near && may_move && inode.links > 0 {
+            self.writes.count(None, 1);
+        }
         let is_added = is_near && !inode.is_deleted(link) && self.log.add(inode.id, link, name)?;
         Ok(is_added.then_some(inode))
     }
 
     fn named(&self, call: FileCall, inode: Inode, action: Action) -> Inspected {
-        let name = self.log.get(inode.id).and_then(|it| it.name.clone());
+        // A deleted file stays in the log while it may return.
+        let is_named = inode.links > 0 || !self.folders.has_deleted(inode.id);
+        let entry = self.log.get(inode.id).filter(|_| is_named);
+        let name = entry.and_then(|it| it.name.clone());
         Inspected {
             action,
             point: name.map(|it| (call, it)),
@@ -218,6 +236,7 @@ impl Disk {
                     Some(entry) => entry.name.clone(),
                     None => self.folder.name_of(tracee, &link)?,
                 };
+                self.folder.locate(tracee)?;
                 (Synced::Inode(inode.id), name)
             }
             SyncTarget::FileSystem(descriptor) => {
@@ -299,7 +318,8 @@ impl Disk {
         if target.is_some_and(|it| it.id == source.id) {
             return Ok(None);
         }
-        let name = from.name.clone().or_else(|| to.name.clone());
+        let name = from.name.clone().filter(|it| in_data(it));
+        let name = name.or_else(|| to.name.clone());
         let change = if exchange {
             NameChange::Exchanged(from, to)
         } else {

@@ -78,20 +78,23 @@ impl Log {
         self.release_at = self.files.len() + self.files.len().max(CLEAN_MAX);
     }
 
-    pub(super) fn limit_memory(&mut self) {
+    pub(super) fn is_too_large(&mut self) -> bool {
+        self.counter.bytes > BYTES_MAX && self.count_bytes() > BYTES_MAX / 2
+    }
+
+    /// Gives up its oldest changes.
+    pub(super) fn shrink(&mut self) {
         let (now, mut age) = (Instant::now(), Duration::from_secs(32));
-        if self.counter.bytes <= BYTES_MAX {
-            return;
-        }
-        loop {
-            let changes = self.files.values().flat_map(|it| it.changes.iter());
-            self.counter.bytes = changes.map(Change::bytes).sum();
-            if self.counter.bytes <= BYTES_MAX / 2 || age.is_zero() {
-                return;
-            }
+        while self.count_bytes() > BYTES_MAX / 2 && !age.is_zero() {
             age /= 2;
             self.give_up_until(now.checked_sub(age).unwrap_or(now));
         }
+    }
+
+    fn count_bytes(&mut self) -> usize {
+        let changes = self.files.values().flat_map(|it| it.changes.iter());
+        self.counter.bytes = changes.map(Change::bytes).sum();
+        self.counter.bytes
     }
 
     pub(super) fn give_up_until(&mut self, limit: Instant) {
@@ -100,13 +103,13 @@ impl Log {
         }
     }
 
-    /// Returns the number of pages in the data folder that stores through mappings have changed.
-    pub(super) fn scan_all(&mut self) -> io::Result<u64> {
-        let mut stores = 0;
+    /// `count` gets the name of each file, and the number of its pages that stores through mappings have changed.
+    pub(super) fn scan_all(&mut self, mut count: impl FnMut(Option<&Path>, u64)) -> io::Result<()> {
         for entry in self.files.values_mut() {
-            stores += entry.scan(&WHOLE, &mut self.counter)? * u64::from(entry.name.is_some());
+            let stores = entry.scan(&WHOLE, &mut self.counter)?;
+            count(entry.name.as_deref(), stores);
         }
-        Ok(stores)
+        Ok(())
     }
 
     pub(super) fn commit_all(&mut self, before: u64) {
@@ -147,12 +150,14 @@ impl Log {
         }
     }
 
-    /// Drops the files that have changed since [`Log::close`]. Another program has written them, and may have synced them.
-    pub(super) fn drop_changed(&mut self) {
+    /// Drops the files that have changed since [`Log::close`]. Returns whether there is one.
+    pub(super) fn drop_changed(&mut self) -> bool {
+        let before = self.files.len();
         self.files.retain(|_, entry| {
             let stamp = entry.stamp.take();
             stamp.is_none() || stamp == Stamp::of(&entry.handle)
         });
+        self.files.len() < before
     }
 
     /// Follows a rename. Releases a deleted file, whose space the node expects back, unless it `may_return`.
@@ -172,7 +177,7 @@ impl Log {
         }
     }
 
-    /// The selected files in the data folder.
+    /// The selected files in the node's folder.
     pub(super) fn names(&self, is_selected: fn(&Entry) -> bool) -> Vec<PathBuf> {
         let selected = self.files.values().filter(|it| is_selected(it));
         let mut names: Vec<PathBuf> = selected.filter_map(|it| it.name.clone()).collect();
@@ -180,7 +185,7 @@ impl Log {
         names
     }
 
-    /// What a `loss` at the time `cut` does to the files in the data folder, and if they `may_return` to the deleted ones.
+    /// What a `loss` at the time `cut` does to the files in the node's folder. If it undoes the changes of these `names`, deleted files return.
     ///
     /// It changes nothing itself. `apply` gets each file, and returns the number of its bytes that are undone.
     pub(super) fn undo(
@@ -188,10 +193,12 @@ impl Log {
         cut: Instant,
         loss: Loss,
         folder: &Folder,
-        may_return: bool,
+        names: Option<Vec<PathBuf>>,
         apply: &mut dyn FnMut(&Rollback<'_>) -> io::Result<u64>,
     ) -> Result<Undone, SupervisorError> {
+        let may_return = names.is_some();
         let mut undone = Undone {
+            names: names.unwrap_or_default(),
             mapped: self.names(Entry::has_large_mapping),
             incomplete: self.names(Entry::is_incomplete),
             ..Undone::default()
@@ -202,7 +209,8 @@ impl Log {
             let name = folder.current_name(&entry.handle).flatten();
             let name = name.or_else(|| entry.name.clone())?;
             let is_deleted = Inode::of(&entry.handle).is_ok_and(|it| it.links == 0);
-            (!is_deleted || may_return).then(|| Rollback::new(*file, entry, name))
+            let rollback = || Rollback::new(*file, entry, name, entry.changes.clone());
+            (!is_deleted || may_return).then(rollback)
         });
         let mut files: Vec<Rollback<'_>> = files.collect();
         files.sort_by(|left, right| left.name.cmp(&right.name));
@@ -221,10 +229,11 @@ impl Log {
             let action = format!("undo the writes to {}", file.name.display());
             let bytes = apply(file).during(&action)?;
             if bytes > 0 {
+                let is_restored = undone.names.contains(&file.name) || file.changes.has_resizes();
                 undone.files.push(UndoneFile {
                     path: file.name.clone(),
                     bytes,
-                    is_replacement: file.entry.is_replacement,
+                    is_replacement: file.entry.is_replacement && !is_restored,
                 });
                 undone.oldest = undone
                     .oldest

@@ -3,9 +3,9 @@
 use std::{io, ops::Range};
 
 use libc::{
-    AT_FDCWD, FALLOC_FL_COLLAPSE_RANGE, FALLOC_FL_INSERT_RANGE, FALLOC_FL_PUNCH_HOLE,
-    FALLOC_FL_ZERO_RANGE, O_ACCMODE, O_APPEND, O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_TRUNC,
-    RWF_APPEND, RWF_DSYNC, RWF_SYNC,
+    AT_FDCWD, FALLOC_FL_COLLAPSE_RANGE, FALLOC_FL_INSERT_RANGE, FALLOC_FL_KEEP_SIZE,
+    FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE, O_ACCMODE, O_APPEND, O_CREAT, O_DIRECT, O_DSYNC,
+    O_RDONLY, O_TRUNC, RWF_APPEND, RWF_DSYNC, RWF_SYNC,
 };
 
 use super::files::PathArgument;
@@ -65,7 +65,11 @@ pub(crate) enum Resize {
     To(u64),
     /// By `O_TRUNC`.
     Open,
-    Allocate,
+    Allocate {
+        bytes: u64,
+        /// The least size of the file afterwards.
+        size: u64,
+    },
     Zero(Range<u64>),
     /// It moves or shares blocks, for which the file system first writes the file back.
     Extents,
@@ -207,7 +211,22 @@ impl Resize {
         } else if mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE) != 0 {
             Self::Zero(range)
         } else {
-            Self::Allocate
+            Self::Allocate {
+                bytes: range.end - range.start,
+                size: if mode & FALLOC_FL_KEEP_SIZE == 0 {
+                    range.end
+                } else {
+                    0
+                },
+            }
+        }
+    }
+
+    /// The space that a file of this `size` may need for it.
+    pub(super) fn growth(&self, size: u64) -> u64 {
+        match self {
+            Self::Allocate { bytes, .. } => *bytes,
+            _ => self.new_size().unwrap_or(0).saturating_sub(size),
         }
     }
 

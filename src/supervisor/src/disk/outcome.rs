@@ -22,7 +22,7 @@ pub(super) fn choose(loss: Loss, files: &mut [Rollback<'_>]) {
         }
     }
     match loss {
-        Loss::All => {}
+        Loss::All | Loss::KeptNames => {}
         Loss::Torn(seed) => tear(files, &mut Rng::with_seed(seed)),
         Loss::Reordered(seed) => {
             for (file, page) in reorder(files, &mut Rng::with_seed(seed)) {

@@ -27,9 +27,8 @@ pub(crate) struct Rollback<'a> {
 }
 
 impl<'a> Rollback<'a> {
-    pub(super) fn new(file: FileId, entry: &'a Entry, name: PathBuf) -> Self {
+    pub(super) fn new(file: FileId, entry: &'a Entry, name: PathBuf, mut changes: Changes) -> Self {
         let present = entry.size();
-        let mut changes = entry.changes.clone();
         changes.close(present);
         Self {
             file,

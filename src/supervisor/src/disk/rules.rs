@@ -1,14 +1,13 @@
 //! The effect of each file operation on the undo log.
 
-use std::{io, ops::Range, time::Instant};
+use std::{io, ops::Range, rc::Rc, time::Instant};
 
 use super::{
     Disk, Inspected,
     changes::Kind,
-    entry::Mapping,
     files::{FileId, Inode},
     folders::NameChange,
-    inspect::{Action, Synced, is_folder},
+    inspect::{Action, Synced},
     log::WHOLE,
     operation::{Effect, Resize},
 };
@@ -21,12 +20,12 @@ pub(crate) struct Pending(Exit);
 #[derive(Debug)]
 enum Exit {
     SynchronousWrite(FileId, Effect),
-    /// To a mapped file, with the parts that are durable.
+    /// With the parts that are durable then.
     DirectWrite(FileId, Vec<Range<u64>>),
     /// With the number of the call.
     Resize(FileId, Resize, u64),
     UnknownOpen(u64),
-    Rename(NameChange, [Option<Inode>; 2], u64),
+    Rename(Rc<NameChange>, [Option<Inode>; 2], u64),
 }
 
 /// A sync that has begun.
@@ -58,8 +57,14 @@ impl Disk {
             self.commit(&sync);
             return None;
         }
-        let is_inside = call.point.is_some();
         match &call.action {
+            Action::Write(inode, effect) => {
+                self.note_call(inode.id, effect.range.end - effect.range.start, 1);
+            }
+            Action::Resize(inode, resize) => {
+                let writes = u64::from(matches!(resize, Resize::Extents));
+                self.note_call(inode.id, resize.growth(inode.size), writes);
+            }
             Action::Map(files) => self.mapped.extend(files),
             Action::MapReadOnly(file) => self.mapped.extend([file]),
             _ => {}
@@ -68,26 +73,24 @@ impl Disk {
             Action::Write(..) | Action::Map(_) | Action::MapReadOnly(_) if self.keeps_power => {
                 Ok(None)
             }
-            Action::Write(inode, effect) => {
-                self.writes += u64::from(is_inside);
-                self.write(inode, effect)
-            }
-            Action::Resize(inode, resize) => {
-                self.writes += u64::from(is_inside && matches!(resize, Resize::Extents));
-                self.begin_resize(inode, resize)
-            }
+            Action::Write(inode, effect) => self.write(inode, effect),
+            // It does not store the size that unsynced writes have given the file.
+            Action::Resize(inode, Resize::Allocate { size, .. }) if size <= inode.size => Ok(None),
+            Action::Resize(inode, resize) => self.begin_resize(inode, &resize).map(|number| {
+                let is_write = self.is_strict && matches!(resize, Resize::Zero(_));
+                (!is_write).then_some(Exit::Resize(inode.id, resize, number))
+            }),
             Action::UnknownTruncation { opens: true } => {
                 Ok(Some(Exit::UnknownOpen(self.log.counter.next())))
             }
             Action::UnknownTruncation { opens: false } => {
+                self.commit_journal();
                 self.log.give_up_until(Instant::now());
                 Ok(None)
             }
             Action::Rename(change, inodes) => {
-                let number = self.log.counter.next();
-                if let Some(folders) = &mut self.folders {
-                    folders.begin(number, &change);
-                }
+                let change = Rc::new(change);
+                let number = self.begin_names(&change, inodes[0]);
                 Ok(Some(Exit::Rename(change, inodes, number)))
             }
             Action::Map(files) => {
@@ -102,7 +105,10 @@ impl Disk {
             }
             Action::Sync(_) => Ok(None),
         };
-        self.log.limit_memory();
+        if self.log.is_too_large() {
+            self.commit_journal();
+            self.log.shrink();
+        }
         self.unless_failed(tracee, exit).map(Pending)
     }
 
@@ -111,12 +117,9 @@ impl Disk {
         let left = match pending.0 {
             Exit::Resize(file, resize, number) => self.end_resize(file, &resize, number, result),
             Exit::Rename(change, inodes, number) => {
+                self.folders.end(number, result >= 0);
                 let done = (result >= 0).then_some(change);
-                let followed = done.iter().try_for_each(|it| self.follow_names(it, inodes));
-                if let Some(folders) = &mut self.folders {
-                    folders.end(number, done);
-                }
-                followed
+                done.map_or(Ok(()), |it| self.follow_names(&it, inodes))
             }
             _ if result < 0 => Ok(()),
             Exit::SynchronousWrite(file, effect) => self.end_write(tracee, file, &effect),
@@ -125,7 +128,10 @@ impl Disk {
                 let descriptor = i32::try_from(result).unwrap_or(-1);
                 self.track_descriptor(tracee, descriptor)
                     .and_then(|inode| match inode {
-                        Some(inode) => self.end_resize(inode.id, &Resize::Open, number, result),
+                        Some(inode) => {
+                            self.commit_journal();
+                            self.end_resize(inode.id, &Resize::Open, number, result)
+                        }
                         None => Ok(()),
                     })
             }
@@ -149,8 +155,9 @@ impl Disk {
         for (file, range) in ranges {
             if let Some((entry, counter)) = self.log.get_mut(*file) {
                 let stores = entry.scan(range, counter).map(Some);
+                let name = entry.name.clone();
                 let stores = self.unless_failed(tracee, stores).unwrap_or(0);
-                self.writes += stores * u64::from(call.point.is_some());
+                self.writes.count(name.as_deref(), stores);
             }
         }
         Some(SyncCall {
@@ -165,15 +172,15 @@ impl Disk {
             Synced::Inode(inode) => {
                 if let Some((entry, _)) = self.log.get_mut(*inode) {
                     entry.commit(|it| it.number < before);
-                } else if let Some(folders) = &mut self.folders {
-                    folders.commit(*inode, before);
                 }
+                self.commit_with(*inode, before);
             }
             Synced::Ranges(ranges) => {
                 for (file, range) in ranges {
                     if let Some((entry, _)) = self.log.get_mut(*file) {
                         entry.commit_pages(range, before);
                     }
+                    self.commit_with(*file, before);
                 }
             }
             Synced::All { .. } => self.commit_all(before),
@@ -194,11 +201,24 @@ impl Disk {
         }
     }
 
+    /// A call is about to change `file`, and may need so many `bytes` on the disk.
+    fn note_call(&mut self, file: FileId, bytes: u64, writes: u64) {
+        self.make_room(file, bytes);
+        if let Some((entry, _)) = self.log.get_mut(file) {
+            entry.calls += 1;
+            self.writes.count(entry.name.as_deref(), writes);
+        }
+    }
+
     fn write(&mut self, inode: Inode, effect: Effect) -> io::Result<Option<Exit>> {
+        let is_direct = effect.is_direct && !self.is_strict && !self.is_failing;
+        // Otherwise it could be durable in a block that the file no longer has after a power loss.
+        if is_direct && self.resized.contains_key(&inode.id) {
+            self.commit_journal();
+        }
         let Some((entry, counter)) = self.log.get_mut(inode.id) else {
             return Ok(None);
         };
-        let is_direct = effect.is_direct && self.folders.is_none() && !self.is_failing;
         let durable = if is_direct && !effect.is_synchronous {
             entry.durable_blocks(&effect.range, inode.size)?
         } else {
@@ -208,19 +228,13 @@ impl Disk {
         if effect.is_synchronous {
             return Ok(Some(Exit::SynchronousWrite(inode.id, effect)));
         }
-        if durable.is_empty() {
-            return Ok(None);
-        }
-        // A later scan would take a direct write for a store.
-        if !matches!(entry.mapping, Mapping::None) {
-            return Ok(Some(Exit::DirectWrite(inode.id, durable)));
-        }
-        self.end_direct_write(inode.id, &durable).map(|()| None)
+        Ok((!durable.is_empty()).then_some(Exit::DirectWrite(inode.id, durable)))
     }
 
     fn end_direct_write(&mut self, file: FileId, durable: &[Range<u64>]) -> io::Result<()> {
         if let Some((entry, counter)) = self.log.get_mut(file) {
             for part in durable {
+                // A later scan would take the write for a store.
                 entry.scan(part, counter)?;
                 entry.changes.commit_range(part, u64::MAX, 0);
             }
@@ -234,25 +248,8 @@ impl Disk {
             entry.scan(&range, counter)?;
             entry.commit_pages(&range, u64::MAX);
         }
+        self.commit_with(file, u64::MAX);
         Ok(())
-    }
-
-    fn begin_resize(&mut self, inode: Inode, resize: Resize) -> io::Result<Option<Exit>> {
-        let Some((entry, counter)) = self.log.get_mut(inode.id) else {
-            return Ok(None);
-        };
-        let cut_off = resize.new_size().unwrap_or(inode.size).min(inode.size)..inode.size;
-        let number = match &resize {
-            Resize::Zero(range) if self.folders.is_some() => {
-                entry.add(Kind::Write, range.clone(), inode.size, counter)?;
-                return Ok(None);
-            }
-            Resize::To(_) | Resize::Open | Resize::Allocate if self.folders.is_some() => {
-                entry.add(Kind::Resize(None), cut_off, inode.size, counter)?
-            }
-            _ => counter.next(),
-        };
-        Ok(Some(Exit::Resize(inode.id, resize, number)))
     }
 
     fn end_resize(
@@ -275,28 +272,7 @@ impl Disk {
                 entry.scan(&WHOLE, counter)?;
                 entry.commit(|_| true);
             }
-            Resize::To(_) | Resize::Allocate => {}
-        }
-        Ok(())
-    }
-
-    fn follow_names(&mut self, change: &NameChange, inodes: [Option<Inode>; 2]) -> io::Result<()> {
-        let is_strict = self.folders.is_some();
-        for inode in inodes.into_iter().flatten() {
-            if is_folder(&inode) {
-                self.log.update_names(&self.folder);
-            }
-            self.log.update_name(inode.id, &self.folder, is_strict);
-        }
-        let [from, to] = change.places();
-        if let Some((_, inode)) = to.find()?
-            && let Some((entry, _)) = self.log.get_mut(inode.id)
-            && to.name.is_some()
-        {
-            // It may have been written outside, or under no name. If it has one, another thread has created it first.
-            self.writes += u64::from(from.name.is_none() || entry.name.is_none());
-            entry.name.clone_from(&to.name);
-            entry.is_replacement |= inodes[1].is_some() && !entry.changes.is_empty();
+            Resize::To(_) | Resize::Allocate { .. } => {}
         }
         Ok(())
     }

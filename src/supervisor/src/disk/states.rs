@@ -9,9 +9,10 @@ use std::{
 };
 
 use super::{
-    Disk, FileId, Inspected, Operation, Rollback,
+    Disk, FileId, Inspected, NameChange, Operation, Rollback,
     changes::{Kind, pages},
     files::{Inode, hold},
+    folders::Folders,
     inspect::{Action, Synced},
     log::Log,
 };
@@ -26,7 +27,7 @@ impl Disk {
     }
 
     pub(crate) fn writes(&self) -> u64 {
-        self.writes
+        self.writes.in_data
     }
 
     pub(crate) fn mapped(&self) -> &HashSet<FileId> {
@@ -35,9 +36,6 @@ impl Disk {
 
     /// Why a copy of the folder cannot stand for a crash.
     pub(crate) fn why_not_recorded(&self) -> Option<&'static str> {
-        if self.folders.is_some() {
-            return Some("its disk has the strict rules");
-        }
         (!self.folder.is_shared()).then_some("it has a disk of its own")
     }
 
@@ -52,10 +50,10 @@ impl Disk {
         is_kept.then(|| fs::read_link(link).ok())?
     }
 
-    /// The number of pages that `call` makes durable.
+    /// The number of pages that `call` writes or makes durable.
     pub(crate) fn pages_at_stake(&self, call: &Inspected) -> u64 {
         let ranges: Vec<&Range<u64>> = match &call.action {
-            Action::Write(_, effect) if effect.is_synchronous => vec![&effect.range],
+            Action::Write(_, effect) => vec![&effect.range],
             Action::Sync(Synced::Inode(file)) => {
                 let changes = self.log.get(*file).into_iter();
                 let changes = changes.flat_map(|it| it.changes.iter());
@@ -74,7 +72,13 @@ impl Disk {
         self.age(Instant::now());
     }
 
-    /// What a `loss` would do now. `apply` is as for [`Log::undo`].
+    /// The changes of names that a `loss` would take back now, from the last to the first.
+    pub(crate) fn names_at_stake(&self, loss: Loss) -> impl Iterator<Item = &NameChange> {
+        let is_undone = self.undoes_names(loss);
+        self.folders.backwards().filter(move |_| is_undone)
+    }
+
+    /// What a `loss` would do to the contents now. `apply` is as for [`Log::undo`].
     pub(crate) fn foresee(
         &self,
         loss: Loss,
@@ -83,9 +87,10 @@ impl Disk {
         if let Some(doubt) = &self.doubt {
             return Err(io::Error::other(doubt.clone()));
         }
+        let names = self.undoes_names(loss).then(|| self.folders.names());
         let undone = self
             .log
-            .undo(Instant::now(), loss, &self.folder, false, apply);
+            .undo(Instant::now(), loss, &self.folder, names, apply);
         let undone = undone.map_err(io::Error::other)?;
         match undone.incomplete.first() {
             None => Ok(undone),
@@ -99,16 +104,20 @@ impl Disk {
     /// Forgets all files of an ended node, before they are replaced.
     pub(crate) fn reset(&mut self) {
         self.log = Log::default();
+        self.folders = Folders::default();
+        self.resized.clear();
         self.mapped.clear();
         self.doubt = None;
     }
 
-    /// Enters an unsynced write that the supervisor is about to make to a file in the data folder.
+    /// Enters an unsynced write that the supervisor is about to make to a file in the node's folder.
     pub(crate) fn enter_own_write(&mut self, path: &Path, range: Range<u64>) -> io::Result<()> {
         let inode = Inode::of(hold(path)?)?;
         if self.log.get(inode.id).is_none() {
             let data = fs::canonicalize(self.data())?;
-            let name = path.strip_prefix(data).ok().map(Path::to_owned);
+            let home = data.parent().and_then(|it| path.strip_prefix(it).ok());
+            let name = path.strip_prefix(&data).ok().map(Path::to_owned);
+            let name = name.or_else(|| Some(Path::new("..").join(home?)));
             self.log.add(inode.id, path, name)?;
         }
         if let Some((entry, counter)) = self.log.get_mut(inode.id) {

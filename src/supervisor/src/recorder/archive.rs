@@ -14,8 +14,10 @@ use std::{
 use foldhash::quality::RandomState;
 use indexmap::IndexSet;
 
-use super::attributes::Attributes;
-use crate::disk::{Rollback, index};
+use crate::{
+    attributes::Attributes,
+    disk::{Rollback, index},
+};
 
 /// A multiple of a page.
 pub(super) const CHUNK_BYTES: u64 = 64 << 10;
@@ -29,11 +31,7 @@ pub(super) type Id = usize;
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(super) enum Node {
     File(Content),
-    Folder {
-        mode: u32,
-        attributes: Attributes,
-        entries: BTreeMap<OsString, Id>,
-    },
+    Folder(Properties, BTreeMap<OsString, Id>),
     Symlink(PathBuf),
     /// A further name of the file at this earlier path.
     HardLink(PathBuf),
@@ -41,14 +39,21 @@ pub(super) enum Node {
     Special {
         mode: u32,
     },
+    /// A file with several names, which a restore replaces. One of them may be outside the folder.
+    Linked,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(super) struct Properties {
+    pub(super) mode: u32,
+    pub(super) attributes: Attributes,
+    /// Some stores choose among their files or folders by this time.
+    pub(super) modified: Option<SystemTime>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Content {
-    pub(super) mode: u32,
-    pub(super) attributes: Attributes,
-    /// Some stores choose among their files by this time.
-    pub(super) modified: Option<SystemTime>,
+    pub(super) properties: Properties,
     pub(super) size: u64,
     /// By their offsets. The rest of the file is holes.
     pub(super) chunks: BTreeMap<u64, Chunk>,
@@ -90,18 +95,17 @@ impl Archive {
         let (id, is_new) = self.nodes.insert_full(node);
         if is_new {
             self.digests.push(match &self.nodes[id] {
-                Node::File(it) => {
-                    self.hasher
-                        .hash_one((it.mode, &it.attributes, it.size, &it.chunks))
-                }
-                Node::Folder {
-                    mode,
-                    attributes,
-                    entries,
-                } => {
+                Node::File(Content {
+                    properties: it,
+                    size,
+                    chunks,
+                }) => self
+                    .hasher
+                    .hash_one((it.mode, &it.attributes, size, chunks)),
+                Node::Folder(it, entries) => {
                     let below = entries.iter().map(|(name, id)| (name, self.digests[*id]));
                     self.hasher
-                        .hash_one((mode, attributes, below.collect::<Vec<_>>()))
+                        .hash_one((it.mode, &it.attributes, below.collect::<Vec<_>>()))
                 }
                 other => self.hasher.hash_one(other),
             });
@@ -174,31 +178,5 @@ impl Archive {
             content.chunks.insert(offset, self.add_chunk(&chunk)?);
         }
         Ok((self.add(Node::File(content)), bytes))
-    }
-
-    /// Adds the `folder` in which the node at `path` is replaced by `new`.
-    pub(super) fn add_replaced(&mut self, folder: Id, path: &Path, new: Id) -> Id {
-        let mut names = path.iter();
-        let (
-            Some(name),
-            Node::Folder {
-                mode,
-                attributes,
-                entries,
-            },
-        ) = (names.next(), self.get(folder))
-        else {
-            return new;
-        };
-        let mode = *mode;
-        let attributes = attributes.clone();
-        let mut entries = entries.clone();
-        let inner = self.add_replaced(entries[name], names.as_path(), new);
-        entries.insert(name.to_owned(), inner);
-        self.add(Node::Folder {
-            mode,
-            attributes,
-            entries,
-        })
     }
 }

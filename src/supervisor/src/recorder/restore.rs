@@ -12,11 +12,8 @@ use std::{
 
 use rustix::fs::{CWD, FallocateFlags, FileType, Mode, fallocate, mknodat};
 
-use super::{
-    archive::{Archive, CHUNK_BYTES, Content, Id, Node},
-    attributes::{self, Attributes},
-};
-use crate::disk::index;
+use super::archive::{Archive, CHUNK_BYTES, Content, Id, Node, Properties};
+use crate::{attributes, disk::index};
 
 /// Lets the owner change a file or folder, whatever its permissions are.
 const WRITABLE: u32 = 0o700;
@@ -46,34 +43,14 @@ impl Restore<'_> {
                 File::create_new(path)?;
                 self.patch(path, &Content::default(), wanted)
             }
-            (
-                Some(Node::Folder {
-                    attributes: old,
-                    entries: present,
-                    ..
-                }),
-                Node::Folder {
-                    mode,
-                    attributes,
-                    entries,
-                },
-            ) => {
+            (Some(Node::Folder(old, present)), Node::Folder(properties, entries)) => {
                 self.fill(path, present, entries)?;
-                attributes::change(path, old, attributes)?;
-                set_mode(path, *mode)
+                set_properties(path, &File::open(path)?, old, properties)
             }
-            (
-                None,
-                Node::Folder {
-                    mode,
-                    attributes,
-                    entries,
-                },
-            ) => {
+            (None, Node::Folder(properties, entries)) => {
                 fs::create_dir(path)?;
                 self.fill(path, &BTreeMap::new(), entries)?;
-                attributes::change(path, &Attributes::new(), attributes)?;
-                set_mode(path, *mode)
+                set_properties(path, &File::open(path)?, &Properties::default(), properties)
             }
             (None, Node::Symlink(target)) => symlink(target, path),
             (None, Node::HardLink(first)) => fs::hard_link(self.root.join(first), path),
@@ -81,6 +58,7 @@ impl Restore<'_> {
                 let kind = FileType::from_raw_mode(*mode);
                 Ok(mknodat(CWD, path, kind, Mode::from_raw_mode(*mode), 0)?)
             }
+            (_, Node::Linked) => unreachable!("no state has it"),
             (Some(other), _) => {
                 self.remove(path, other)?;
                 self.change(path, None, wanted)
@@ -105,7 +83,7 @@ impl Restore<'_> {
     }
 
     fn remove(&mut self, path: &Path, node: &Node) -> io::Result<()> {
-        let Node::Folder { entries, .. } = node else {
+        let Node::Folder(_, entries) = node else {
             return fs::remove_file(path);
         };
         self.fill(path, entries, &BTreeMap::new())?;
@@ -132,10 +110,20 @@ impl Restore<'_> {
             }
         }
         file.set_len(wanted.size)?;
-        attributes::change(path, &present.attributes, &wanted.attributes)?;
-        wanted.modified.map_or(Ok(()), |it| file.set_modified(it))?;
-        set_mode(path, wanted.mode)
+        set_properties(path, &file, &present.properties, &wanted.properties)
     }
+}
+
+/// `file` is open at `path`.
+fn set_properties(
+    path: &Path,
+    file: &File,
+    present: &Properties,
+    wanted: &Properties,
+) -> io::Result<()> {
+    attributes::change(path, &present.attributes, &wanted.attributes)?;
+    wanted.modified.map_or(Ok(()), |it| file.set_modified(it))?;
+    set_mode(path, wanted.mode)
 }
 
 fn set_mode(path: &Path, mode: u32) -> io::Result<()> {

@@ -6,8 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{CallCount, FileCall, points::name_of, tracee::Tracee};
+use crate::{CallCount, FileCall, Recording, points::name_of, tracee::Tracee};
 
+/// The first so many calls of each name get states.
+const FIRST_CALLS: u64 = 16;
 /// Long enough for a node to answer its client, if it does so before it has stored the write.
 pub(super) const STALL: Duration = Duration::from_millis(100);
 /// The numbers of the calls of a name that are held back. The first finds little data to harm.
@@ -19,6 +21,7 @@ const LARGE_CALLS_MAX: usize = 4;
 #[derive(Debug, Default)]
 pub(crate) struct Sampler {
     names: HashMap<(FileCall, String), Progress>,
+    seed: u64,
     stalls_left: usize,
     /// The thread that has begun the current stall, and its end.
     pub(super) stall: Option<(Tracee, Instant)>,
@@ -45,9 +48,10 @@ pub(crate) struct Sample {
 }
 
 impl Sampler {
-    pub(super) fn new(stalls: bool) -> Self {
+    pub(super) fn new(recording: Recording) -> Self {
         Self {
-            stalls_left: if stalls { STALLS_MAX } else { 0 },
+            seed: recording.seed,
+            stalls_left: if recording.stalls { STALLS_MAX } else { 0 },
             ..Self::default()
         }
     }
@@ -66,15 +70,15 @@ impl Sampler {
         true
     }
 
-    /// Counts a call that makes so many `pages` durable, and returns it if it is chosen.
+    /// Counts a call that writes or syncs so many `pages`, and returns it if it is chosen.
     ///
-    /// Beside those that are due, a few are chosen for having more pages, since one page can be neither torn far nor reordered.
+    /// Beside those that are due, a few are chosen for having more pages, since one page can be neither cut, torn far nor reordered.
     pub(crate) fn before(&mut self, call: FileCall, path: &Path, pages: u64) -> Option<Sample> {
         let mut name = name_of(call, path);
         let progress = self.names.entry((call, name.pattern.clone())).or_default();
         progress.calls += 1;
         let number = progress.calls;
-        let is_due = is_due(number);
+        let is_due = is_due(number, self.seed) || progress.stalled == number;
         let is_large = pages > progress.pages.max(1) && progress.large_calls < LARGE_CALLS_MAX;
         if !is_due && !is_large {
             return None;
@@ -100,7 +104,7 @@ impl Sampler {
         let progress = self.names.entry((call, name.pattern.clone())).or_default();
         progress.successes += 1;
         name.count = progress.successes;
-        (was_chosen || is_due(name.count)).then_some(Sample {
+        (was_chosen || is_due(name.count, self.seed)).then_some(Sample {
             call: name,
             is_after: true,
             has_stalled: false,
@@ -108,7 +112,13 @@ impl Sampler {
     }
 }
 
-/// The 1st, 2nd, 8th, 32nd, 128th and so on.
-fn is_due(number: u64) -> bool {
-    number == 1 || number.is_power_of_two() && number.ilog2() % 2 == 1
+/// The first calls, then one of the 17th to the 32nd, one of the 33rd to the 64th, and so on.
+///
+/// Fixed numbers would always hit the same place in a commit of several calls.
+fn is_due(number: u64, seed: u64) -> bool {
+    if number <= FIRST_CALLS {
+        return true;
+    }
+    let last = number.next_power_of_two();
+    number == fastrand::Rng::with_seed(seed ^ last << 32).u64(last / 2 + 1..=last)
 }

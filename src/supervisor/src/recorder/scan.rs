@@ -2,20 +2,27 @@
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet, btree_map::Entry},
+    ffi::OsStr,
     fs::{self, File, Metadata},
     io,
-    os::unix::fs::MetadataExt as _,
-    path::{Path, PathBuf},
+    os::{
+        fd::OwnedFd,
+        unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
+    },
+    path::Path,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::{Advice, fadvise, readlinkat};
 
 use super::{
-    archive::{Archive, CHUNK_BYTES, Content, Id, Node},
-    attributes,
+    archive::{Archive, CHUNK_BYTES, Content, Id, Node, Properties},
+    tree::{Folder, Inode, Tree},
 };
-use crate::disk::{FileId, blocks, index};
+use crate::{
+    attributes,
+    disk::{FileId, blocks, index, link_to},
+};
 
 /// The largest folder, without the holes of its files.
 const BYTES_MAX: u64 = 256 << 20;
@@ -27,22 +34,15 @@ const COARSE_TICK: Duration = Duration::from_secs(2);
 /// A saved folder.
 #[derive(Debug, Default)]
 pub(super) struct Scanned {
-    pub(super) root: Id,
-    files: HashMap<FileId, Seen, foldhash::fast::RandomState>,
-}
-
-#[derive(Debug)]
-struct Seen {
-    /// The first of its names.
-    path: PathBuf,
-    id: Id,
-    /// Its size and the time of its last change, if the next change must alter them.
-    stamp: Option<(u64, SystemTime)>,
+    pub(super) tree: Tree,
+    /// The size of each file and the time of its last change, if the next change must alter them.
+    stamps: HashMap<FileId, (u64, SystemTime), foldhash::fast::RandomState>,
+    /// The files with several names.
+    linked: Vec<FileId>,
 }
 
 struct Scan<'a> {
     archive: &'a mut Archive,
-    root: &'a Path,
     earlier: &'a Scanned,
     mapped: &'a HashSet<FileId>,
     began: SystemTime,
@@ -51,83 +51,104 @@ struct Scan<'a> {
 }
 
 impl Scanned {
-    /// Replaces it by what is in `root` now. Stores to the `mapped` files need not change their times.
+    /// Replaces it by what is in `root` now, and by the `deleted` files and folders. Stores to the `mapped` files need not change their times.
     pub(super) fn renew(
         &mut self,
         root: &Path,
+        deleted: &[&OwnedFd],
         mapped: &HashSet<FileId>,
         archive: &mut Archive,
     ) -> io::Result<()> {
         let mut scan = Scan {
             archive,
-            root,
             earlier: self,
             mapped,
             began: SystemTime::now(),
             bytes: 0,
             result: Self::default(),
         };
-        scan.result.root = scan.visit(PathBuf::new(), &fs::metadata(root)?)?;
+        scan.result.tree.root = Some(scan.visit(root, &fs::metadata(root)?)?);
+        // They have a limit of their own.
+        scan.bytes = 0;
+        for held in deleted {
+            scan.visit_deleted(held)?;
+        }
         *self = scan.result;
         Ok(())
     }
 
-    /// The path and the content of a file.
-    pub(super) fn find(&self, file: FileId) -> Option<(&Path, Id)> {
-        self.files.get(&file).map(|it| (&*it.path, it.id))
+    /// Its root in the `archive`, in which each file with several names is [`Node::Linked`].
+    pub(super) fn save_for_restore(&self, archive: &mut Archive) -> Id {
+        let mut tree = self.tree.clone();
+        let linked = Inode::Other(archive.add(Node::Linked));
+        let replaced = self.linked.iter().map(|it| (*it, linked.clone()));
+        tree.inodes.extend(replaced);
+        tree.save(archive)
     }
 }
 
 impl Scan<'_> {
-    fn visit(&mut self, path: PathBuf, metadata: &Metadata) -> io::Result<Id> {
-        let mode = metadata.mode();
-        let node = if metadata.is_file() {
-            return self.visit_file(path, metadata);
+    fn visit(&mut self, path: &Path, metadata: &Metadata) -> io::Result<FileId> {
+        let id = FileId::of(metadata);
+        if self.result.tree.inodes.contains_key(&id) {
+            return Ok(id);
+        }
+        let inode = if metadata.is_file() {
+            Inode::File(self.visit_file(path, metadata)?)
         } else if metadata.is_dir() {
-            let mut found = BTreeMap::new();
-            for entry in fs::read_dir(self.root.join(&path))? {
-                let entry = entry?;
-                found.insert(entry.file_name(), entry.metadata()?);
-            }
             let mut entries = BTreeMap::new();
-            for (name, metadata) in found {
-                let id = self.visit(path.join(&name), &metadata)?;
-                entries.insert(name, id);
+            for entry in fs::read_dir(path)? {
+                let entry = entry?;
+                let inner = self.visit(&entry.path(), &entry.metadata()?)?;
+                entries.insert(entry.file_name(), inner);
             }
-            let attributes = attributes::read(&self.root.join(path))?;
-            Node::Folder {
-                mode,
-                attributes,
-                entries,
-            }
+            let properties = properties(path, metadata)?;
+            Inode::Folder(
+                Folder {
+                    properties,
+                    entries,
+                }
+                .into(),
+            )
         } else if metadata.is_symlink() {
-            Node::Symlink(fs::read_link(self.root.join(path))?)
+            Inode::Other(self.archive.add(Node::Symlink(fs::read_link(path)?)))
         } else {
-            Node::Special { mode }
+            let mode = metadata.mode();
+            Inode::Other(self.archive.add(Node::Special { mode }))
         };
-        Ok(self.archive.add(node))
+        self.result.tree.inodes.insert(id, inode);
+        Ok(id)
     }
 
-    fn visit_file(&mut self, path: PathBuf, metadata: &Metadata) -> io::Result<Id> {
-        let file = FileId::of(metadata);
-        if let Some(first) = self.result.files.get(&file) {
-            return Ok(self.archive.add(Node::HardLink(first.path.clone())));
+    fn visit_deleted(&mut self, held: &OwnedFd) -> io::Result<()> {
+        let metadata = File::from(held.try_clone()?).metadata()?;
+        if !metadata.is_symlink() {
+            return self.visit(link_to(held).as_ref(), &metadata).map(drop);
         }
+        let target = readlinkat(held, "", Vec::new())?;
+        let link = Node::Symlink(OsStr::from_bytes(target.as_bytes()).into());
+        let inodes = &mut self.result.tree.inodes;
+        inodes.insert(FileId::of(&metadata), Inode::Other(self.archive.add(link)));
+        Ok(())
+    }
+
+    fn visit_file(&mut self, path: &Path, metadata: &Metadata) -> io::Result<Id> {
+        let file = FileId::of(metadata);
         let stamp = self
             .stamp(metadata)
             .filter(|_| !self.mapped.contains(&file));
-        let id = match self.earlier.files.get(&file) {
-            Some(seen) if stamp.is_some() && seen.stamp == stamp => {
-                self.count_saved(seen.id, metadata)?;
-                seen.id
-            }
+        self.result.stamps.extend(stamp.map(|it| (file, it)));
+        self.result
+            .linked
+            .extend((metadata.nlink() > 1).then_some(file));
+        let is_unchanged = stamp.is_some() && self.earlier.stamps.get(&file) == stamp.as_ref();
+        match self.earlier.tree.inodes.get(&file) {
+            Some(Inode::File(id)) if is_unchanged => self.count_saved(*id, metadata).map(|()| *id),
             _ => {
-                let content = self.read(&path, metadata)?;
-                self.archive.add(Node::File(content))
+                let content = self.read(path, metadata)?;
+                Ok(self.archive.add(Node::File(content)))
             }
-        };
-        self.result.files.insert(file, Seen { path, id, stamp });
-        Ok(id)
+        }
     }
 
     fn stamp(&self, metadata: &Metadata) -> Option<(u64, SystemTime)> {
@@ -138,7 +159,7 @@ impl Scan<'_> {
     }
 
     fn read(&mut self, path: &Path, metadata: &Metadata) -> io::Result<Content> {
-        let file = File::open(self.root.join(path)).map_err(|error| {
+        let file = File::open(path).map_err(|error| {
             io::Error::other(format!("{} cannot be read: {error}", path.display()))
         })?;
         // Allocated space counts as data once it is cached, so reading ahead would make each scan longer.
@@ -156,9 +177,7 @@ impl Scan<'_> {
             }
         }
         Ok(Content {
-            mode: metadata.mode(),
-            attributes: attributes::read(&self.root.join(path))?,
-            modified: metadata.modified().ok(),
+            properties: properties(path, metadata)?,
             size,
             chunks,
         })
@@ -183,4 +202,12 @@ impl Scan<'_> {
         }
         Ok(())
     }
+}
+
+fn properties(path: &Path, metadata: &Metadata) -> io::Result<Properties> {
+    Ok(Properties {
+        mode: metadata.mode(),
+        attributes: attributes::read(path)?,
+        modified: metadata.modified().ok(),
+    })
 }

@@ -1,12 +1,15 @@
 //! What happens to a thread in a file call: a power cut, a crash point or a slow disk may hold it.
 
-use std::{io, mem, path::PathBuf};
+use std::{
+    io, mem,
+    path::{Path, PathBuf},
+};
 
 use super::{State, Tracer, recording::Entered, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
     abi::{Call, Register},
-    disk::{Inspected, Operation, Pending},
+    disk::{Cut, Inspected, Operation, Pending},
     notification::Listener,
     syncs::Waiting,
     sys::{self, Control},
@@ -21,11 +24,12 @@ pub(super) struct Exit {
     point: Option<(FileCall, PathBuf)>,
     /// Set if a recording does.
     recorded: Option<Entered>,
+    /// Set if either may need it.
+    cut: Option<Cut>,
 }
 
 /// Where a crash point holds a thread.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "few threads are held")]
 pub(super) enum AtPoint {
     Entry,
     /// With what remains to do, and the result of the call.
@@ -97,7 +101,7 @@ impl Tracer {
                 return State::AtPoint(AtPoint::Entry);
             }
             self.points.count(*kind, path);
-            if self.holds_at(*kind, path, false) {
+            if self.holds_at(*kind, path, false, true) {
                 return State::AtPoint(AtPoint::Entry);
             }
         }
@@ -120,12 +124,19 @@ impl Tracer {
             pending => (None, pending),
         };
         self.leave(tracee, change, result);
+        let cut = exit.cut.filter(|it| it.is_whole(result));
         if let Some(entered) = exit.recorded.filter(|_| result >= 0) {
-            self.record_exit(tracee, &entered);
+            self.record_exit(tracee, &entered, cut.as_ref());
         }
+        let cut = cut.filter(|_| self.points.cuts());
+        let disk_and_cut = self.disk.as_ref().zip(cut.as_ref());
+        let can_cut = disk_and_cut.is_some_and(|(disk, it)| disk.rollback_of(it).is_some());
         if let Some((kind, path)) = exit.point.filter(|_| result >= 0)
-            && self.holds_at(kind, &path, true)
+            && self.holds_at(kind, &path, true, can_cut || !self.points.cuts())
         {
+            if let Some((disk, cut)) = self.disk.as_ref().zip(cut) {
+                disk.apply_cut(&cut)?;
+            }
             return Ok(State::AtPoint(AtPoint::Exit(sync, result)));
         }
         self.leave(tracee, sync, result);
@@ -184,8 +195,8 @@ impl Tracer {
     }
 
     /// Whether the crash point fires at this call, and holds its thread.
-    fn holds_at(&mut self, call: FileCall, path: &std::path::Path, is_after: bool) -> bool {
-        let action = self.points.reach(call, path, is_after);
+    fn holds_at(&mut self, call: FileCall, path: &Path, is_after: bool, is_suitable: bool) -> bool {
+        let action = self.points.reach(call, path, is_after, is_suitable);
         if action == Some(PointAction::FailSyncs) {
             self.change_syncs(Syncs::Failing);
             return false;
@@ -196,11 +207,16 @@ impl Tracer {
     fn enter(&mut self, tracee: Tracee, call: Inspected) -> State {
         let point = self.awaited_after(call.point.as_ref());
         let recorded = self.record_entry(tracee, &call);
+        let may_cut = point.is_some() && self.points.cuts()
+            || recorded.as_ref().is_some_and(|it| it.was_chosen);
+        let disk = self.disk.as_mut().filter(|_| may_cut);
+        let cut = disk.and_then(|it| it.prepare_cut(&call));
         let pending = self.disk.as_mut().and_then(|it| it.enter(tracee, call));
         Exit {
             pending,
             point,
             recorded,
+            cut,
         }
         .into()
     }
@@ -233,6 +249,7 @@ impl Tracer {
             pending: None,
             point,
             recorded: None,
+            cut: None,
         }
         .into())
     }

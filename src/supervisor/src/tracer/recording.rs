@@ -13,9 +13,9 @@ use super::{State, Tracer};
 use crate::{
     FileCall, SupervisorError,
     abi::call,
-    disk::{Disk, Inspected, Operation},
+    disk::{Cut, Disk, Inspected, Operation},
     error::During as _,
-    recorder::{Recorder, Sample},
+    recorder::{Recorder, Sample, Still},
     states::{Recorded, Recording, Restored},
     sys::{self, Control},
     tracee::Tracee,
@@ -29,7 +29,7 @@ const STILL_WITHIN: Duration = Duration::from_secs(10);
 pub(super) struct Entered {
     call: FileCall,
     path: PathBuf,
-    was_chosen: bool,
+    pub(super) was_chosen: bool,
 }
 
 impl Tracer {
@@ -68,7 +68,8 @@ impl Tracer {
         self.kill_all().during(ACTION)?;
         let parts = self.recorder.as_mut().zip(self.disk.as_mut());
         let (recorder, disk) = parts.ok_or(io::ErrorKind::NotFound).during(ACTION)?;
-        recorder.restore(disk, number).during(ACTION)
+        let restored = recorder.restore(disk, number, &mut self.boot_id);
+        restored.during(ACTION)
     }
 
     pub(crate) fn export(&self, number: usize, target: &Path) -> Result<(), SupervisorError> {
@@ -111,7 +112,7 @@ impl Tracer {
         let pages = self.disk.as_ref()?.pages_at_stake(call);
         let sample = recorder.sampler()?.before(*kind, path, pages);
         if let Some(sample) = &sample {
-            self.save_states(caller, sample);
+            self.save_states(caller, sample, None);
         }
         Some(Entered {
             call: *kind,
@@ -121,20 +122,25 @@ impl Tracer {
     }
 
     /// The `caller` is stopped after a call that has succeeded.
-    pub(super) fn record_exit(&mut self, caller: Tracee, entered: &Entered) {
+    pub(super) fn record_exit(&mut self, caller: Tracee, entered: &Entered, cut: Option<&Cut>) {
         let sampler = self.active_recorder().and_then(Recorder::sampler);
         let sample =
             sampler.and_then(|it| it.after(entered.call, &entered.path, entered.was_chosen));
         if let Some(sample) = &sample {
-            self.save_states(caller, sample);
+            self.save_states(caller, sample, cut);
         }
     }
 
-    fn save_states(&mut self, caller: Tracee, sample: &Sample) {
+    fn save_states(&mut self, caller: Tracee, sample: &Sample, cut: Option<&Cut>) {
         let since = Instant::now();
         let processes = self.stop_others(caller).map(|()| self.processes());
+        let still = processes.map(|processes| Still {
+            processes,
+            boot_id: self.boot_id,
+            cut,
+        });
         if let Some((recorder, disk)) = self.recorder.as_mut().zip(self.disk.as_mut()) {
-            recorder.save(disk, sample, since, processes);
+            recorder.save(disk, sample, since, still);
         }
     }
 

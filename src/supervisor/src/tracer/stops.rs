@@ -10,7 +10,7 @@ use rustix::{
 
 use super::{State, Tracer};
 use crate::{
-    abi, clock,
+    abi, boot, clock,
     disk::Operation,
     filter::REFUSED,
     notification, restart,
@@ -84,6 +84,10 @@ impl Tracer {
 
     pub(super) fn on_intercepted(&mut self, tracee: Tracee) -> io::Result<State> {
         let call = tracee.call()?;
+        if boot::intercepts(&call) {
+            let pending = self.boot_id.and_then(|it| it.enter(tracee, &call));
+            return Ok(pending.map_or(State::Running, State::Boot));
+        }
         if self.disk.is_some()
             && let Some(operation) = Operation::of(&call)
         {
@@ -154,6 +158,7 @@ impl Tracer {
             (State::Clock(pending), Some(clock)) => {
                 clock.advance(tracee, pending).map(State::Clock)
             }
+            (State::Boot(pending), _) => pending.leave(tracee).map(|()| None)?,
             (State::Restart(wait), ..) => wait.advance(tracee)?.map(State::Restart),
             _ => None,
         };

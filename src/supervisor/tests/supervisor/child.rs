@@ -48,6 +48,8 @@ pub(crate) enum Action {
     Touch(String, u64),
     ChangeFolder(PathBuf),
     HideDescriptors,
+    /// Returns the type of the file system of the boot id, and then its bytes.
+    ReadBootId,
     Openat2,
     /// Runs the action on a thread of its own, which answers when it is done.
     Background(Box<Action>),
@@ -145,6 +147,15 @@ fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
         Action::WaitForAnHour(way) => clocks::wait_for_an_hour(way, || answer(socket, Ok(vec![])))?,
         Action::ChangeFolder(path) => env::set_current_dir(path)?,
         Action::HideDescriptors => set_dumpable_behavior(DumpableBehavior::NotDumpable)?,
+        Action::ReadBootId => {
+            let file = File::open("/proc/sys/kernel/random/boot_id")?;
+            let kind = rustix::fs::fstatfs(&file)?.f_type;
+            let text = io::read_to_string(file)?;
+            return Ok([kind]
+                .into_iter()
+                .chain(text.bytes().map(i64::from))
+                .collect());
+        }
         Action::Openat2 => drop(openat2(
             CWD,
             ".",

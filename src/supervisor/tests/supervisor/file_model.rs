@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, fs};
 
 use fastrand::Rng;
 use libc::{O_APPEND, O_DSYNC, O_TRUNC};
+use trellis_supervisor::Loss;
 
 use crate::{
     child::{Action, Use},
@@ -13,7 +14,7 @@ use crate::{
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
 #[test]
-fn a_power_loss_leaves_exactly_the_durable_contents() {
+fn a_power_loss_that_keeps_the_names_leaves_exactly_the_durable_contents() {
     let mut lost_bytes = 0;
     for seed in 0..12 {
         let (rig, mut model, mut random) = (Rig::new(), Model::default(), Rng::with_seed(seed));
@@ -31,7 +32,7 @@ fn a_power_loss_leaves_exactly_the_durable_contents() {
                     model.compare(&rig, &format!("seed {seed}, a kill in round {round}"));
                 }
             }
-            let undone = rig.cut_power(node).unwrap();
+            let undone = rig.cut_power_as(node, Loss::KeptNames).unwrap();
             let bytes: u64 = undone.files.iter().map(|file| file.bytes).sum();
             let moment = format!("seed {seed}, the power loss of round {round}");
             assert_eq!(bytes, model.lose_power(), "{moment}");
@@ -168,10 +169,7 @@ impl Inode {
             }
             Use::Fsync | Use::Fdatasync => self.durable.clone_from(&self.cached),
             Use::Resize(size) => self.resize(*size),
-            Use::Allocate(size) => {
-                self.resize(*size.max(&(self.cached.len() as u64)));
-                self.durable.resize(self.cached.len(), 0);
-            }
+            Use::Allocate(size) => self.resize(*size.max(&(self.cached.len() as u64))),
             _ => unreachable!("it is not generated"),
         }
     }

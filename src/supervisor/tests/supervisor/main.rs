@@ -2,10 +2,12 @@
 
 #![cfg(target_arch = "x86_64")]
 
+mod boot;
 mod child;
 mod clocks;
 mod crash_points;
 mod file_model;
+mod journal;
 mod lifetime;
 mod outcomes;
 mod power_loss;

@@ -33,7 +33,7 @@ fn only_unsynced_writes_in_the_data_folder_are_undone() {
     node.run(&append("../data.log", "outside"));
     node.run(&Action::Rename("log".into(), "renamed".into()));
 
-    let undone = rig.cut_power(node).unwrap();
+    let undone = rig.cut_power_as(node, Loss::KeptNames).unwrap();
 
     assert_eq!((losses(&undone), undone.writes), (vec![("renamed", 5)], 2));
     assert!(undone.oldest.unwrap() < began.elapsed());
@@ -232,7 +232,7 @@ fn only_a_sync_that_names_a_file_makes_it_durable() {
         (open("log", store(false)), "old"),
         (open("other", store(true)), "old"),
         (open("log", Use::CopyFrom("../source".into())), "old"),
-        (open("log", Use::Allocate(9)), "old\0\0\0\0\0\0"),
+        (open("log", Use::Allocate(9)), "old"),
         (Action::SyncFolder(".".into()), "old"),
     ] {
         fs::write(rig.path("log"), "old").unwrap();
@@ -360,7 +360,7 @@ fn a_read_only_file_is_restored() {
     node.run(&append("segment", "lost"));
     node.run(&open("segment", Use::MakeReadOnly));
 
-    rig.cut_power(node).unwrap();
+    rig.cut_power_as(node, Loss::KeptNames).unwrap();
 
     let metadata = fs::metadata(rig.path("segment")).unwrap();
     assert_eq!(

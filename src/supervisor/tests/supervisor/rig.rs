@@ -1,6 +1,7 @@
 //! A supervisor with a data folder, and the nodes under it.
 
 use std::{
+    collections::BTreeMap,
     env, fs,
     io::{self, BufRead as _, BufReader, Write as _},
     os::{
@@ -35,8 +36,18 @@ impl Rig {
         Self::in_folder(root)
     }
 
+    /// The same, but `root` belongs to the node too.
+    pub(crate) fn with_home() -> Self {
+        Self::in_scope(Self::new().root, |it| it.has_home = true)
+    }
+
     pub(crate) fn in_folder(root: TempDir) -> Self {
-        let scope = Scope::new(Some(root.path().join("data")), true);
+        Self::in_scope(root, |_| {})
+    }
+
+    pub(crate) fn in_scope(root: TempDir, adjust: impl FnOnce(&mut Scope)) -> Self {
+        let mut scope = Scope::new(Some(root.path().join("data")), true);
+        adjust(&mut scope);
         let supervisor = Supervisor::start(scope).unwrap();
         Self { supervisor, root }
     }
@@ -156,6 +167,22 @@ pub(crate) fn append(name: &str, text: &str) -> Action {
 
 pub(crate) fn fsync(name: &str) -> Action {
     open(name, Use::Fsync)
+}
+
+/// The content of each file below a folder, by its relative path; none for a folder.
+pub(crate) type Tree = BTreeMap<PathBuf, Option<Vec<u8>>>;
+
+pub(crate) fn tree(folder: &Path) -> Tree {
+    let mut all = Tree::new();
+    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            let below = tree(&entry.path()).into_iter();
+            all.extend(below.map(|(path, content)| (name.join(path), content)));
+        }
+        all.insert(name, fs::read(entry.path()).ok());
+    }
+    all
 }
 
 #[track_caller]

@@ -11,23 +11,25 @@ use std::{
 use fastrand::Rng;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use trellis_supervisor::{
-    CrashPoint, FileCall, Moment, Recorded, Recording, Restored, State, States, SupervisorError,
+    CrashPoint, FileCall, Loss, Moment, Recorded, Recording, Restored, State, States,
+    SupervisorError,
 };
 
 use crate::{
     child::{Action, Use},
-    file_model,
+    file_model, journal,
     rig::{Rig, append, fsync, open, wait_until},
 };
 
-const WITH_LOSSES: Recording = Recording {
-    losses: Some(1),
+pub(crate) const WITH_LOSSES: Recording = Recording {
+    seed: 1,
+    has_losses: true,
     stalls: false,
     is_recovery: false,
 };
 
 /// The mode, the number of links and the content of each file or folder.
-type Files = BTreeMap<PathBuf, (u32, u64, Vec<u8>)>;
+pub(crate) type Files = BTreeMap<PathBuf, (u32, u64, Vec<u8>)>;
 
 fn files_in(folder: &Path) -> Files {
     let mut files = Files::new();
@@ -44,7 +46,7 @@ fn files_in(folder: &Path) -> Files {
     files
 }
 
-fn record(rig: &Rig, recording: Recording, program: &[Action]) -> Recorded {
+pub(crate) fn record(rig: &Rig, recording: Recording, program: &[Action]) -> Recorded {
     let mut node = rig.start();
     States(&rig.supervisor).record(recording).unwrap();
     for action in program {
@@ -54,7 +56,7 @@ fn record(rig: &Rig, recording: Recording, program: &[Action]) -> Recorded {
 }
 
 /// Other tests start processes too, so an id may be in use for a moment.
-fn restore(rig: &Rig, state: &State) -> Files {
+pub(crate) fn restore(rig: &Rig, state: &State) -> Files {
     wait_until("the state is restored", || {
         let restored = States(&rig.supervisor).restore(state.number).unwrap();
         matches!(restored, Restored::Done(_))
@@ -63,10 +65,10 @@ fn restore(rig: &Rig, state: &State) -> Files {
 }
 
 /// Runs `program` again, and crashes it at that `moment` in the way of `state`.
-fn crash(program: &[Action], moment: &Moment, state: &State) -> Files {
-    let rig = Rig::new();
+fn crash(rig: &Rig, program: &[Action], moment: &Moment, state: &State) -> Files {
     let mut point = CrashPoint::new(moment.call.call, moment.call.pattern.clone());
     point.is_after = moment.is_after;
+    point.is_within = state.is_cut;
     point.nth = moment.call.count.try_into().unwrap();
     let mut node = rig.start();
     rig.supervisor.arm(point).unwrap();
@@ -84,13 +86,22 @@ fn crash(program: &[Action], moment: &Moment, state: &State) -> Files {
 fn each_saved_state_is_that_of_a_real_crash_at_the_same_call() {
     let mut kinds = HashSet::new();
     for seed in 0..4 {
+        let new_rig = || {
+            let rig = Rig::new();
+            if seed == 3 {
+                rig.supervisor.make_strict().unwrap();
+            }
+            rig
+        };
         let mut random = Rng::with_seed(seed);
         let mut program = vec![Action::MakeFolder("folder".to_owned())];
         program.extend((0..6).map(|_| file_model::action(&mut random)));
         // These cross the end of a chunk, and leave a hole.
         program.push(open("folder/large", Use::Pwrite(195_000, vec![7; 5000])));
-        program.extend((0..6).map(|_| file_model::action(&mut random)));
-        let rig = Rig::new();
+        program.extend((0..3).map(|_| file_model::action(&mut random)));
+        program.push(fsync("folder/large"));
+        program.extend((0..8).map(|_| journal::unsynced_action(&mut random)));
+        let rig = new_rig();
         let moments = record(&rig, WITH_LOSSES, &program).moments;
         let all = moments.iter();
         let mut all: Vec<_> = all
@@ -102,13 +113,19 @@ fn each_saved_state_is_that_of_a_real_crash_at_the_same_call() {
         for (moment, state) in all {
             let saved = restore(&rig, state);
             let place = format!("seed {seed}: {state:?} of {moment:?}");
-            assert!(saved == crash(&program, moment, state), "{place}");
+            assert!(
+                saved == crash(&new_rig(), &program, moment, state),
+                "{place}"
+            );
             let first = contents.entry(state.content).or_insert(saved.clone());
             assert!(*first == saved, "{place}");
-            kinds.insert(state.loss.map(|it| std::mem::discriminant(&it)));
+            kinds.insert((
+                state.loss.map(|it| std::mem::discriminant(&it)),
+                state.is_cut,
+            ));
         }
     }
-    assert_eq!(kinds.len(), 4, "a kind of crash was never saved");
+    assert_eq!(kinds.len(), 6, "a kind of crash was never saved");
 }
 
 #[test]
@@ -207,14 +224,14 @@ fn a_stall_ends_before_the_time_of_its_moment() {
 #[test]
 fn a_sync_of_several_pages_is_saved_among_many_small_ones() {
     let mut program = Vec::new();
-    for size in [1, 1, 1, 1, 9000, 1] {
+    for size in [[1; 16], [9000; 16]].concat().into_iter().take(17) {
         program.extend([append("log", &"x".repeat(size)), fsync("log")]);
     }
     let moments = record(&Rig::new(), WITH_LOSSES, &program).moments;
     let syncs = moments.iter().filter(|it| !it.is_after);
     let syncs = syncs.filter(|it| it.call.call == FileCall::Syncs);
     let counts: Vec<u64> = syncs.map(|it| it.call.count).collect();
-    assert_eq!(counts, [1, 2, 5]);
+    assert_eq!(counts, (1..=17).collect::<Vec<_>>());
 }
 
 #[test]
@@ -243,4 +260,87 @@ fn a_state_is_not_restored_while_a_process_has_an_id_of_its_node() {
     let restored = States(&rig.supervisor).restore(moments[0].states[0].number);
     assert!(matches!(restored, Ok(Restored::IdInUse)));
     assert_eq!(rig.text("log"), "x");
+}
+
+#[test]
+fn the_seed_chooses_one_later_call_among_each_twice_as_many() {
+    let later = |seed| {
+        let recording = Recording {
+            seed,
+            ..Recording::default()
+        };
+        let moments = record(&Rig::new(), recording, &vec![append("log", "x"); 64]).moments;
+        let counts = moments
+            .iter()
+            .filter(|it| it.is_after)
+            .map(|it| it.call.count);
+        counts.filter(|it| *it > 16).collect::<Vec<_>>()
+    };
+    let all: HashSet<Vec<u64>> = (0..4).map(later).collect();
+    assert!(all.len() > 1, "{all:?}");
+    assert!(
+        all.iter().all(|it| matches!(it[..], [17..=32, 33..=64])),
+        "{all:?}"
+    );
+}
+
+#[test]
+fn a_kill_can_cut_a_write_at_a_page_also_if_no_power_is_lost() {
+    let rig = Rig::in_scope(Rig::new().root, |it| it.keeps_power = true);
+    fs::write(rig.path("file"), [1; 6000]).unwrap();
+    let write = open("file", Use::Pwrite(4000, vec![2; 4000]));
+    let moments = record(&rig, Recording::default(), &[write]).moments;
+    let mut states = moments.iter().flat_map(|it| &it.states);
+
+    restore(&rig, states.find(|it| it.is_cut).unwrap());
+
+    let expected = [&[1; 4000][..], &[2; 96], &[1; 1904]].concat();
+    assert!(fs::read(rig.path("file")).unwrap() == expected);
+}
+
+#[test]
+fn a_direct_overwrite_can_be_torn() {
+    let rig = Rig::new();
+    fs::write(rig.path("file"), vec![1; 65_536]).unwrap();
+    States(&rig.supervisor).record(WITH_LOSSES).unwrap();
+    let script = "yes | dd of=file bs=64K count=1 iflag=fullblock status=none oflag=direct conv=notrunc; echo $? >&0";
+    if rig.shell(script).line().unwrap() != "0" {
+        return eprintln!("skipped, since this file system has no O_DIRECT");
+    }
+    let moments = States(&rig.supervisor).finish().unwrap().moments;
+    let mut states = moments.iter().flat_map(|it| &it.states);
+
+    restore(
+        &rig,
+        states
+            .find(|it| matches!(it.loss, Some(Loss::Torn(_))))
+            .unwrap(),
+    );
+
+    let text = rig.text("file");
+    assert!(text.starts_with('y') && text.ends_with('\u{1}'));
+}
+
+#[test]
+fn a_restore_gives_a_folder_its_time_and_writes_through_no_link() {
+    let (rig, project) = (Rig::new(), tempfile::tempdir().unwrap());
+    let outside = project.path().join("seed");
+    fs::write(&outside, "of the project").unwrap();
+    fs::create_dir(rig.path("d")).unwrap();
+    fs::write(rig.path("d/base"), "of the node").unwrap();
+    let time = UNIX_EPOCH + Duration::from_secs(1000);
+    fs::File::open(rig.path("d"))
+        .unwrap()
+        .set_modified(time)
+        .unwrap();
+    let link = Action::Link(outside.display().to_string(), "d/base".into());
+    let moments = record(&rig, WITH_LOSSES, &[Action::Unlink("d/base".into()), link]).moments;
+
+    // The power loss after the link has undone both calls.
+    for state in [&moments[0].states[0], &moments.last().unwrap().states[1]] {
+        restore(&rig, state);
+        assert_eq!(rig.text("d/base"), "of the node");
+        assert_eq!(rig.path("d").metadata().unwrap().modified().unwrap(), time);
+    }
+    assert_eq!(fs::read_to_string(outside).unwrap(), "of the project");
 }

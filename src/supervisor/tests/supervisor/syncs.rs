@@ -62,7 +62,7 @@ fn a_sync_that_waits_at_the_cut_makes_nothing_durable() {
 
     rig.supervisor.freeze().unwrap();
     rig.supervisor.set_syncs(Syncs::Normal).unwrap();
-    rig.supervisor.undo(Loss::All).unwrap();
+    rig.supervisor.undo(Loss::KeptNames).unwrap();
 
     assert_eq!((node.receive(), rig.text("log")), (None, String::new()));
 }

@@ -63,7 +63,7 @@ fn a_node_crashes_exactly_before_or_after_the_call() {
         ),
         (r#"is killed after it next deletes "state""#, "new started"),
         (
-            r#"loses power after it renames "n*" for the 2nd time"#,
+            r#"loses power with kept names after it renames "n*" for the 2nd time"#,
             "started state",
         ),
         (
@@ -162,7 +162,7 @@ fn a_node_that_lost_a_file_of_its_first_start_gets_a_remedy() {
     let remedy = "all earlier writes have reached the disks";
     for (step, code, text) in [("NODE_1 is running", 1, remedy), (remedy, 0, "1 passed")] {
         let steps = format!(
-            "Given a cluster of 1 node\nAnd {step}\nWhen I cut the power of NODE_1\nAnd I start NODE_1"
+            "Given a cluster of 1 node\nAnd {step}\nWhen I cut the power of NODE_1 with kept names\nAnd I start NODE_1"
         );
         assert_steps(&with_file(file), &steps, code, &[text]);
     }

@@ -74,7 +74,7 @@ fn report_of(trellis: &TrellisCommand, printed: &Printed) -> PathBuf {
 
 #[test]
 fn each_state_is_judged_by_the_writes_before_its_moment() {
-    let trellis = store("sync new; mv new keys");
+    let trellis = store("sync new; mv new keys; sync .");
     // A read that falls into a start would add points to the recovery.
     let printed = explore(
         &trellis,
@@ -121,11 +121,99 @@ fn a_missing_sync_is_found_and_its_report_has_the_data_and_the_read() {
 }
 
 #[test]
+fn a_rename_that_no_sync_has_followed_loses_the_last_write() {
+    let trellis = store("sync new; mv new keys");
+    let claim = "a linearizable read of every acknowledged key gives its value";
+    let steps = WRITES.replace("no acknowledged write is lost", claim);
+    let settled = "And all earlier writes have reached the disks\nAnd I write 1 key";
+    let steps = steps
+        .replace("And I write 1 key", "")
+        .replace("And I keep writing", settled);
+    trellis.write_scenario(&steps);
+
+    let printed = explore(
+        &trellis,
+        "--during progress --only creates --skip store.log",
+    );
+
+    printed.assert(1, &["a lost write"]);
+    let report = fs::read_to_string(report_of(&trellis, &printed)).unwrap();
+    assert!(
+        report.contains("no sync had followed: keys, new"),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_kill_within_a_write_leaves_half_a_record() {
+    let start = "[ $(($(wc -c <records) % 5000)) = 0 ] || exit 3";
+    let work = "dd if=/dev/zero of=records bs=5000 count=1 oflag=append conv=notrunc status=none";
+    let trellis = server(&format!("touch records; {start}"), work, "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+
+    let printed = explore(&trellis, "--during progress --only records -j1");
+
+    printed.assert(1, &["is killed while it", "Hit rate: 1 of 1"]);
+}
+
+#[test]
+fn some_second_starts_follow_a_clean_stop() {
+    let start = "[ ! -e stopped ] || exit 3; trap 'touch stopped; exit' TERM";
+    let trellis = server(start, "true", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+
+    let printed = explore(&trellis, "--during progress -j1");
+
+    printed.assert(
+        1,
+        &["a second start after a clean stop", "Hit rate: 1 of 1"],
+    );
+}
+
+#[test]
+fn an_interrupted_request_is_sent_again_unless_it_never_succeeds_twice() {
+    for (script, code, text) in [
+        (
+            "mkdir lock && rmdir lock",
+            1,
+            "`I send work to node \"NODE_1\"` fails",
+        ),
+        ("mkdir migrated", 0, "it is not sent again"),
+        ("true", 2, "made no call in its data folder"),
+    ] {
+        let work = format!("requests.work = \"run sh -c 'cd $0; {script}' {{{{ node.data }}}}\"");
+        let trellis = with_file(&format!(
+            "{}{work}",
+            STORE.replace("REPLACE", "mv new keys")
+        ));
+        trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+        explore(&trellis, "--during work -j1").assert(code, &[text]);
+    }
+}
+
+#[test]
+fn the_last_line_has_the_states_that_are_left_and_the_faults_that_none_has_had() {
+    let trellis = server("", "true", "");
+    let faults = KILLS.replace("kills", "kills and failing disks");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{faults}\nThen NODE_1 is running"));
+
+    let printed = explore(&trellis, "--during progress --for 0s -j1");
+
+    printed.assert(
+        0,
+        &[
+            "no failure in 1 of ",
+            "points, but none with a failing disk",
+        ],
+    );
+}
+
+#[test]
 fn a_state_that_no_real_crash_confirms_is_a_finding_with_its_folder() {
-    // Only the two recorded clusters mind a missing file. It works only in its first start, so no later kill can harm it.
+    // Only the two recorded clusters, which follow the one that tries the request, mind a missing file. It works only in its first start, so no later kill can harm it.
     let start = "clusters={{ app.dir }}/clusters
         [ -e ../runs ] || (echo >>$clusters; wc -l <$clusters >../runs)
-        [ -e state ] || [ ! -e new ] || [ $(cat ../runs) -gt 2 ] || exit 3
+        [ -e state ] || [ ! -e new ] || [ $(cat ../runs) -gt 3 ] || exit 3
         [ -e ../again ] && echo up && exec sleep 1000 9<&-; touch ../again";
     let trellis = server(start, "echo x >new; rm -f state; mv new state", "");
     trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
@@ -178,7 +266,7 @@ fn a_node_whose_states_cannot_be_saved_keeps_its_trials() {
             "apps/wal, outside its folder",
         ),
         (
-            "! mkdir {{ app.dir }}/once || exit",
+            "[ -e ../n ] || (echo >>{{ app.dir }}/n; wc -l <{{ app.dir }}/n >../n); [ $(cat ../n) != 2 ] || exit",
             "NODE_1 is running",
             "to save its states has failed",
         ),
@@ -192,7 +280,7 @@ fn a_node_whose_states_cannot_be_saved_keeps_its_trials() {
         trellis.write_scenario(&format!(
             "{ONE_NODE}\nAnd {step}\n{KILLS}\nThen NODE_1 is running"
         ));
-        let printed = explore(&trellis, "--during progress --for 0s");
+        let printed = explore(&trellis, "--during progress --for 0s -j1");
         printed.assert(0, &["needs a trial of its own", reason, "no failure in"]);
         assert!(!printed.err.contains(" states"), "{}", printed.err);
     }

@@ -294,3 +294,26 @@ fn a_request_of_a_tool_that_touches_no_file_has_no_crash_point() {
     explore(&trellis, "a.feature --all")
         .assert(2, &["no call in its data folder before it answered idle"]);
 }
+
+#[test]
+fn strict_disks_apply_to_each_scenario_with_a_power_loss() {
+    let promises = "cluster = '1 node'\nstrict_disks = true\nsurvives = ['power losses']";
+    let feature = only_scenarios(&survivor("none", promises), &["Crash points"]);
+    assert!(feature.contains("disks\n    And the disks keep only what is synced"));
+    explore(
+        &survivor("none", &promises.replace("power losses", "kills")),
+        "--app mine",
+    )
+    .assert(2, &["`promises.strict_disks` needs \"power losses\""]);
+}
+
+#[test]
+fn a_request_without_a_file_call_is_not_covered_by_those_of_the_writer() {
+    if !is_runnable() {
+        return;
+    }
+    let trellis = survivor("none", &format!("{KILLS}\nduring = ['GET /ready']"));
+    let names = ["No fault", "Crash points during GET /ready"];
+    trellis.write("a.feature", &only_scenarios(&trellis, &names));
+    explore(&trellis, "a.feature --all").assert(0, &["2 scenarios, 1 not covered"]);
+}

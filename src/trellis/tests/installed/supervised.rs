@@ -56,6 +56,34 @@ fn a_power_loss_takes_what_a_kill_has_kept_and_says_so() {
 }
 
 #[test]
+fn a_power_loss_takes_a_rename_in_the_working_folder_unless_it_keeps_the_names() {
+    let file = r#"program = "sh"
+        args = ["-c", """echo "found $(cat state || echo nothing) ."; printf x >new; mv new state; echo up; exec sleep 1000"""]
+        ready = ["log up"]"#;
+    for (outcome, found, text) in [
+        (
+            "",
+            "2 or more lines matching \"found nothing\"",
+            "had followed: ../new, ../state",
+        ),
+        (
+            " with kept names",
+            "\"found  .\"",
+            "replaced without a sync",
+        ),
+    ] {
+        let steps = format!(
+            "Given a cluster of 1 node
+            When I restart NODE_1
+            And I cut the power of NODE_1{outcome}
+            And I start NODE_1
+            Then NODE_1 has logged {found}"
+        );
+        assert_steps(&with_file(file), &steps, 0, &[text]);
+    }
+}
+
+#[test]
 fn a_power_loss_works_on_a_limited_disk_and_keeps_a_restored_snapshot() {
     if !has_namespaces() {
         return;

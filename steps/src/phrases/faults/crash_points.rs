@@ -6,7 +6,7 @@ use std::{str::FromStr, sync::LazyLock, time::Duration};
 use cucumber::Parameter;
 use regex::Regex;
 use trellis_apps::{LogSearch, Quantifier};
-use trellis_bootstrap::{CrashPoint, FilePattern};
+use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation, VerdictKind};
 use trellis_runtime::{AimedFault, Crash, Fault as _};
@@ -34,23 +34,24 @@ const ARMING: Companion = Companion(&[".. will be killed before ..", ".. will lo
 
 parameter!(Ending, Point);
 
-/// How a node crashes: `is killed`, `loses power`, `loses power with torn writes` or `loses power with reordered writes`.
+/// How a node crashes: `is killed`, `loses power`, or `loses power with` an outcome such as `torn writes`.
 /// Adapt the verb to the sentence, as in `will be killed`, `will lose power` and `is started and killed`.
 #[derive(Debug, Clone, Copy, Parameter)]
 #[param(
     name = "crash",
-    regex = "(?:is |be )?killed|loses? power(?: with (?:torn|reordered) writes)?"
+    regex = "(?:is |be )?killed|loses? power(?: with (?:kept names|(?:torn|reordered) writes))?"
 )]
 pub(crate) struct Ending(Option<Outcome>);
 
 /// A moment before or after a file operation, such as `before it next renames "*.tmp"`.
 /// The operations are `creates`, `writes`, `syncs`, `resizes`, `renames` and `deletes`.
+/// With `while it next writes "*.wal"`, the node crashes within the next write that spans several pages, and the later pages are missing.
 /// You can also count operations and set a timeout, as in `after it syncs "*.wal" for the 3rd time within 1 minute`.
 /// Without `within`, the node has 30 seconds to get there.
 #[derive(Debug, Clone, Parameter)]
 #[param(
     name = "point",
-    regex = "(?:before|after) it (?:next )?[a-z]+ (?:\"[^\"]*\"|'[^']*')(?: for the \\d+(?:st|nd|rd|th) time)?(?: within \\d+(?:\\.\\d+)?\\s?[a-z]+)?"
+    regex = "(?:before|after|while) it (?:next )?[a-z]+ (?:\"[^\"]*\"|'[^']*')(?: for the \\d+(?:st|nd|rd|th) time)?(?: within \\d+(?:\\.\\d+)?\\s?[a-z]+)?"
 )]
 pub(crate) struct Point(CrashPoint, Option<Duration>);
 
@@ -160,7 +161,7 @@ async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> Ste
 /// When I keep writing
 /// And NODE_1 is held for 2 seconds before it next renames "*.tmp"
 /// ```
-#[phrase(check = delay(time), effect = Does(Operation::TraceFiles, node))]
+#[phrase(check = delay(time).and(point.between_calls()), effect = Does(Operation::TraceFiles, node))]
 #[when(expr = "{node} is held for {duration} {point}")]
 async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Point) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
@@ -174,7 +175,7 @@ async fn hold(world: &mut TrellisWorld, node: NodeRef, time: Within, point: Poin
 /// When I keep writing
 /// And the disk of NODE_1 fails before it next syncs "*.wal"
 /// ```
-#[phrase(counts_as(&[SYNC_FAULT]), effect = Does(Operation::DisturbSyncs, node))]
+#[phrase(counts_as(&[SYNC_FAULT]), check = point.between_calls(), effect = Does(Operation::DisturbSyncs, node))]
 #[when(expr = "the disk of {node} fails {point}")]
 async fn fail(world: &mut TrellisWorld, node: NodeRef, point: Point) -> StepResult {
     let fault = AimedFault::failing_disk(world.resolve(&node).await?, point.0.clone());
@@ -363,6 +364,15 @@ impl FromStr for Ending {
     }
 }
 
+impl Point {
+    fn between_calls(&self) -> Result<(), String> {
+        require(
+            !self.0.is_within,
+            "only a crash cuts a write short; write `before` or `after`",
+        )
+    }
+}
+
 impl FromStr for Point {
     type Err = String;
 
@@ -377,7 +387,11 @@ impl FromStr for Point {
             parts[4].parse::<FilePattern>()?;
         }
         let mut point = CrashPoint::new(parts[3].parse()?, parts[4].to_owned());
-        point.is_after = &parts[1] == "after";
+        point.is_after = &parts[1] != "before";
+        point.is_within = &parts[1] == "while";
+        if point.is_within && point.call != FileCall::Writes {
+            return Err("only a write can be cut short; write `before` or `after`".to_owned());
+        }
         if let Some(nth) = parts.get(5) {
             let nth = nth.as_str().parse().ok();
             point.nth = nth

@@ -27,14 +27,16 @@ pub(super) const SYNC_FAULT: Companion = Companion(&[
 
 parameter!(Outcome);
 
-/// Which unsynced data survives a power loss: `torn writes` or `reordered writes`.
+/// Which unsynced data survives a power loss: `kept names`, `torn writes` or `reordered writes`.
+/// With `kept names`, no write survives, but the names and sizes of all files do.
 /// With `torn writes`, the writes survive in their order, up to a sector in the middle of one write.
 /// With `reordered writes`, a random selection of their pages survives.
-/// The seed of the run makes these choices.
+/// The seed of the run makes these choices, and both keep the names too.
 #[derive(Debug, Clone, Copy, Parameter)]
-#[param(name = "outcome", regex = "(?:torn|reordered) writes")]
+#[param(name = "outcome", regex = "kept names|(?:torn|reordered) writes")]
 pub(crate) enum Outcome {
     Lost,
+    KeptNames,
     Torn,
     Reordered,
 }
@@ -43,6 +45,7 @@ impl Outcome {
     pub(super) fn seeded(self, seed: u64) -> Loss {
         match self {
             Self::Lost => Loss::All,
+            Self::KeptNames => Loss::KeptNames,
             Self::Torn => Loss::Torn(seed),
             Self::Reordered => Loss::Reordered(seed),
         }
@@ -54,9 +57,10 @@ impl FromStr for Outcome {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
+            "kept names" => Ok(Self::KeptNames),
             "torn writes" => Ok(Self::Torn),
             "reordered writes" => Ok(Self::Reordered),
-            _ => Err("expected `torn writes` or `reordered writes`"),
+            _ => Err("expected `kept names`, `torn writes` or `reordered writes`"),
         }
     }
 }
@@ -73,9 +77,9 @@ pub(super) fn delay(delay: Within) -> Result<Duration, String> {
 }
 
 /// Simulates a power loss, which kills the node and undoes its unsynced writes of the last 30 seconds.
-/// That includes writes from before an earlier kill or stop.
+/// That includes writes from before an earlier kill or stop, and each creation, rename or deletion that no sync has followed.
 /// Trellis reports the files, size and age of the lost writes.
-/// The step fails if the node has never written to its data folder, or if Trellis cannot tell what Linux would keep.
+/// The step fails if the node has never written to its folder, or if Trellis cannot tell what Linux would keep.
 ///
 /// ```gherkin
 /// When I cut the power of NODE_1
@@ -89,7 +93,7 @@ async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 }
 
 /// Simulates a power loss on all managed nodes at the same moment.
-/// At least one node must have written to its data folder.
+/// At least one node must have written to its folder.
 ///
 /// ```gherkin
 /// When I write 20 keys
@@ -105,7 +109,7 @@ async fn cut_all(world: &mut TrellisWorld) -> StepResult {
     Ok(cluster.cut_power(&nodes, Loss::All).await?)
 }
 
-/// Simulates a power loss in which a part of the unsynced writes has reached the disk.
+/// Simulates a power loss in which a part of the unsynced changes has reached the disk.
 ///
 /// ```gherkin
 /// When I cut the power of NODE_1 with torn writes
@@ -117,7 +121,7 @@ async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> 
     Ok(world.cluster()?.cut_power(&[name], loss).await?)
 }
 
-/// Simulates a power loss on all managed nodes at the same moment, in which a part of the unsynced writes has reached the disks.
+/// Simulates a power loss on all managed nodes at the same moment, in which a part of the unsynced changes has reached the disks.
 ///
 /// ```gherkin
 /// When I cut the power of all nodes with reordered writes

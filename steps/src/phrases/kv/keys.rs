@@ -287,7 +287,7 @@ async fn linearizable(world: &mut TrellisWorld) -> Verdict {
 /// And I kill the leader
 /// Then no acknowledged write is lost
 /// ```
-#[phrase(counts_as(&[LOAD]))]
+#[phrase(counts_as(&[LOAD]), role(StepRole::StartsWriter))]
 #[when(expr = "I keep writing")]
 fn keep_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.start_writing()
@@ -301,7 +301,7 @@ fn keep_writing(world: &mut TrellisWorld) -> StepResult {
 /// And the cluster runs for 5 seconds
 /// And I stop writing
 /// ```
-#[phrase(role(StepRole::Writes))]
+#[phrase(role(StepRole::StopsWriter))]
 #[when(expr = "I stop writing")]
 async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.confirm_writer_works().await?;

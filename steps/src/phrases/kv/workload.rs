@@ -80,7 +80,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
 /// And I kill the leader
 /// Then no acknowledged write is lost
 /// ```
-#[phrase(counts_as(&[LOAD]))]
+#[phrase(counts_as(&[LOAD]), role(StepRole::StartsWriter))]
 #[when(expr = "I keep writing, and overwrite or delete earlier keys")]
 fn keep_changing(world: &mut TrellisWorld) -> StepResult {
     world
@@ -96,7 +96,7 @@ fn keep_changing(world: &mut TrellisWorld) -> StepResult {
 /// And I kill the leader
 /// Then no acknowledged write is lost
 /// ```
-#[phrase(counts_as(&[LOAD]))]
+#[phrase(counts_as(&[LOAD]), role(StepRole::StartsWriter))]
 #[when(expr = "I keep writing, and overwrite every second key")]
 fn keep_overwriting(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.start_overwriting(Overwrites::EverySecond)

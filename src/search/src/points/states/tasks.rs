@@ -100,8 +100,10 @@ impl Source<'_> {
             let mut variants = HashMap::<Action, usize>::new();
             for state in &moment.states {
                 let action = match state.loss {
-                    None if self.actions.kills => Action::Kill,
-                    None => continue,
+                    None if !self.actions.kills => continue,
+                    None if state.is_cut => Action::CutWrite,
+                    None => Action::Kill,
+                    Some(Loss::KeptNames) => Action::KeptNames,
                     Some(Loss::Torn(_)) => Action::Torn,
                     Some(Loss::Reordered(_)) => Action::Reordered,
                     Some(_) => Action::PowerLoss,
@@ -121,6 +123,7 @@ impl Source<'_> {
                     first: first.map_or_else(|| crash.clone(), |it| it.first.clone()),
                     second: first.map(|_| crash),
                     is_again: false,
+                    stops: false,
                 };
                 if self.queue.allows(&crashes) {
                     let member = Member {
