@@ -7,6 +7,7 @@ mod child;
 mod clocks;
 mod crash_points;
 mod file_model;
+mod file_systems;
 mod journal;
 mod lifetime;
 mod outcomes;
