@@ -1,6 +1,7 @@
 //! The loop of both searches: it runs trials, and enters their outcomes into the table.
 
 mod attempt;
+mod disk;
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +12,10 @@ use std::{
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::counted;
 
-use self::attempt::{Attempt, attempt, faults_of};
+use self::{
+    attempt::{Attempt, attempt, faults_of},
+    disk::Disk,
+};
 use crate::{
     Arguments, SearchError,
     points::{Aim, Covered, calls_of, offered_calls},
@@ -121,6 +125,7 @@ impl<'a> Search<'a> {
         let stop = &trials.interrupt.child_token();
         let mut running = FuturesUnordered::new();
         let mut result = Ok(());
+        let mut disk = Disk::of(trials);
         loop {
             while running.len() < trials.jobs
                 && !stop.is_cancelled()
@@ -132,9 +137,9 @@ impl<'a> Search<'a> {
                 );
             }
             // After the stop, the others are awaited, so that they release their nodes.
-            let Some((ended, planned)) = running.next().await else {
+            let Some((ended, planned)) = disk.watch(running.next()).await else {
                 trials.end_workers().await;
-                return result;
+                return result.map_err(|error| disk.explain(error));
             };
             if !stop.is_cancelled() {
                 result = ended.and_then(|attempt| self.enter(planned, attempt));

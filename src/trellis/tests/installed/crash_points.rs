@@ -121,11 +121,11 @@ fn an_ignored_sync_error_is_found_although_the_next_write_would_mend_it() {
     if !is_selected() {
         return;
     }
-    // A line in `acked`, outside its data, stands for an answer.
+    // A line in `acked`, outside its folder, stands for an answer.
     let trellis = super::with_file(
         r#"program = "sh"
-        args = ["-c", """cd {{ node.data }}; touch log ../acked; [ $(wc -l <log) -ge $(wc -l <../acked) ] || exit 1; echo up
-        while :; do echo x >>log; sync log; echo x >>../acked; sleep 0.1; done"""]
+        args = ["-c", """cd {{ node.data }}; touch log ../../acked; [ $(wc -l <log) -ge $(wc -l <../../acked) ] || exit 1; echo up
+        while :; do echo x >>log; sync log; echo x >>../../acked; sleep 0.1; done"""]
         ready = ["log up"]"#,
     );
     trellis.write_scenario(

@@ -10,7 +10,7 @@ use std::{
 };
 
 use test_support::{
-    machine::is_selected,
+    machine::{has, is_selected},
     trellis_command::{Printed, TrellisCommand},
 };
 
@@ -312,4 +312,25 @@ fn the_clients_of_a_history_return_to_each_state() {
         fs::set_permissions(trellis.path("features"), Permissions::from_mode(0o777)).unwrap();
         explore(&trellis, "--for 8s").assert(0, &[" states, ", "no failure in"]);
     }
+}
+
+#[test]
+fn a_disk_that_fills_during_a_search_is_named() {
+    if !has(
+        &["unshare", "-rm", "true"],
+        "install util-linux, and allow user namespaces",
+    ) {
+        return;
+    }
+    let fill = "[ ! -s log ] || head -c 9000000 /dev/zero >{{ app.dir }}/../small/filler";
+    let trellis = server(fill, "true", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+    let script = r#"mkdir small; mount -t tmpfs -o size=8m none small || exit
+        TRELLIS_OUT=small "$0" explore features/a.feature --crash-points --during progress -j1"#;
+    let mut call = Command::new("unshare");
+    call.args(["-rm", "sh", "-c", script, env!("CARGO_BIN_EXE_trellis")]);
+    call.current_dir(trellis.path(""))
+        .env("TRELLIS_STATE", trellis.state());
+
+    Printed::from(call.output().unwrap()).assert(2, &["has filled up during this search"]);
 }
