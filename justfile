@@ -28,7 +28,7 @@ features *ARGS:
 check:
     cargo test --test cucumber -- --dry-run
 
-# Checks that the Cucumber extension of VS Code finds every step; needs Node.js.
+# Checks that the Cucumber extension of VS Code finds every step; needs Node.js 26.
 editor:
     npm ci --prefix .ci/node --ignore-scripts --no-audit --no-fund
     node .ci/node/editor.mjs .

@@ -91,7 +91,7 @@ impl ConfigServer {
     /// Returns the token of a new node.
     pub(crate) fn admit(&self, node: &NodeName) -> Result<String, ProviderError> {
         let mut bytes = [0; 16];
-        getrandom::getrandom(&mut bytes)
+        getrandom::fill(&mut bytes)
             .map_err(|error| failure(format!("it cannot make a token: {error}")))?;
         let token = format!("{:032x}", u128::from_le_bytes(bytes));
         readable::conceal(&token);

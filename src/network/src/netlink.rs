@@ -8,8 +8,8 @@ use std::{
 };
 
 use netlink_packet_core::{
-    DefaultNla, NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage,
-    NetlinkPayload,
+    DefaultNla, Emitable as _, NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST,
+    NetlinkMessage, NetlinkPayload,
 };
 use netlink_packet_route::{
     AddressFamily, RouteNetlinkMessage as Message,
@@ -60,13 +60,13 @@ impl Netlink {
         let mut pair = end(device, 1);
         pair.attributes.push(LinkAttribute::LinkInfo(vec![
             LinkInfo::Kind(InfoKind::Veth),
-            LinkInfo::Data(InfoData::Veth(InfoVeth::Peer(end(wire, 2)))),
+            LinkInfo::Data(InfoData::Veth(vec![InfoVeth::Peer(end(wire, 2))])),
         ]));
         self.create(Message::NewLink(pair))?;
         let index = |name| netdevice::name_to_index(&*self.socket(), name);
         let (device, wire) = (index(device)?, index(wire)?);
-        self.set_flags(wire, LinkFlags::Up | LinkFlags::Noarp)?;
-        self.set_flags(device, LinkFlags::Up | LinkFlags::Noarp)?;
+        self.set_flags(wire, LinkFlags::Up | LinkFlags::NoArp)?;
+        self.set_flags(device, LinkFlags::Up | LinkFlags::NoArp)?;
         Ok((device, wire))
     }
 
@@ -203,22 +203,18 @@ impl Netlink {
     fn request(&self, message: Message, flags: u16) -> io::Result<Option<Message>> {
         let mut request = NetlinkMessage::from(message);
         request.header.flags = NLM_F_REQUEST | NLM_F_ACK | flags;
-        request.finalize();
-        let mut buffer = vec![0; 8 << 10];
-        request.serialize(&mut buffer[..request.buffer_len()]);
+        let mut buffer = Vec::new();
+        request.emit(&mut buffer).map_err(io::Error::other)?;
         let socket = self.socket();
-        send(
-            &*socket,
-            &buffer[..request.buffer_len()],
-            SendFlags::empty(),
-        )?;
+        send(&*socket, &buffer, SendFlags::empty())?;
+        buffer.resize(8 << 10, 0);
         let mut answer = None;
         loop {
             let (length, _) = recv(&*socket, &mut buffer[..], RecvFlags::empty())?;
             let reply = NetlinkMessage::<Message>::deserialize(&buffer[..length]);
             match reply.map_err(io::Error::other)?.payload {
                 NetlinkPayload::InnerMessage(message) => answer = Some(message),
-                NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
+                NetlinkPayload::Error(error) if !error.is_ack() => return Err(error.to_io()),
                 _ => return Ok(answer),
             }
         }
@@ -246,7 +242,7 @@ fn address(device: u32, ip: IpAddr, prefix: u8) -> AddressMessage {
         IpAddr::V6(_) => AddressFamily::Inet6,
     };
     message.header.prefix_len = prefix;
-    message.header.flags = AddressHeaderFlags::Nodad;
+    message.header.flags = AddressHeaderFlags::NoDad;
     message.header.scope = AddressScope::Host;
     message.header.index = device;
     message.attributes = vec![AddressAttribute::Local(ip), AddressAttribute::Address(ip)];

@@ -1,7 +1,7 @@
 # The image of a projection node. The context is the root of the workspace:
 #   docker build -f src/projection/deploy/Dockerfile -t projection:local .
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /workspace
 COPY . .
 # Registry and target stay in caches of the builder, so that the next build compiles what changed.

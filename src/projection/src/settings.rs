@@ -263,12 +263,15 @@ pub(crate) fn is_plain(sign: char) -> bool {
 /// Reads a file in the format of its extension.
 pub(crate) fn read_document<T: DeserializeOwned>(file: &Path) -> Result<T, String> {
     let text = fs::read_to_string(file).map_err(|error| error.to_string())?;
+    let options = serde_saphyr::options! { coerce_quoted_scalars: true };
     match file.extension().and_then(|extension| extension.to_str()) {
-        Some("yaml" | "yml") => serde_saphyr::from_str(&text).map_err(|error| {
-            // The lines below the first one quote the file.
-            let error = error.to_string();
-            error.lines().next().unwrap_or_default().to_owned()
-        }),
+        Some("yaml" | "yml") => {
+            serde_saphyr::from_str_with_options(&text, options).map_err(|error| {
+                // The lines below the first one quote the file.
+                let error = error.to_string();
+                error.lines().next().unwrap_or_default().to_owned()
+            })
+        }
         Some("toml") => toml::from_str(&text).map_err(|error| error.message().to_owned()),
         Some("json") => serde_json::from_str(&text).map_err(|error| error.to_string()),
         _ => Err("expected a name that ends in .yaml, .toml or .json".to_owned()),

@@ -96,7 +96,7 @@ impl Subject {
 }
 
 fn fingerprint(name: String, content: &[u8]) -> Fingerprint {
-    let sha256 = format!("{:x}", Sha256::digest(content));
+    let sha256 = hex::encode(Sha256::digest(content));
     Fingerprint { name, sha256 }
 }
 

@@ -236,7 +236,7 @@ fn rare_worlds_get_their_verdicts() {
         scenarios += &played.scenario.to_string();
     }
     assert_eq!(
-        format!("{:.16x}", Sha256::digest(&scenarios)),
+        hex::encode(&Sha256::digest(&scenarios)[..8]),
         "144cc8c8e284ebb1",
         "the generator has replaced these worlds; find seeds that have their cases:\n{scenarios}"
     );

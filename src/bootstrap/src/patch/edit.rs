@@ -1,7 +1,7 @@
 //! Replaces the bytes of one value in the text of a document.
 
 use serde_json::Value;
-use serde_saphyr::granit_parser::ScalarStyle;
+use serde_saphyr::granit_parser::ScalarKind;
 
 use super::{
     inline::{Inline, is_json_number, quoted, typed},
@@ -108,7 +108,7 @@ pub(super) fn replaced(
     is_json: bool,
 ) -> Result<String, String> {
     let new = Node::parse(value)?;
-    let is_text = matches!(&old.kind, Kind::Scalar(text, style) if *style != ScalarStyle::Plain || typed(text).is_string());
+    let is_text = matches!(&old.kind, Kind::Scalar(text, style) if *style != ScalarKind::Plain || typed(text).is_string());
     let inline = Inline {
         source: value,
         is_json,
@@ -116,7 +116,7 @@ pub(super) fn replaced(
     };
     let own_tag = inline.tag(&new).filter(|_| !is_json);
     let mut written = match (&old.kind, &new.kind) {
-        (Kind::Scalar(before, style), Kind::Scalar(after, ScalarStyle::Plain))
+        (Kind::Scalar(before, style), Kind::Scalar(after, ScalarKind::Plain))
             if new.tag.is_none() =>
         {
             like(before, *style, after)
@@ -141,14 +141,14 @@ pub(super) fn replaced(
 }
 
 /// The unquoted scalar `new` in the notation of `old`, where that differs from its own.
-fn like(old: &str, style: ScalarStyle, new: &str) -> Option<String> {
+fn like(old: &str, style: ScalarKind, new: &str) -> Option<String> {
     match (style, typed(new)) {
-        (ScalarStyle::DoubleQuoted, Value::String(_)) => Some(quoted(new)),
-        (ScalarStyle::SingleQuoted, Value::String(_)) if !new.contains('\n') => {
+        (ScalarKind::DoubleQuoted, Value::String(_)) => Some(quoted(new)),
+        (ScalarKind::SingleQuoted, Value::String(_)) if !new.contains('\n') => {
             Some(format!("'{}'", new.replace('\'', "''")))
         }
         // Not every parser reads `1_000` or `0o17`.
-        (ScalarStyle::Plain, Value::Number(number))
+        (ScalarKind::Plain, Value::Number(number))
             if old.parse::<f64>().is_ok()
                 && !is_json_number(new)
                 && !new.bytes().all(|digit| digit.is_ascii_hexdigit()) =>

@@ -1,7 +1,7 @@
 //! Writes a value on one line, so that it fits at any indentation.
 
 use serde_json::Value;
-use serde_saphyr::granit_parser::ScalarStyle;
+use serde_saphyr::granit_parser::ScalarKind;
 
 use super::tree::{Kind, Node};
 
@@ -44,7 +44,7 @@ impl<'a> Inline<'a> {
     pub(super) fn value(self, node: &Node, in_flow: bool) -> String {
         match &node.kind {
             Kind::Alias(target) => self.value(target, in_flow),
-            Kind::Scalar(text, ScalarStyle::Plain) => self.plain(text, self.tag(node), in_flow),
+            Kind::Scalar(text, ScalarKind::Plain) => self.plain(text, self.tag(node), in_flow),
             Kind::Scalar(text, _) => {
                 let written = &self.source[node.range.clone()];
                 let fits = written.starts_with(['\'', '"']) && !written.contains(['\n', '\r']);

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use serde_saphyr::granit_parser::ScalarStyle;
+use serde_saphyr::granit_parser::ScalarKind;
 
 use super::{
     PatchError, edit,
@@ -101,7 +101,7 @@ impl Settings<'_> {
         }
         let written = self.inline(new);
         match new.kind {
-            Kind::Scalar(_, ScalarStyle::Plain) => {
+            Kind::Scalar(_, ScalarKind::Plain) => {
                 value::as_yaml(&written, key.scalar().unwrap_or_default(), old)
             }
             _ => Ok(written),

@@ -2,7 +2,9 @@
 
 use std::{collections::HashMap, iter::Peekable, ops::Range, rc::Rc, vec};
 
-use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle};
+use serde_saphyr::granit_parser::{
+    Event, Options, Parser, ScalarKind, ScalarStyle, Span, StructureStyle,
+};
 
 /// The most values that the aliases of a document may stand for.
 const ALIASED_MAX: usize = 250_000;
@@ -29,7 +31,7 @@ pub(super) struct Node {
 
 #[derive(Debug)]
 pub(super) enum Kind {
-    Scalar(String, ScalarStyle),
+    Scalar(String, ScalarKind),
     List(Vec<Rc<Node>>),
     Map(Vec<(Rc<Node>, Rc<Node>)>),
     Alias(Rc<Node>),
@@ -43,13 +45,13 @@ impl Node {
         let mut events = Vec::new();
         for event in Parser::new_from_str_with_options(text, options) {
             let (event, span) = event.map_err(|error| error.to_string())?;
-            let is_end = matches!(event, Event::SequenceEnd | Event::MappingEnd);
-            if event.is_node() || is_end || matches!(event, Event::Anchor(..)) {
+            let is_end = matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. });
+            if event.is_node() || is_end || matches!(event, Event::Anchor { .. }) {
                 events.push((event, span));
             }
         }
         if events.is_empty() {
-            let null = Event::Scalar("".into(), ScalarStyle::Plain, 0, None);
+            let null = Event::new_scalar("".into(), ScalarStyle::implicit_plain(), 0, None);
             events.push((null, Span::default()));
         }
         let mut reader = Reader {
@@ -123,7 +125,7 @@ impl Reader<'_> {
     fn node(&mut self, in_flow: bool, parent: Parent) -> Result<Rc<Node>, String> {
         let (event, span) = self.events.next().ok_or("it ends too early")?;
         let tag = span.tag_span().and_then(|tag| tag.byte_range());
-        let is_anchor = |(event, _): &(Event<'_>, Span)| matches!(event, Event::Anchor(..));
+        let is_anchor = |(event, _): &(Event<'_>, Span)| matches!(event, Event::Anchor { .. });
         let anchor = self.events.next_if(is_anchor);
         let anchor = anchor.and_then(|(_, span)| span.byte_range());
         for property in tag.iter().chain(&anchor) {
@@ -132,30 +134,31 @@ impl Reader<'_> {
         let written = span.byte_range().unwrap_or_default();
         let (anchor, mut lead) = (event.anchor_id().unwrap_or(0), "");
         let (kind, start) = match event {
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id, .. } => {
                 self.at = written.end;
-                (self.alias(anchor)?, written.start)
+                (self.alias(anchor_id)?, written.start)
             }
-            Event::Scalar(value, ScalarStyle::Plain, ..)
-                if value.is_empty() || value == "~" && self.text[written.clone()] != *"~" =>
-            {
+            Event::Scalar { style, .. } if style.is_omitted() => {
                 lead = if matches!(parent, Parent::BareKey) {
                     ": "
                 } else {
                     " "
                 };
-                (Kind::Scalar(String::new(), ScalarStyle::Plain), self.at)
+                (Kind::Scalar(String::new(), ScalarKind::Plain), self.at)
             }
-            Event::Scalar(value, style @ (ScalarStyle::Literal | ScalarStyle::Folded), ..) => {
+            Event::Scalar { value, style, .. } if style.is_literal() || style.is_folded() => {
                 let header = self.next_token();
                 self.at = self.text[..written.end].trim_ascii_end().len().max(header);
-                (Kind::Scalar(value.into_owned(), style), header)
+                (Kind::Scalar(value.into_owned(), style.kind()), header)
             }
-            Event::Scalar(value, style, ..) => {
+            Event::Scalar { value, style, .. } => {
                 self.at = written.end;
-                (Kind::Scalar(value.into_owned(), style), written.start)
+                (
+                    Kind::Scalar(value.into_owned(), style.kind()),
+                    written.start,
+                )
             }
-            Event::SequenceStart(style, ..) => {
+            Event::SequenceStart { style, .. } => {
                 let is_flow = style == StructureStyle::Flow;
                 let start = self.start();
                 // Only a list may begin in the column of its key.
@@ -164,7 +167,7 @@ impl Reader<'_> {
                 }
                 (self.list(is_flow)?, start)
             }
-            Event::MappingStart(style, ..) => {
+            Event::MappingStart { style, .. } => {
                 let start = self.start();
                 (self.map(style == StructureStyle::Flow)?, start)
             }

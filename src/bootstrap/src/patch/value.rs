@@ -8,7 +8,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use serde_saphyr::granit_parser::ScalarStyle;
+use serde_saphyr::granit_parser::ScalarKind;
 
 use super::{
     inline::{quoted, typed},
@@ -59,8 +59,8 @@ pub(super) fn as_yaml(text: &str, key: &str, old: &Node) -> Result<String, Strin
 fn number(whole: u64, nanos: u32, old: &Node) -> String {
     let (quote, old) = match &old.kind {
         Kind::Scalar(old, _) if old.parse::<f64>().is_err() => ("", ""),
-        Kind::Scalar(old, ScalarStyle::SingleQuoted) => ("'", old.as_str()),
-        Kind::Scalar(old, ScalarStyle::DoubleQuoted) => ("\"", old.as_str()),
+        Kind::Scalar(old, ScalarKind::SingleQuoted) => ("'", old.as_str()),
+        Kind::Scalar(old, ScalarKind::DoubleQuoted) => ("\"", old.as_str()),
         _ => ("", ""),
     };
     let width = old.split_once('.').map_or(0, |(_, it)| it.len().min(9));

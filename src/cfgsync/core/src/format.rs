@@ -36,6 +36,12 @@ pub fn from_yaml<T: DeserializeOwned>(text: &str, options: fn() -> Options) -> R
         _version: V,
     }
 
+    // Templates such as those of Helm put numbers in quotes.
+    let options = || {
+        let mut options = options();
+        options.coerce_quoted_scalars = true;
+        options
+    };
     from_str_with_options(text, options()).map_err(|error| {
         if from_str_with_options::<Header<u64>>(text, options()).is_err() {
             return error;

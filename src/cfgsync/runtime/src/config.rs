@@ -258,6 +258,12 @@ mod tests {
     }
 
     #[test]
+    fn numbers_may_be_in_quotes() {
+        let text = "version: '1'\nport: \"4400\"\nsource: {kind: bundle, bundle_path: b.yaml}";
+        assert_eq!(check(text).unwrap().address().port(), 4400);
+    }
+
+    #[test]
     fn paths_begin_at_the_folder_of_the_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("server.yaml");

@@ -150,7 +150,7 @@ async fn rare_worlds_get_their_verdicts() {
     let worlds: Vec<_> = rare.chain(rough).collect();
     let text = format!("{worlds:?}");
     assert_eq!(
-        format!("{:.16x}", Sha256::digest(&text)),
+        hex::encode(&Sha256::digest(&text)[..8]),
         "e09fcc62e0fe6299",
         "the generator has replaced these worlds; keep them, unless only their description has changed:\n{text}"
     );

@@ -32,6 +32,7 @@ use crate::{
     events::foreign_signal,
     files,
     hooks::{self, Hooks},
+    image,
 };
 
 /// The maximum time without a connection to the engine, which may be restarting.
@@ -385,7 +386,7 @@ impl NodeProcess for Container {
     async fn rebuilt_image(&self) -> Option<String> {
         let seen = self.inspect().await.ok()?;
         let name = seen.config?.image?;
-        let current = self.docker.inspect_image(&name).await.ok()?;
+        let current = image::inspect(&self.docker, &name).await.ok()?;
         (current.id != seen.image).then_some(name)
     }
 }

@@ -12,7 +12,10 @@ use std::{
 use bollard::{
     Docker, body_full,
     errors::Error,
-    query_parameters::{CreateImageOptions, ListImagesOptions, RemoveImageOptions},
+    models::ImageInspect,
+    query_parameters::{
+        CreateImageOptions, InspectImageOptions, ListImagesOptions, RemoveImageOptions,
+    },
 };
 use futures::TryStreamExt as _;
 use serde::{Deserialize, Serialize};
@@ -187,9 +190,15 @@ impl Images {
     }
 }
 
+pub(crate) async fn inspect(docker: &Docker, image: &str) -> Result<ImageInspect, Error> {
+    docker
+        .inspect_image(image, None::<InspectImageOptions>)
+        .await
+}
+
 /// Whether the engine has `image`.
 pub(crate) async fn has(docker: &Docker, image: &str) -> Result<bool, String> {
-    match docker.inspect_image(image).await {
+    match inspect(docker, image).await {
         Ok(_) => Ok(true),
         Err(error) if is_missing(&error) => Ok(false),
         Err(error) => Err(readable::in_one_line(&error)),
@@ -275,7 +284,7 @@ impl Contents {
             hash.update(content.len().to_le_bytes());
             hash.update(content);
         }
-        format!("{:x}", hash.finalize())[..TAG_DIGITS].to_owned()
+        hex::encode(hash.finalize())[..TAG_DIGITS].to_owned()
     }
 
     async fn import(self, docker: &Docker, image: &str) -> Result<(), String> {

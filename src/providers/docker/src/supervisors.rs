@@ -19,7 +19,7 @@ use crate::{
     engine::{failed, unusable},
     files::{DATA, HOME},
     helper::attach,
-    image::{Images, portable_command},
+    image::{self, Images, portable_command},
 };
 
 /// Where a node has the shared volume.
@@ -101,7 +101,7 @@ impl Supervisors {
         let mut command = node.entrypoint.take();
         let mut arguments = node.cmd.take().filter(|it| !it.is_empty());
         if command.is_none() {
-            let image = docker.inspect_image(node.image.as_deref().unwrap_or_default());
+            let image = image::inspect(docker, node.image.as_deref().unwrap_or_default());
             let image = image.await.map_err(failed("cannot inspect its image"))?;
             let own = image.config.unwrap_or_default();
             (command, arguments) = (own.entrypoint, arguments.or(own.cmd));

@@ -11,7 +11,7 @@ use std::{
 };
 
 use quick_async_trait::async_trait;
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_saphyr::{DefaultMessageFormatter, MessageFormatter as _};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode, in_one_line,
@@ -83,13 +83,12 @@ fn read(file: &Path) -> Result<Discovery, DynError> {
     let text = fs::read_to_string(file)?;
     if let Ok(Marked {
         version: Some(version),
-    }) = serde_saphyr::from_str(&text)
+    }) = from_yaml(&text)
     {
         let checked = version.check();
         checked.map_err(|newer| format!("{}: {newer}", file.display()))?;
     }
-    let listing: Listing =
-        serde_saphyr::from_str(&text).map_err(|error| with_location(file, &error))?;
+    let listing: Listing = from_yaml(&text).map_err(|error| with_location(file, &error))?;
     let folder = file.parent().unwrap_or(Path::new(""));
     let mut missing = listing.expected;
     let mut nodes: Vec<DiscoveredNode> = Vec::new();
@@ -123,6 +122,11 @@ fn read(file: &Path) -> Result<Discovery, DynError> {
         missing: missing.collect(),
         operations: None,
     })
+}
+
+fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, serde_saphyr::Error> {
+    let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+    serde_saphyr::from_str_with_options(text, options)
 }
 
 fn with_location(file: &Path, error: &serde_saphyr::Error) -> String {

@@ -21,7 +21,7 @@ pub(crate) fn folder() -> PathBuf {
 pub(crate) fn is_installed() -> bool {
     let packages = folder().join("node_modules/@cucumber/query");
     let probe = ["test", "-d", packages.to_str().unwrap()];
-    has(&["node", "--version"], "apt-get install npm") && has(&probe, "npm ci --prefix .ci/node")
+    has(&["node", "--version"], "install Node.js 26") && has(&probe, "npm ci --prefix .ci/node")
 }
 
 /// Runs the script `file`, which can import the packages.

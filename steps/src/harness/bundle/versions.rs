@@ -11,6 +11,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use digest_io::IoWrapper;
 use sha2::{Digest as _, Sha256};
 use tokio::process::Command;
 use trellis_bootstrap::find_program;
@@ -107,9 +108,9 @@ impl Checksums {
         if let Some(checksum) = known.get(&state) {
             return Ok(checksum.clone());
         }
-        let mut hash = Sha256::new();
+        let mut hash = IoWrapper(Sha256::new());
         io::copy(&mut file, &mut hash)?;
-        let checksum = format!("SHA-256 {:x}", hash.finalize());
+        let checksum = format!("SHA-256 {}", hex::encode(hash.0.finalize()));
         known.insert(state, checksum.clone());
         Ok(checksum)
     }

@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use digest_io::IoWrapper;
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 use thiserror::Error;
@@ -179,10 +180,10 @@ fn line(reader: &mut BufReader<&File>) -> io::Result<String> {
 }
 
 fn checksum(mut file: &File, from: u64) -> io::Result<String> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     file.seek(SeekFrom::Start(from))?;
     io::copy(&mut file, &mut hash)?;
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }
 
 fn file_name(name: &SnapshotName) -> String {
@@ -202,7 +203,7 @@ fn escaped(text: &str) -> String {
     }
     if escaped.len() > NAME_BYTES_MAX {
         let kept = NAME_BYTES_MAX - CHECKSUM_DIGITS - 1;
-        escaped = format!("{}+{:x}", &escaped[..kept], Sha256::digest(text));
+        escaped = format!("{}+{}", &escaped[..kept], hex::encode(Sha256::digest(text)));
     }
     escaped
 }
