@@ -136,7 +136,7 @@ pub fn check(
             .registered
             .as_ref()
             .and_then(|it| it.inner.file.as_ref());
-        let (phrases, mistakes) = file.map(|it| OwnPhrases::of(it.file())).unwrap_or_default();
+        let (phrases, mistakes) = file.map_or_default(|it| OwnPhrases::of(it.file()));
         lookup.own.insert(app.name.clone(), Arc::new(phrases));
         for problem in mistakes {
             problems.add(problem);

@@ -293,9 +293,7 @@ async fn an_unwritable_folder_is_named() {
     let mut request = test_folder.request(Sleeper::default(), vec![node("A", &[])]);
     request.cluster.folder = "/proc/trellis".into();
     let error = failure(request).await;
-    let source = std::error::Error::source(&error)
-        .map(ToString::to_string)
-        .unwrap_or_default();
+    let source = std::error::Error::source(&error).map_or_default(ToString::to_string);
     assert!(
         format!("{error}: {source}").contains("/proc/trellis"),
         "{error}: {source}"

@@ -259,9 +259,7 @@ async fn data_can_be_saved_and_restored_only_on_a_stopped_node() {
     cluster.stop(&a).await.unwrap();
     cluster.save_data(&a, "early").await.unwrap();
     let unknown = cluster.restore_data(&a, "late", &a).await.unwrap_err();
-    let reason = std::error::Error::source(&unknown)
-        .map(ToString::to_string)
-        .unwrap_or_default();
+    let reason = std::error::Error::source(&unknown).map_or_default(ToString::to_string);
     assert!(
         reason.contains("late") && reason.contains("early"),
         "{unknown}: {reason}"

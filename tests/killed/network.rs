@@ -53,7 +53,7 @@ fn host_network() -> BTreeSet<String> {
     let mut found: BTreeSet<String> = devices.map(|(name, _)| name.to_owned()).collect();
     for query in [&["-4", "route", "show", "table", "all"][..], &["rule"]] {
         let output = Command::new("ip").args(query).output();
-        let text = String::from_utf8(output.map(|it| it.stdout).unwrap_or_default()).unwrap();
+        let text = String::from_utf8(output.map_or_default(|it| it.stdout)).unwrap();
         // The state of a bridge changes with the containers on it.
         found.extend(
             text.lines()

@@ -82,7 +82,10 @@ fn later_run_folders_are_neither_read_nor_pruned() {
     }
     up_and_down(&trellis);
     assert!(!trellis.path(&run(2)).exists());
-    assert!([0, 1].map(|number| contents(&trellis.path(&run(number)))) == before);
+    assert_eq!(
+        [0, 1].map(|number| contents(&trellis.path(&run(number)))),
+        before
+    );
 }
 
 #[test]

@@ -160,7 +160,7 @@ mod tests {
         let time = Duration::from_secs(gaps[..height].iter().sum());
         BlockDate {
             parent: height.checked_sub(1).map(self::id),
-            time: Some(time).filter(|_| height % nth == 0),
+            time: (height % nth == 0).then_some(time),
         }
     }
 

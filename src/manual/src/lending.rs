@@ -183,8 +183,7 @@ async fn prepare(
                 log,
                 state: provisioning
                     .as_ref()
-                    .map(|it| it.lend(node.name()))
-                    .unwrap_or_default(),
+                    .map_or_default(|it| it.lend(node.name())),
             };
             nodes.insert(node.name().clone(), lent);
         }

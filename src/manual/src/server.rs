@@ -179,7 +179,7 @@ pub(crate) async fn last_lines(cluster: &Cluster, node: &NodeHandle) -> Vec<Stri
         return Vec::new();
     }
     let tail = cluster.log_tail(node.name(), LAST_LINES).await;
-    tail.map(|tail| tail.lines).unwrap_or_default()
+    tail.map_or_default(|tail| tail.lines)
 }
 
 #[derive(Deserialize)]

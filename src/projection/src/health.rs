@@ -280,7 +280,7 @@ fn report(of: &GenerationStatus) -> GenerationReport {
         checkpoint: of.checkpoint,
         behind: of.behind,
         caught_up: of.caught_up,
-        lag_seconds: published.map(age).unwrap_or_default().as_secs_f64(),
+        lag_seconds: published.map_or_default(age).as_secs_f64(),
         quarantined: of.quarantined,
         parked: of.parked,
         blocked: of.blocked.as_ref().map(|reason| blocked(of, reason)),

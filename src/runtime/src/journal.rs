@@ -249,7 +249,7 @@ impl Journal {
         let state = self.0.state.borrow();
         let mut all = state.operations.iter();
         let found = all.find(|(name, _)| name.as_str() == node);
-        found.map(|(_, done)| done.clone()).unwrap_or_default()
+        found.map_or_default(|(_, done)| done.clone())
     }
 
     /// Stores the summaries of the nodes' logs, for use after the cluster is released.

@@ -139,6 +139,7 @@ impl Runner {
     ///
     /// # Errors
     /// All failures: those of workloads and expectations, nodes that ended by themselves, panics and alarms in the logs of nodes, and resources that are left.
+    #[expect(clippy::result_large_err, reason = "a success has the same report")]
     pub async fn run(self) -> Result<Report, ScenarioFailed> {
         let Self(mut deployment) = self;
         if let Some(chain) = &deployment.context.chain {

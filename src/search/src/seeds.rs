@@ -56,7 +56,7 @@ impl<'a> Seeds<'a> {
         });
         let step = RandomStep::of(&trials.template).ok();
         let step = step.filter(|_| !arguments.spare_majority);
-        let kinds = step.map(|it| it.kinds).unwrap_or_default();
+        let kinds = step.map_or_default(|it| it.kinds);
         let is_due = |(outage, number): &(Outage, u64)| {
             let trial = Trial::Outage(outage.clone());
             arguments.shard.has(*number) && rows.iter().all(|row| row.trial != trial)

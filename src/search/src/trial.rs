@@ -223,7 +223,7 @@ impl Trials {
             .folder
             .join(format!("{}{}", self.prefix, self.next_number()));
         let is_kept = self.options.keep_all_runs();
-        let removal = Temporary(Some(folder.clone()).filter(|_| !is_kept));
+        let removal = Temporary((!is_kept).then(|| folder.clone()));
         let log = folder.join(OUTPUT);
         let output = fs::create_dir(&folder).and_then(|()| File::create(&log));
         let output = output.map_err(cannot_write(&log))?;

@@ -353,9 +353,7 @@ fn incident(event: &ClusterEvent) -> Option<String> {
         None => wording(&it),
     });
     let words = words.filter(|it| !it.is_empty());
-    let words = words
-        .map(|it| format!("{LOGS}\"{it}\""))
-        .unwrap_or_default();
+    let words = words.map_or_default(|it| format!("{LOGS}\"{it}\""));
     Some(match event {
         ClusterEvent::NodeEnded { status, .. } => format!("{ENDS}: {status}{words}"),
         ClusterEvent::StopCrashed { .. } => "a node crashes when it is stopped".to_owned(),

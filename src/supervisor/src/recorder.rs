@@ -108,7 +108,7 @@ impl Recorder {
     }
 
     pub(crate) fn end(&mut self) -> Recorded {
-        self.current.take().map(|it| it.result).unwrap_or_default()
+        self.current.take().map_or_default(|it| it.result)
     }
 
     pub(crate) fn is_recording(&self) -> bool {

@@ -26,7 +26,7 @@ pub(super) fn failures(reports: &[(ScenarioKey, FailureReport)], screen: &Screen
     let annotation = |(scenario, report): &(ScenarioKey, FailureReport)| {
         let step = report.step.as_ref();
         let again = report.again.as_deref().unwrap_or_default();
-        let at = step.map(|it| format!("{}\n", it.text)).unwrap_or_default();
+        let at = step.map_or_default(|it| format!("{}\n", it.text));
         Annotation {
             place: Some(step.map_or_else(|| scenario.to_string(), |it| it.place.clone())),
             title: report.title.clone(),

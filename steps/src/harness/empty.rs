@@ -29,7 +29,7 @@ pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
             .map(|name| format!("--name '{name}'")),
     );
     let text = format!("no scenario matches {}", filters.join(" with "));
-    let unknown = unknown_tags(&tags.map(tags_of).unwrap_or_default(), features);
+    let unknown = unknown_tags(&tags.map_or_default(tags_of), features);
     [vec![text], unknown].concat().join("; ")
 }
 

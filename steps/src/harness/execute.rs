@@ -154,7 +154,7 @@ impl Harness {
                 "clients": clients.map(|kind| kind.words().1).collect::<Vec<_>>(),
                 "promises": file.as_deref().and_then(AppFile::promises),
                 "application": app.map_or("", |app| app.name().as_str()),
-                "named_files": app.map(SuiteApp::named_files).unwrap_or_default(),
+                "named_files": app.map_or_default(SuiteApp::named_files),
                 "files": app.map_or(&[][..], SuiteApp::sources),
             }));
         }

@@ -171,7 +171,7 @@ impl Context {
     }
 
     fn again(&self, scenario: &ScenarioKey, seed: Option<u64>) -> String {
-        let seed = seed.map(|it| format!(" --seed {it}")).unwrap_or_default();
+        let seed = seed.map_or_default(|it| format!(" --seed {it}"));
         format!("{}{seed} {}", self.command, quoted(&scenario.to_string()))
     }
 

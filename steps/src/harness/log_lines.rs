@@ -42,10 +42,7 @@ pub(super) fn mark(world: &mut TrellisWorld) {
 
 /// The new messages since the begin of the step that ran at `fault_us`.
 pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
-    let marks = world
-        .extension::<Lengths>()
-        .map(|it| &it.0[..])
-        .unwrap_or_default();
+    let marks = world.extension::<Lengths>().map_or_default(|it| &it.0[..]);
     let Some((_, lengths)) = marks.iter().rfind(|(at_us, _)| *at_us <= fault_us).cloned() else {
         return NewLines::new();
     };
@@ -63,7 +60,7 @@ pub(super) async fn since(world: &TrellisWorld, fault_us: u64) -> NewLines {
 ///
 /// An error from before the fault is not shown: most are messages of the start, which only mislead.
 pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
-    let nodes = world.cluster().map(Cluster::all_nodes).unwrap_or_default();
+    let nodes = world.cluster().map_or_default(Cluster::all_nodes);
     let affected = new.values().filter(|it| !it.is_empty()).count();
     let room = (LINES_MAX / affected.max(1)).clamp(1, LINES_OF_NODE_MAX);
     let mut alarms = Vec::new();
@@ -74,7 +71,7 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
             .iter()
             .find(|it| *it.name() == node)
             .and_then(|it| it.kind.as_ref());
-        let kind = kind.map(|kind| format!("{kind}, ")).unwrap_or_default();
+        let kind = kind.map_or_default(|kind| format!("{kind}, "));
         let line = |remark: &str, text: &String| LogLine {
             node: node.to_string(),
             remark: format!("{kind}{remark}"),

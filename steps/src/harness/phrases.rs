@@ -60,7 +60,7 @@ pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(
     };
     let advice = advice_for(words);
     if usable.is_empty() {
-        let advice = advice.map(|it| format!("\n{it}")).unwrap_or_default();
+        let advice = advice.map_or_default(|it| format!("\n{it}"));
         let text = format!("no phrase for {names} is about {words:?}{others}{advice}");
         return Err(HarnessError::NoPhrase(text));
     }

@@ -118,5 +118,5 @@ impl LastFailed {
 
 fn other_options(earlier: &EarlierRuns) -> String {
     let advice = |other| format!("; for the failures of `{other}`, repeat its options");
-    earlier.other_command().map(advice).unwrap_or_default()
+    earlier.other_command().map_or_default(advice)
 }

@@ -403,7 +403,7 @@ fn not_run(background: bool, step: &Step) -> FinishedStep {
         line: step.position.line,
         background,
         doc_string: step.docstring.clone(),
-        table: table.map(|table| table.rows.clone()).unwrap_or_default(),
+        table: table.map_or_default(|table| table.rows.clone()),
         status: Status::Skipped,
         duration_us: 0,
         error: None,

@@ -110,8 +110,7 @@ fn override_one(
     let name = node.named()?;
     if world
         .cluster()
-        .ok()
-        .is_some_and(|cluster| cluster.node(&name).is_ok())
+        .is_ok_and(|cluster| cluster.node(&name).is_ok())
     {
         return Err(StepError::mistake(already_in_cluster(&name)));
     }

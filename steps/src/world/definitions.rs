@@ -101,8 +101,8 @@ fn user_definitions() -> Vec<Definition> {
                 .or_else(decompiled)
                 .unwrap_or_default(),
             is_assertion,
-            words: written.map(required_words).unwrap_or_default(),
-            regex: compiled.map(OnceLock::from).unwrap_or_default(),
+            words: written.map_or_default(required_words),
+            regex: compiled.map_or_default(OnceLock::from),
             source: Source::User {
                 function,
                 deferred,

@@ -158,7 +158,7 @@ impl Scenario {
         let spans = times.windows(2).map(|pair| pair[0]..pair[1]);
         Outcome {
             verdict,
-            message: failure.map(|(_, message)| message).unwrap_or_default(),
+            message: failure.map_or_default(|(_, message)| message),
             events: events.iter().map(ToString::to_string).collect(),
             steps: self.steps().map(str::to_owned).zip(spans).collect(),
             stall: stalled.get().cloned(),

@@ -16,7 +16,7 @@ fn a_killed_cluster_is_listed_with_its_leftovers() {
         let before = contents(&trellis.state());
         assert_eq!(trellis.ok(&["status"]), read(&trellis.path("status.txt")));
         assert_lists_stored_leftovers(&trellis);
-        assert!(contents(&trellis.state()) == before);
+        assert_eq!(contents(&trellis.state()), before);
     }
 }
 
@@ -31,7 +31,7 @@ fn up_keeps_every_file_of_the_first_registry() {
     fs::remove_dir_all(trellis.path("state/runs")).unwrap();
     let before = contents(&trellis.path("state/clusters"));
     assert_up_keeps(&trellis, &[]);
-    assert!(contents(&trellis.path("state/clusters")) == before);
+    assert_eq!(contents(&trellis.path("state/clusters")), before);
 }
 
 /// Starts and ends a cluster, which removes the leftovers in the state folder.

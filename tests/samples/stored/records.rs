@@ -30,7 +30,7 @@ fn history_shows_every_row_of_every_view_and_changes_nothing() {
         assert_eq!(parse(&trellis.ok(&["history", folder])), shown);
     }
     trellis.fails(&["history", DEMO, "--html"], 2, &["has no events"]);
-    assert!(contents(&trellis.state()) == before);
+    assert_eq!(contents(&trellis.state()), before);
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn history_shows_the_run_in_a_record_and_changes_nothing() {
     let shown = parse(&trellis.ok(&["history", folder, "--json"]));
     let stored = parse(&read(&trellis.path("history.json")));
     assert_contains(&shown, &stored, folder);
-    assert!(contents(&trellis.state()) == before);
+    assert_eq!(contents(&trellis.state()), before);
 }
 
 #[test]

@@ -294,7 +294,7 @@ pub(crate) fn node_variable(node: &NodeHandle) -> Value {
 /// An entry of `needs`, with the addresses that other nodes use.
 pub(crate) fn needed_variable(node: &NodeHandle) -> Value {
     let cluster = node.context.get::<ClusterState>();
-    let traits = cluster.map(|it| it.traits(node.name())).unwrap_or_default();
+    let traits = cluster.map_or_default(|it| it.traits(node.name()));
     variables::of_running(node, None, &traits, Endpoint::peer_address)
 }
 

@@ -10,9 +10,7 @@ impl Fleet {
     /// The nodes whose addresses are in the files of all others, and so cannot change.
     pub(crate) fn placed_early(&self) -> Vec<NodeName> {
         let hooks = self.app().hooks().filter(|_| self.configures);
-        hooks
-            .map(crate::ClusterHooks::placed_early)
-            .unwrap_or_default()
+        hooks.map_or_default(crate::ClusterHooks::placed_early)
     }
 
     /// Places those of them that start later.

@@ -135,7 +135,7 @@ pub(super) async fn check(
         promise.resume(config, name, source, head);
         if promise.judged != Some((head.tip, head.finalised)) {
             // A node that did not serve its blocks would delay each cycle once more.
-            let source = Some(&**source).filter(|_| !state.slow.contains(name));
+            let source = (!state.slow.contains(name)).then_some(&**source);
             let within = state.paces.extend(ASK_WITHIN, name);
             checks.push(promise.judge(name, head, &state.graph, &state.pruned, source, within));
         }

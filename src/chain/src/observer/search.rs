@@ -192,7 +192,7 @@ fn unread_in_graph(view: &ChainView, node: &NodeView) -> Option<BlockRef> {
 
 fn not_read(view: &ChainView, block: BlockRef) -> String {
     let why = view.inclusions.search_failure.as_ref();
-    let why = why.map(|it| format!(": {it}")).unwrap_or_default();
+    let why = why.map_or_default(|it| format!(": {it}"));
     format!("the transactions of block {block} have not been read{why}")
 }
 

@@ -141,7 +141,7 @@ impl SyncInvariant {
         }
         let last = watch.observation().latest();
         let last = last.as_ref().map(|it| &it.snapshot.progress.verdict);
-        let seen = last.map(ToString::to_string).unwrap_or_default();
+        let seen = last.map_or_default(ToString::to_string);
         Err(SyncLapse {
             cause: match last {
                 Some(last) if last.verdict == Verdict::Forked => LapseCause::Left,

@@ -276,10 +276,7 @@ impl fmt::Display for SyncProgress {
 
 impl fmt::Display for SyncVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let target = self
-            .target
-            .map(|target| target.to_string())
-            .unwrap_or_default();
+        let target = self.target.map_or_default(|target| target.to_string());
         match &self.verdict {
             Verdict::Synced => write!(f, "all nodes follow the chain of {target}")?,
             Verdict::NotYet => write!(f, "not all nodes are at {target} yet")?,

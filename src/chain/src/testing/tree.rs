@@ -108,10 +108,7 @@ impl UtxoTree {
     fn new(tree: Tree, moves: Vec<Moves>) -> Self {
         let (mut blocks, mut all): (Vec<Block>, Vec<Unspent>) = (Vec::new(), Vec::new());
         for (block, (spent, made)) in moves.into_iter().enumerate() {
-            let mut unspent = tree
-                .parent(block)
-                .map(|it| all[it].clone())
-                .unwrap_or_default();
+            let mut unspent = tree.parent(block).map_or_default(|it| all[it].clone());
             let ids: Vec<OutputId> = unspent.keys().cloned().collect();
             let mut inputs: Vec<_> = spent.iter().filter_map(|n| ids.get(*n).cloned()).collect();
             inputs.sort();

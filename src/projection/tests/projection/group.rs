@@ -143,7 +143,7 @@ impl Group {
     pub(crate) async fn clean_replay(&self, last: u64) -> BTreeMap<String, String> {
         let folder = tempfile::tempdir_in(self.folder.path()).unwrap();
         let mut settings = read(&self.settings("clean", ""));
-        settings.group = format!("{}-{}", &*STREAM, fastrand::u32(..));
+        settings.group = format!("{}-{}", *STREAM, fastrand::u32(..));
         settings.storage_path = folder.path().to_owned();
         let node = start_with(&settings).await;
         until(&node, |status| status.has_reached(last)).await;
@@ -238,11 +238,7 @@ pub(crate) fn dump(store: &ViewStore) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     for view_type in ["account", "kind"] {
         let served = store.snapshot().unwrap().served(&view_type.into()).unwrap();
-        all.extend(
-            served
-                .map(|table| dump_of(store, &table))
-                .unwrap_or_default(),
-        );
+        all.extend(served.map_or_default(|table| dump_of(store, &table)));
     }
     all
 }

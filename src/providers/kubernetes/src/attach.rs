@@ -194,7 +194,7 @@ fn named(pods: &[Pod]) -> BTreeMap<String, &Pod> {
             }
             Some((_, owner)) => {
                 let hash = pod.labels().get("pod-template-hash");
-                let hash = hash.map(|hash| format!("-{hash}")).unwrap_or_default();
+                let hash = hash.map_or_default(|hash| format!("-{hash}"));
                 let set = owner.strip_suffix(&hash).unwrap_or(owner);
                 sets.entry(set.to_owned()).or_default().push(pod);
             }

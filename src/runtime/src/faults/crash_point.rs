@@ -283,7 +283,7 @@ impl Crash {
             Self::PowerLoss(Loss::KeptNames) => (CAUSE, " with kept names"),
             Self::PowerLoss(_) => (CAUSE, ""),
         };
-        let place = place.map(|it| format!(" {it}")).unwrap_or_default();
+        let place = place.map_or_default(|it| format!(" {it}"));
         format!("{cause} of {node}{kind}{place}")
     }
 

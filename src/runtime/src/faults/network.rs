@@ -89,8 +89,7 @@ impl Cluster {
         let awaited = self
             .app()
             .hooks()
-            .map(trellis_bootstrap::ClusterHooks::placed_early)
-            .unwrap_or_default();
+            .map_or_default(trellis_bootstrap::ClusterHooks::placed_early);
         nodes.retain(|node| self.node(node).is_err() && !awaited.contains(node));
         nodes
     }

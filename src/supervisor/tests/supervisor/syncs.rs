@@ -124,7 +124,7 @@ fn a_failed_sync_drops_its_pages_until_they_are_written_again() {
     rig.cut_power(node).unwrap();
 
     let expected = "\0".repeat(4_096) + &"a".repeat(904) + "b";
-    assert!(rig.text("log") == expected);
+    assert_eq!(rig.text("log"), expected);
 }
 
 #[test]

@@ -225,7 +225,7 @@ pub(crate) fn count_in_mapping(file: &File, on_start: impl FnOnce()) -> io::Resu
         );
         assert_ne!(words, libc::MAP_FAILED);
         on_start();
-        for count in 1.. {
+        for count in 1..=u64::MAX {
             words.cast::<u64>().write_volatile(count);
             words.cast::<u64>().add(WORDS - 1).write_volatile(count);
         }

@@ -82,7 +82,7 @@ pub(super) fn with_groups(trellis: Command) -> Command {
         lines.push(format!("\n{heading}:"));
         for name in names {
             let about = trellis.find_subcommand(name).and_then(Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = about.map_or_default(ToString::to_string);
             lines.push(format!("  {name:width$}  {}", about.trim_end_matches('.')));
         }
     }

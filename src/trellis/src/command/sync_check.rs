@@ -146,9 +146,7 @@ async fn wait(
         code: exit_code(&report.progress.verdict.verdict),
         says: text,
         line,
-        context: limit
-            .map(|it| format!("not synced within {it}: "))
-            .unwrap_or_default(),
+        context: limit.map_or_default(|it| format!("not synced within {it}: ")),
     })
 }
 

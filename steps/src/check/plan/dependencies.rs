@@ -46,7 +46,7 @@ impl Planner<'_> {
 
     pub(super) fn dependencies(&self) -> Vec<(NodeName, &ScenarioApp)> {
         let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        app.map(|app| app.inner.needed_nodes()).unwrap_or_default()
+        app.map_or_default(|app| app.inner.needed_nodes())
     }
 
     /// Why the current step cannot name this dependency.

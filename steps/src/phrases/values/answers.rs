@@ -239,7 +239,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
             let doubt = response.doubt_of_rest().filter(|_| in_body);
             let mismatch = condition.mismatch(found.as_ref()).or(doubt);
             is_refuted |= mismatch.is_none();
-            let why = mismatch.map(|it| format!(": {it}")).unwrap_or_default();
+            let why = mismatch.map_or_default(|it| format!(": {it}"));
             let advice = condition.advice_for(found.as_ref());
             let found = found.as_ref().map_or("missing".to_owned(), shown);
             let found = response.masked_part(&condition.value, &found);

@@ -47,7 +47,7 @@ impl RawRequest {
             } => Request::parse(request).map(|parsed| parsed.with_body(body)),
             Self::Short(request) | Self::Long { request, .. } => Request::parse(request),
         };
-        request.map(|it| it.ports()).unwrap_or_default()
+        request.map_or_default(|it| it.ports())
     }
 }
 

@@ -81,7 +81,7 @@ impl NodeClient {
             }
         };
         let line = line.strip_prefix("run ").unwrap_or(&line).to_owned();
-        Some(line + &body.map(|it| format!("\n{it}")).unwrap_or_default())
+        Some(line + &body.map_or_default(|it| format!("\n{it}")))
     }
 
     /// Makes an offset that came as digits in a text a number, if one of the `templates` computes with it. Others may rely on the text.

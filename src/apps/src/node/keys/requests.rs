@@ -349,7 +349,7 @@ impl NodeClient {
             .get("value")
             .and_then(minijinja::Value::as_str);
         let doubt = self.quoting_doubt(exchange.call.key(), value.unwrap_or_default());
-        let doubt = doubt.map(|it| format!("; {it}")).unwrap_or_default();
+        let doubt = doubt.map_or_default(|it| format!("; {it}"));
         format!(
             "{request} returned {}{more}{doubt}",
             exchange.received.answer

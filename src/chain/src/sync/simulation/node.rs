@@ -265,9 +265,11 @@ impl ChainSource for SimulatedNode {
             genesis: self.id_unless_pruned(&chain, 0),
             peer_id: Some(self.name.clone()),
         };
-        Ok(Some(identity)
-            .filter(|_| !self.access.hides_identity)
-            .unwrap_or_default())
+        Ok(if self.access.hides_identity {
+            NetworkIdentity::default()
+        } else {
+            identity
+        })
     }
 
     async fn id_at_height(

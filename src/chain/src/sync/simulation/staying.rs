@@ -158,7 +158,7 @@ async fn silence_is_neither_a_pass_nor_a_breach() {
         let node = |id| {
             let outage = (Duration::from_secs(20), Duration::from_secs(20 + outage_s));
             let access = Access {
-                outage: Some(outage).filter(|_| is_local == (id == 0)),
+                outage: (is_local == (id == 0)).then_some(outage),
                 ..Access::default()
             };
             SimulatedNode::new(id, network, vec![Backend::HEALTHY], access) as Arc<dyn ChainSource>

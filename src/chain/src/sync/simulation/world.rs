@@ -1,5 +1,10 @@
 //! A generated world: a chain, a local node and peers.
 
+#![expect(
+    clippy::some_filter,
+    reason = "a value is drawn before its condition, and a seed depends on that order"
+)]
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use fastrand::Rng;

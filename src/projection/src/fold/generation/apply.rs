@@ -193,17 +193,14 @@ impl Generation {
             let trace_id = event.and_then(Envelope::trace_id).unwrap_or_default();
             let correlation_id = event.and_then(|event| event.correlation_id.as_ref());
             let correlation_id = correlation_id.map_or("", Text::as_str);
-            let view_id = key
-                .as_ref()
-                .map(|key| key.id().to_string())
-                .unwrap_or_default();
+            let view_id = key.as_ref().map_or_default(|key| key.id().to_string());
             tracing::warn!(
                 projection = %table, sequence, view_id, trace_id, correlation_id,
                 fault = rejection.fault.name(), reason = rejection.reason, "event in quarantine"
             );
         }
         let record = decoded.record(rejection, &self.program.to_string(), key.as_ref());
-        let in_table = key.as_ref().map(ViewKey::in_table).unwrap_or_default();
+        let in_table = key.as_ref().map_or_default(ViewKey::in_table);
         self.records
             .push((RecordKey { sequence, in_table }, Some(record)));
         self.quarantined += 1;

@@ -111,9 +111,9 @@ async fn a_kept_original_is_reused_and_another_file_is_not_replaced() {
         let read = |folder: &str| fs::read(sample.path().join(folder).join("mdbx.dat")).ok();
         let found = [read("format-2"), read("format-2.2")];
         if is_original {
-            assert!(found == [Some(original), None]);
+            assert_eq!(found, [Some(original), None]);
         } else {
-            assert!(found == [Some(b"backup".to_vec()), Some(original)]);
+            assert_eq!(found, [Some(b"backup".to_vec()), Some(original)]);
         }
         stop(node).await;
     }

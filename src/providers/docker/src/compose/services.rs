@@ -98,7 +98,7 @@ impl Application for ComposeServices {
 pub(super) fn reported_readiness(container: &ContainerInspectResponse) -> Option<Probe> {
     let state = container.state.as_ref();
     let status = state.and_then(|state| state.status);
-    let status = status.map(|status| status.to_string()).unwrap_or_default();
+    let status = status.map_or_default(|status| status.to_string());
     if status != "running" {
         return Some(Probe::NotYet(format!("its container is {status}")));
     }

@@ -53,8 +53,7 @@ impl Endpoint {
         // Nodes need only the engine, so the command may be missing.
         let (found, error) = inspect
             .output()
-            .map(|output| (output.stdout, output.stderr))
-            .unwrap_or_default();
+            .map_or_default(|output| (output.stdout, output.stderr));
         let found: Value = serde_json::from_slice(&found).unwrap_or_default();
         if let Some(host) = found[0]["Endpoints"]["docker"]["Host"].as_str() {
             let context = found[0]["Name"].as_str().filter(|name| *name != "default");

@@ -451,7 +451,7 @@ async fn verdict(
             unread => unread,
         };
         if let Some(doubt) = doubt {
-            let unmet = result.err().map(|it| format!("\n{it}")).unwrap_or_default();
+            let unmet = result.err().map_or_default(|it| format!("\n{it}"));
             result = Err(StepError::inconclusive(format!(
                 "cannot tell where {alias:?} is: {doubt}{unmet}"
             )));

@@ -75,7 +75,7 @@ fn writers(path: &Path) -> Vec<Pid> {
         .args(["-n", "-P", "-Fpa"])
         .arg(path)
         .output();
-    let output = output.map(|it| it.stdout).unwrap_or_default();
+    let output = output.map_or_default(|it| it.stdout);
     // Each process has a line `pID`, and `aw` if it writes. Any program may read the file.
     let text = String::from_utf8_lossy(&output);
     let writers = text.split('p').filter(|it| it.contains("\naw\n"));
