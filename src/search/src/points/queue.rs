@@ -33,7 +33,7 @@ enum Round {
     Mixed,
     /// Crashes before calls, and the recovery from rare crashes.
     Before,
-    /// The second and the third call of a name.
+    /// The second and the third call of a name, and writes that are cut short, for which a trial may wait in vain.
     Later,
     /// Stalls and torn writes once more, at other calls, since one can miss.
     Again,
@@ -338,7 +338,7 @@ impl<'a> Queue<'a> {
         let after = |action| crash_at(name, true, action);
         match name.call {
             FileCall::Writes if self.actions.kills => {
-                faults.push((Round::Before, after(Action::CutWrite)));
+                faults.push((Round::Later, after(Action::CutWrite)));
             }
             // These leave a file empty that had a content.
             FileCall::Renames | FileCall::Resizes if self.actions.power_losses => {
