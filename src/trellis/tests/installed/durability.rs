@@ -135,7 +135,11 @@ fn redis_needs_a_sync_for_each_write() {
 #[test]
 fn postgresql_needs_fsync() {
     if has_postgres() {
-        let reasons = ["at And I start NODE_1", LOST];
+        let reasons = [
+            "at And I start NODE_1",
+            "an acknowledged write cannot be read",
+            LOST,
+        ];
         assert_found_and_control_clean(&with_app("postgres"), "postgres-power", &reasons);
         assert_power_losses_take_nothing(&with_app("postgres"), "1 default node");
     }

@@ -262,14 +262,14 @@ fn slowly_the_clients_work_again_during_the_second_start() {
         return;
     }
     let trellis = store("none", "");
-    // The strict rules need trials.
+    // Because of the last step, each crash needs a trial.
     trellis.write_scenario(
         "Given a cluster of 1 node
-        And the disks keep only what is synced
         And 3 clients keep reading and writing 2 keys
         When I inject random kills for 1 second
         Then no acknowledged write is lost
-        And the history is linearizable",
+        And the history is linearizable
+        When I kill NODE_1",
     );
     let options = format!("features/a.feature --crash-points --for 0s {BRIEFLY}");
     explore(&trellis, &options).assert(0, &["no failure in 1 trial"]);

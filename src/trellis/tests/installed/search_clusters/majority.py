@@ -30,6 +30,10 @@ def adopt(offered):
                     os.fsync(file.fileno())
             if target != path:
                 target.rename(path)
+            if bug != "unsynced":
+                folder = os.open(path.parent, os.O_RDONLY)
+                os.fsync(folder)
+                os.close(folder)
             state.update(offered)
         return dict(state)
 
