@@ -297,6 +297,9 @@ fn a_request_of_a_tool_that_touches_no_file_has_no_crash_point() {
 
 #[test]
 fn strict_disks_apply_to_each_scenario_with_a_power_loss() {
+    if !is_runnable() {
+        return;
+    }
     let promises = "cluster = '1 node'\nstrict_disks = true\nsurvives = ['power losses']";
     let feature = only_scenarios(&survivor("none", promises), &["Crash points"]);
     assert!(feature.contains("disks\n    And the disks keep only what is synced"));
