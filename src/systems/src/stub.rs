@@ -169,7 +169,7 @@ async fn respond(
 fn response_of(rule: &Rule) -> Result<Response, axum::http::Error> {
     let mut response = Response::builder().status(rule.status);
     for (name, value) in &rule.headers {
-        response = response.header(name, value);
+        response = response.header(name, value.as_bytes());
     }
     response.body(Body::from(rule.body.clone()))
 }

@@ -102,7 +102,8 @@ impl Backend {
         sleep(response.delay).await;
         self.system().on_received(&request, &response);
         let headers = response.headers.iter();
-        let headers = headers.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+        let headers = headers
+            .map(|(name, value)| (name.parse().unwrap(), value.as_bytes().try_into().unwrap()));
         let status = StatusCode::from_u16(response.status).unwrap();
         Ok((status, headers.collect(), response.body.into()))
     }

@@ -67,7 +67,8 @@ impl CookieJar {
         let mut sent = cookies.matches(site);
         sent.sort_by_key(|it| (Reverse(it.path.len()), it.name()));
         let pairs = sent.iter().map(|it| it.stripped().to_string());
-        pairs.reduce(|all, pair| all + "; " + &pair)?.parse().ok()
+        let all = pairs.reduce(|all, pair| all + "; " + &pair)?;
+        HeaderValue::from_bytes(all.as_bytes()).ok()
     }
 
     fn cookies(&self) -> MutexGuard<'_, CookieStore> {

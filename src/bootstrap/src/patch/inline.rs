@@ -100,6 +100,8 @@ impl<'a> Inline<'a> {
 pub(super) fn typed(text: &str) -> Value {
     match serde_saphyr::from_str(text) {
         Ok(value @ (Value::Bool(_) | Value::Number(_))) => value,
+        // An integer of more than 64 bits.
+        Err(_) if let Ok(number) = serde_json::from_str(text) => Value::Number(number),
         _ if matches!(text, "" | "~" | "null" | "Null" | "NULL") => Value::Null,
         _ => text.into(),
     }

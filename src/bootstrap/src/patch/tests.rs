@@ -172,6 +172,12 @@ fn the_key_defines_the_unit_of_a_time() {
 }
 
 #[test]
+fn an_integer_of_any_size_is_replaced_as_a_number() {
+    let result = patched("stake: 123456789012345678901234567890", "stake", "7");
+    assert_eq!(result.unwrap(), "stake: 7");
+}
+
+#[test]
 fn a_json_file_stays_json() {
     let text = "{\n\t\"id\": 123456789012345678901234567890,\n\t\"a\":{\"b\":1}\n}";
     for (value, written) in [

@@ -98,7 +98,8 @@ impl<'a> IntoIterator for &'a ArtifactSet {
 
 impl<'de> Deserialize<'de> for ArtifactSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let files = Vec::deserialize(deserializer)?;
-        Self::new(files).map_err(de::Error::custom)
+        // A template that has no files leaves the key without a value.
+        let files = Option::<Vec<_>>::deserialize(deserializer)?;
+        Self::new(files.unwrap_or_default()).map_err(de::Error::custom)
     }
 }

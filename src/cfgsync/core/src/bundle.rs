@@ -114,7 +114,8 @@ impl fmt::Display for BundlePlace {
 struct ReadBundle {
     #[serde(default)]
     version: Version,
-    nodes: Vec<ReadNode>,
+    #[serde(deserialize_with = "Option::deserialize")]
+    nodes: Option<Vec<ReadNode>>,
     #[serde(default)]
     shared_files: ArtifactSet,
 }
@@ -188,7 +189,7 @@ impl NodeArtifactsBundle {
             let problem = without_position(&error, error.location());
             NodeArtifactsBundleError::Malformed { place, problem }
         })?;
-        let nodes = nodes.into_iter().map(|node| {
+        let nodes = nodes.into_iter().flatten().map(|node| {
             let place = place(Some(node.identifier.referenced));
             let node = BundleNode {
                 identifier: node.identifier.value,
@@ -296,6 +297,15 @@ mod tests {
             files,
             [ArtifactFile::new("own", "1"), ArtifactFile::new("all", "2")]
         );
+    }
+
+    #[test]
+    fn a_key_without_a_value_is_an_empty_list() {
+        for yaml in ["nodes:\nshared_files:", "nodes:\n- identifier: a\n  files:"] {
+            let bundle = NodeArtifactsBundle::from_yaml(yaml).unwrap();
+            let node = NodeRegistration::new("a", [10, 0, 0, 1].into());
+            assert_eq!(bundle.files(&node, &Nodes::new()).unwrap(), []);
+        }
     }
 
     #[test]

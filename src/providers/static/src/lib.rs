@@ -11,7 +11,7 @@ use std::{
 };
 
 use quick_async_trait::async_trait;
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_saphyr::{DefaultMessageFormatter, MessageFormatter as _};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode, in_one_line,
@@ -54,8 +54,9 @@ impl AttachProvider for StaticProvider {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Listing {
+    #[serde(deserialize_with = "or_empty")]
     nodes: Vec<ListedNode>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     expected: BTreeSet<NodeName>,
     credential: Option<CredentialSource>,
     #[serde(rename = "version")]
@@ -73,7 +74,7 @@ struct Marked {
 struct ListedNode {
     name: NodeName,
     url: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     endpoints: BTreeMap<EndpointName, String>,
     credential: Option<CredentialSource>,
 }
@@ -122,6 +123,13 @@ fn read(file: &Path) -> Result<Discovery, DynError> {
         missing: missing.collect(),
         operations: None,
     })
+}
+
+/// A script that finds nothing leaves its key without a value.
+fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    value: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(value).map(Option::unwrap_or_default)
 }
 
 fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, serde_saphyr::Error> {

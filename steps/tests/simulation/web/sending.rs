@@ -38,6 +38,21 @@ fn cookies_are_kept_on_request_by_their_path_and_age() {
 }
 
 #[test]
+fn a_cookie_may_have_any_letters() {
+    let steps = "Given a cluster of 1 node\nAnd requests keep cookies\nWhen I send POST /login to NODE_1\nAnd I send GET /me to NODE_1";
+    let outcome = play(steps, "", |request| {
+        let cookie = request.headers.get("cookie");
+        match &*request.path {
+            "/me" if cookie.is_none_or(|it| it.as_bytes() != "city=Köln".as_bytes()) => {
+                Response::new(401, "")
+            }
+            _ => Response::ok("").with_header("Set-Cookie", "city=Köln"),
+        }
+    });
+    assert_eq!(outcome.verdict, Pass, "{}", outcome.message);
+}
+
+#[test]
 fn a_body_is_a_text_a_form_or_a_file() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("stock.csv");

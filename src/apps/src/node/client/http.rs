@@ -59,7 +59,11 @@ impl NodeClient {
             Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
         };
         for (name, value) in headers {
-            builder = builder.header(name, data::fill_text(&render(value, Escape::Nothing)?));
+            // As text, a value could only be ASCII.
+            builder = builder.header(
+                name,
+                data::fill_text(&render(value, Escape::Nothing)?).as_bytes(),
+            );
         }
         let has = |header: &str| headers.keys().any(|it| it.eq_ignore_ascii_case(header));
         let body = body

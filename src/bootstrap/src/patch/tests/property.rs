@@ -175,6 +175,8 @@ fn an_override_changes_only_the_bytes_of_its_value() {
         // Another reader than that of the overrides. Tags would change what it reads.
         let read = |text: &str| -> Value {
             let text = text.replace(" !Zk", "").replace("!Ed25519 ", "");
+            // It has no integers of that size.
+            let text = text.replace("123456789012345678901234567890", "1e29");
             serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"))
         };
         let before = read(text);
