@@ -323,7 +323,7 @@ fn other_documents() -> Vec<PathBuf> {
 /// The paths of the files that the reader of a page saves.
 fn saved_files(text: &str) -> impl Iterator<Item = &str> {
     text.lines()
-        .filter_map(|line| line.strip_prefix("<!-- file: ")?.strip_suffix(" -->"))
+        .filter_map(|line| line.strip_circumfix("<!-- file: ", " -->"))
 }
 
 /// The lines outside of fences.

@@ -69,7 +69,7 @@ fn module(text: &str) -> Module {
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
         if let Some(comment) = line.strip_prefix("///") {
-            doc.push(comment.strip_prefix(' ').unwrap_or(comment));
+            doc.push(comment.trim_prefix(' '));
         } else if let Some(expression) = expression(line) {
             expressions.push(expression);
             asserts = line.starts_with("#[then(");

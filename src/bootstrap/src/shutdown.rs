@@ -44,7 +44,7 @@ impl FromStr for StopSignal {
     type Err = UnknownSignal;
 
     fn from_str(text: &str) -> Result<Self, UnknownSignal> {
-        let name = text.strip_prefix("SIG").unwrap_or(text);
+        let name = text.trim_prefix("SIG");
         let known = Self::NAMES.into_iter().find(|known| *known == name);
         known
             .map(Self)

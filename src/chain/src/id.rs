@@ -30,7 +30,7 @@ pub(crate) type IdMap<K, V> =
 
 fn from_hex(text: &str) -> Option<[u8; 32]> {
     let mut bytes = [0; 32];
-    hex::decode_to_slice(text.strip_prefix("0x").unwrap_or(text), &mut bytes).ok()?;
+    hex::decode_to_slice(text.trim_prefix("0x"), &mut bytes).ok()?;
     Some(bytes)
 }
 

@@ -63,7 +63,7 @@ pub struct HostPort {
 impl HostPort {
     /// Canonicalises `host`.
     pub fn new(host: &str, port: u16) -> Self {
-        let unbracketed = host.strip_prefix('[').and_then(|h| h.strip_suffix(']'));
+        let unbracketed = host.strip_circumfix('[', ']');
         let bare = unbracketed.unwrap_or(host).trim_end_matches('.');
         let host = match bare.parse::<IpAddr>() {
             Ok(ip) => canonical_ip(ip).to_string(),

@@ -22,7 +22,7 @@ const ERRORS_MAX: usize = 11;
 /// # Errors
 /// All errors of the file, up to 11.
 pub fn parse(text: &str) -> Result<Document, ParseErrors> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = text.trim_prefix('\u{feff}');
     let lines = text.lines().enumerate();
     let mut parser = Parser {
         lines: lines

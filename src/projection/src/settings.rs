@@ -220,8 +220,8 @@ impl Settings {
     fn check(&self) -> Result<(), SettingsError> {
         let required = [
             ("stream", self.stream.is_empty()),
-            ("storage_path", self.storage_path.as_os_str().is_empty()),
-            ("manifest", self.manifest.as_os_str().is_empty()),
+            ("storage_path", self.storage_path.is_empty()),
+            ("manifest", self.manifest.is_empty()),
         ];
         let missing = required.iter().filter(|(_, is_missing)| *is_missing);
         let keys: Vec<_> = missing.map(|(key, _)| *key).collect();

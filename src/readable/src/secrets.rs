@@ -251,7 +251,7 @@ fn is_cut(rest: &str) -> bool {
         0
     };
     let rest = &rest[escape..];
-    let mark = rest.strip_prefix(' ').unwrap_or(rest);
+    let mark = rest.trim_prefix(' ');
     mark.starts_with("..") || mark.starts_with('…')
 }
 

@@ -185,7 +185,7 @@ impl Template {
             let rest = it
                 .trim_start_matches('@')
                 .strip_prefix(tag.trim_start_matches('@'))?;
-            rest.strip_prefix('(')?.strip_suffix(')')
+            rest.strip_circumfix('(', ')')
         })
     }
 

@@ -165,7 +165,7 @@ impl Settings {
 
     /// The file that was read, if any.
     pub fn file(&self) -> Option<&Path> {
-        Some(&*self.file).filter(|file| !file.as_os_str().is_empty())
+        Some(&*self.file).filter(|file| !file.is_empty())
     }
 
     /// The cluster `name`, in its provider's format.

@@ -40,5 +40,5 @@ pub(crate) fn spawn(scope: &Scope) -> io::Result<(UnixStream, Child, Hook)> {
 /// Checks that copies of this program take their roles.
 pub(crate) fn require_entry() -> io::Result<()> {
     let missing = || io::Error::other("this program ran no code before `main`");
-    sys::has_entry().then_some(()).ok_or_else(missing)
+    sys::has_entry().ok_or_else(missing)
 }

@@ -130,7 +130,7 @@ pub(crate) fn name_of(call: FileCall, path: &Path) -> CallCount {
 
 /// The data folder itself is `.`.
 fn shown(path: &Path) -> &Path {
-    if path.as_os_str().is_empty() {
+    if path.is_empty() {
         Path::new(".")
     } else {
         path

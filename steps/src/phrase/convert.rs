@@ -112,9 +112,7 @@ fn step(step: PickleStep<'_>) -> Step {
 /// Tags have no `@` in cucumber.
 fn tags<'a>(tags: impl IntoIterator<Item = &'a Tag>) -> Vec<String> {
     let names = tags.into_iter().map(|tag| tag.name.as_str());
-    names
-        .map(|name| name.strip_prefix('@').unwrap_or(name).to_owned())
-        .collect()
+    names.map(|name| name.trim_prefix('@').to_owned()).collect()
 }
 
 fn described(description: &str) -> Option<String> {

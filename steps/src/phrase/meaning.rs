@@ -120,7 +120,7 @@ fn forget(mentioned: &mut Vec<NodeRef>, node: &NodeRef) {
 
 /// A `check =` that refuses the step with `problem`, unless `holds` is true.
 pub(crate) fn require(holds: bool, problem: &str) -> Result<(), String> {
-    holds.then_some(()).ok_or_else(|| problem.to_owned())
+    holds.ok_or_else(|| problem.to_owned())
 }
 
 /// A `{string}` as a `T`.

@@ -188,7 +188,7 @@ impl FromStr for NodeRef {
                 text.replace(' ', ".").parse().map(Self::Named)
             }
             other => {
-                let name = other.strip_prefix("node ").unwrap_or(other);
+                let name = other.trim_prefix("node ");
                 name.trim_matches('"').parse().map(Self::Named)
             }
         }

@@ -122,7 +122,7 @@ pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
         let test = rest.split_once('`').map_or("", |(_, test)| test);
         return condition.split_at(condition.len() - test.len());
     }
-    let begin = condition.len() - condition.strip_prefix("metric ").unwrap_or(condition).len();
+    let begin = condition.len() - condition.trim_prefix("metric ").len();
     let (mut in_labels, mut in_quotes, mut is_escaped) = (false, false, false);
     let end = condition[begin..].find(|c: char| {
         match c {
@@ -151,7 +151,7 @@ fn has_untyped(json: &str) -> bool {
 }
 
 fn whole_digits(literal: &str) -> Option<String> {
-    let value = Inserted::decode(literal.strip_prefix(MARK)?.strip_suffix(MARK)?)?;
+    let value = Inserted::decode(literal.strip_circumfix(MARK, MARK)?)?;
     value.is_untyped.then_some(value.text)
 }
 

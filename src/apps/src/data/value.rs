@@ -43,7 +43,7 @@ impl ValueRef {
     /// The jq filter that it has in place of a pointer.
     pub(crate) fn filter(&self) -> Option<&str> {
         match self {
-            Self::Watched { pointer, .. } => pointer.strip_prefix('`')?.strip_suffix('`'),
+            Self::Watched { pointer, .. } => pointer.strip_circumfix('`', '`'),
             Self::Metric { .. } => None,
         }
     }
@@ -162,7 +162,7 @@ pub(crate) fn decimal(value: &Value) -> Option<BigDecimal> {
     match value {
         Value::Number(number) => number.to_string().parse().ok(),
         Value::String(text) => {
-            let digits = text.strip_prefix('-').unwrap_or(text);
+            let digits = text.trim_prefix('-');
             let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
                 && digits.ends_with(|c: char| c.is_ascii_digit())
                 && digits.chars().all(|c| c.is_ascii_digit() || c == '.');

@@ -44,7 +44,7 @@ pub fn response_in(error: &str) -> &str {
         .map_or(error, |(_, rest)| rest);
     let response = response.split(ERROR_ADVICE).next().unwrap_or_default();
     // The exit code of a command that only prints its error says nothing.
-    response.strip_prefix("0: ").unwrap_or(response)
+    response.trim_prefix("0: ")
 }
 
 /// The response of a node, or the output of a command.

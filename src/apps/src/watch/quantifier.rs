@@ -119,7 +119,7 @@ impl FromStr for Quantifier {
                 } else if let Some(rest) = text.strip_prefix("at most ") {
                     Self::AtMost(number(rest)?)
                 } else {
-                    let name = text.strip_prefix("node ").unwrap_or(text);
+                    let name = text.trim_prefix("node ");
                     let name = name.trim_matches('"').parse();
                     Self::Node(name.map_err(|error| format!("{error}"))?)
                 }

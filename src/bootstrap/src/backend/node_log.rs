@@ -99,7 +99,7 @@ fn last_lines(file: &mut File, lines: usize) -> io::Result<Vec<String>> {
     loop {
         let is_whole = window >= size;
         let end = read_end(file, size, window)?;
-        let text = end.strip_suffix(b"\n").unwrap_or(&end);
+        let text = end.trim_suffix(b"\n");
         let mut found: Vec<&[u8]> = match text {
             [] => Vec::new(),
             text => text

@@ -77,7 +77,7 @@ fn has_unit(text: &str) -> bool {
 
 pub(super) fn argument<'a>(text: &'a str, word: &str) -> Option<&'a str> {
     let inner = text.trim().strip_prefix(word)?.trim_start();
-    inner.strip_prefix('(')?.strip_suffix(')').map(str::trim)
+    inner.strip_circumfix('(', ')').map(str::trim)
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

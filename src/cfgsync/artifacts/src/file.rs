@@ -55,7 +55,7 @@ impl ArtifactFile {
                 _ => None,
             })
             .collect::<Option<_>>()?;
-        (!path.as_os_str().is_empty()).then_some(path)
+        (!path.is_empty()).then_some(path)
     }
 
     /// Writes mode and content to a new file.

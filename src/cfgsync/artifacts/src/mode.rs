@@ -52,7 +52,7 @@ impl FromStr for FileMode {
     type Err = FileModeError;
 
     fn from_str(text: &str) -> Result<Self, FileModeError> {
-        let digits = text.strip_prefix("0o").unwrap_or(text);
+        let digits = text.trim_prefix("0o");
         let bits = u32::from_str_radix(digits, 8).ok();
         bits.and_then(|bits| Self::new(bits).ok())
             .ok_or_else(|| FileModeError(text.to_owned()))

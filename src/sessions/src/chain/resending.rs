@@ -104,7 +104,7 @@ mod tests {
             let began = Instant::now();
             let call = || {
                 let is_over = began.elapsed().as_secs() >= lasts_s;
-                std::future::ready(is_over.then_some(()).ok_or_else(|| error.clone()))
+                std::future::ready(is_over.ok_or_else(|| error.clone()))
             };
 
             let answer = until_admitted(call).await;

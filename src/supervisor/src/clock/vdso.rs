@@ -86,7 +86,7 @@ impl Vdso {
         let symbols = sections.symbols(LE, original, elf::SHT_DYNSYM).ok()?;
         for symbol in symbols.iter() {
             let name = symbol.name(LE, symbols.strings()).ok()?;
-            let function = match name.strip_prefix(b"__vdso_").unwrap_or(name) {
+            let function = match name.trim_prefix(b"__vdso_") {
                 b"clock_gettime" => {
                     vdso.clock_gettime = symbol.st_value(LE);
                     CLOCK_GETTIME

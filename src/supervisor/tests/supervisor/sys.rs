@@ -204,7 +204,7 @@ pub(crate) fn wait_for_posix_timer(deadline: Timespec) -> Result<(), Errno> {
         );
         libc::sigwaitinfo(&raw const signals, ptr::null_mut())
     };
-    (signal == libc::SIGUSR1).then_some(()).ok_or(Errno::INTR)
+    (signal == libc::SIGUSR1).ok_or(Errno::INTR)
 }
 
 /// Never returns, unless `file` cannot be resized. The two ends of the file are far apart, so reading it takes a while.

@@ -33,7 +33,7 @@ pub(super) fn locate(file: &Document<'_>, path: &str) -> String {
     if file.has(path) {
         return path.to_owned();
     }
-    let in_genesis = path.strip_prefix("cryptarchia.").unwrap_or(path);
+    let in_genesis = path.trim_prefix("cryptarchia.");
     if section(in_genesis) == "genesis_block" {
         let mut places = ["", "cryptarchia.", "eras.0.cryptarchia."].into_iter();
         let place = places.find(|place| file.has(&format!("{place}genesis_block")));

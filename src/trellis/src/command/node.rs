@@ -139,7 +139,7 @@ async fn follow(file: &str, lines: usize) -> io::Result<()> {
 }
 
 fn last_lines(text: &str, lines: usize) -> &str {
-    let body = text.strip_suffix('\n').unwrap_or(text);
+    let body = text.trim_suffix('\n');
     let mut breaks = body.rmatch_indices('\n');
     match lines.checked_sub(1) {
         None => "",

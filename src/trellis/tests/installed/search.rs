@@ -102,7 +102,7 @@ fn a_search_has_three_tries_or_must_hit_in_nine_of_ten_rounds() {
         (Some(10), 2, Err("found in 8 of 10 runs")),
         (Some(0), 0, Err("found in 0 of 0 runs")),
     ] {
-        let run = |earlier| (earlier >= misses).then_some(()).ok_or(Miss(String::new()));
+        let run = |earlier| (earlier >= misses).ok_or(Miss(String::new()));
         assert_eq!(
             search(rounds, run).as_deref().map_err(String::as_str),
             expected

@@ -37,7 +37,7 @@ impl RetryTag {
             (tag.count, rest) = (Some(count.parse().ok()?), after);
         }
         if !rest.is_empty() {
-            let after = rest.strip_prefix(".after(")?.strip_suffix(')')?;
+            let after = rest.strip_circumfix(".after(", ')')?;
             tag.after = Some(humantime::parse_duration(after).ok()?);
         }
         Some(tag)

@@ -129,7 +129,7 @@ async fn run_command(
     let response = fetch(world, &client, &request, &names, within).await?;
     let response = keep_answer(world, response).await;
     let command = &response.sent.label;
-    let command = command.strip_prefix("run ").unwrap_or(command);
+    let command = command.trim_prefix("run ");
     let answer = &response.answer;
     let is_expected = answer.status == code;
     // The next step may record a secret of the output, so the note does not have it.

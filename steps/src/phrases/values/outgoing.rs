@@ -91,7 +91,7 @@ fn form_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
 
 /// The path in a cell `file(PATH)`.
 fn uploaded_path(cell: &str) -> Option<&str> {
-    cell.strip_prefix("file(")?.strip_suffix(')')
+    cell.strip_circumfix("file(", ')')
 }
 
 /// The template for a cell. A secret such as that of `Bearer env(TOKEN)` is read and concealed.

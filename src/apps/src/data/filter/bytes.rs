@@ -33,7 +33,7 @@ fn bytes(input: &Val) -> Result<&[u8], Error<Val>> {
 
 fn from_hex(input: &Val) -> Result<Val, Error<Val>> {
     let text = bytes(input)?;
-    hex::decode(text.strip_prefix(b"0x").unwrap_or(text))
+    hex::decode(text.trim_prefix(b"0x"))
         .map(Val::utf8_str)
         .map_err(|_| Error::str(format!("expected pairs of hexadecimal digits, not {input}")))
 }

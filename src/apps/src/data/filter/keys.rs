@@ -243,7 +243,7 @@ fn key_name<'a>(tokens: &Tokens<'a>, index: usize) -> Option<&'a str> {
     if is_key(text) {
         return Some(&text[1..]);
     }
-    let name = text.strip_prefix("[\"")?.strip_suffix("\"]")?;
+    let name = text.strip_circumfix("[\"", "\"]")?;
     (path_begin(tokens, index) < index && !name.contains(['"', '\\'])).then_some(name)
 }
 

@@ -12,7 +12,7 @@ impl Checker<'_> {
         };
         for text in entries {
             let sampled = self.template(text.get_ref(), &text.span(), Scope::CommandLine)?;
-            let path = sampled.strip_prefix('!').unwrap_or(&sampled);
+            let path = sampled.trim_prefix('!');
             let (problem, help) = if path.is_empty() || path.ends_with('/') || path == sample::DATA
             {
                 (

@@ -83,7 +83,7 @@ pub(super) fn id(value: Value) -> Asked<Option<String>> {
     match value {
         Value::Null => Ok(None),
         Value::String(text) => {
-            let digits = text.strip_prefix("0x").unwrap_or(&text);
+            let digits = text.trim_prefix("0x");
             Ok(digits.bytes().any(|digit| digit != b'0').then_some(text))
         }
         other => Err(unexpected("an id as a string", &other)),

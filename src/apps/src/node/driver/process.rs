@@ -210,7 +210,7 @@ impl Driver {
     /// Cancel-safe.
     async fn until_mark(&mut self) -> Result<Printed, Printed> {
         while let Ok(1..) = self.exchange().await {
-            let before = self.line.strip_suffix(b"\n").unwrap_or(&self.line);
+            let before = self.line.trim_suffix(b"\n");
             let last = before
                 .iter()
                 .rposition(|it| *it == b'\n')

@@ -168,7 +168,7 @@ fn confirms(result: &Value) -> bool {
 
 /// The text without its last line break. Clients print an empty line for a missing key.
 fn line(text: &str) -> Option<String> {
-    let text = text.strip_suffix('\n').unwrap_or(text);
+    let text = text.trim_suffix('\n');
     (!text.is_empty()).then(|| text.to_owned())
 }
 

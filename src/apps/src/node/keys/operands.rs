@@ -80,7 +80,7 @@ impl NodeClient {
                 (line, Some(call.to_json().to_string()))
             }
         };
-        let line = line.strip_prefix("run ").unwrap_or(&line).to_owned();
+        let line = line.trim_prefix("run ").to_owned();
         Some(line + &body.map_or_default(|it| format!("\n{it}")))
     }
 
