@@ -224,7 +224,7 @@ async fn an_invalid_override_is_rejected_before_the_node_starts() {
     let mut one = node("A", &[]);
     one.overrides.insert("pears".into(), "[]".into());
     let error = failure(test_folder.request(app.clone(), vec![one])).await;
-    assert!(matches!(error, BootstrapError::Patch { .. }), "{error}");
+    std::assert_matches!(error, BootstrapError::Patch { .. }, "{error}");
     assert_eq!(app.events(), Vec::<String>::new());
     test_folder.assert_clean();
 }
@@ -261,7 +261,7 @@ async fn cancelling_removes_everything_that_was_started() {
     }
     test_folder.cancel.cancel();
     let error = boot.await.unwrap();
-    assert!(matches!(error, BootstrapError::Cancelled(_)), "{error}");
+    std::assert_matches!(error, BootstrapError::Cancelled(_), "{error}");
     test_folder.assert_clean();
 }
 
@@ -312,7 +312,7 @@ async fn an_invalid_override_is_not_kept() {
     let a = "A".parse().unwrap();
     let overriding = |path: &str| BTreeMap::from([(path.to_owned(), "[X]".to_owned())]);
     let refused = fleet.override_config(&a, &overriding("pears")).unwrap_err();
-    assert!(matches!(refused, BootstrapError::Patch { .. }), "{refused}");
+    std::assert_matches!(refused, BootstrapError::Patch { .. }, "{refused}");
     fleet.override_config(&a, &overriding("peers")).unwrap();
     fleet.configure(&a).await.unwrap();
     tear_down(cluster).await;

@@ -141,8 +141,9 @@ async fn a_stale_branch_is_left_and_its_blocks_can_still_be_read() {
     // The other node never had the full block.
     assert_eq!(two.source.block(lost).await.unwrap(), None);
     let refused = one.source.submit("00").await.unwrap_err();
-    assert!(
-        matches!(refused.kind, SourceErrorKind::Node { code: -22, .. }),
+    std::assert_matches!(
+        refused.kind,
+        SourceErrorKind::Node { code: -22, .. },
         "{refused}"
     );
     let mempool = one

@@ -86,20 +86,13 @@ async fn refusals_name_node_operation_and_requirement() {
         r#"there is no node "Z"; known nodes: A"#
     );
     let resumed = cluster.resume(&a).await.unwrap_err();
-    assert!(
-        matches!(
-            &resumed,
+    std::assert_matches!(&resumed,
             OperationError::Refused(Refusal::WrongState { node, operation: Operation::Resume, .. })
-                if *node == a
-        ),
-        "{resumed}"
-    );
+                if *node == a,
+        "{resumed}");
     let isolation = trellis::network::NetworkFault::Isolate(a);
     let disturbed = trellis_runtime::Fault::inject(&isolation, &cluster).await;
-    assert!(
-        matches!(disturbed, Err(OperationError::NoNetwork)),
-        "{disturbed:?}"
-    );
+    std::assert_matches!(disturbed, Err(OperationError::NoNetwork));
     cluster.release().await.unwrap();
     test_folder.assert_clean();
 }

@@ -26,7 +26,7 @@ fn a_script_runs_the_tests_of_each_owner() {
     let parts = parts_for("unknown");
     for row in rows(".ci/owners") {
         let owner = &row[0];
-        assert!(matches!(row.len(), 2 | 3), "{row:?}");
+        std::assert_matches!(row.len(), 2 | 3, "{row:?}");
         assert!(owner == "gate" || parts.contains(owner), "{row:?}");
         assert!(
             scripts.contains(&format!(".ci/tests of {owner}")),

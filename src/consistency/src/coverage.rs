@@ -507,11 +507,11 @@ mod tests {
         assert_eq!(gap_with_fault(10, Some(50)), Some(Gap::FaultsBeforeClients));
         for (begin_us, end_us) in [(126, 129), (300, 400)] {
             let gap = gap_with_fault(begin_us, Some(end_us));
-            assert!(matches!(gap, Some(Gap::IdleFault(_))), "{gap:?}");
+            std::assert_matches!(gap, Some(Gap::IdleFault(_)));
         }
         for (begin_us, end_us) in [(120, Some(191)), (300, None)] {
             let gap = gap_with_fault(begin_us, end_us);
-            assert!(matches!(gap, Some(Gap::NoRecovery(_))), "{gap:?}");
+            std::assert_matches!(gap, Some(Gap::NoRecovery(_)));
         }
     }
 }

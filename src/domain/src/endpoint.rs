@@ -341,21 +341,15 @@ mod tests {
     #[test]
     fn an_error_names_the_missing_part() {
         assert!(http("10.0.0.1:80").is_err());
-        assert!(matches!(
-            http("tcp://10.0.0.1"),
-            Err(EndpointError::NoPort { .. })
-        ));
-        assert!(matches!(
+        std::assert_matches!(http("tcp://10.0.0.1"), Err(EndpointError::NoPort { .. }));
+        std::assert_matches!(
             "host".parse::<HostPort>(),
             Err(EndpointError::NoPort { .. })
-        ));
+        );
         for text in ["::1", "::1:80", "fe80::1:80"] {
             let error = text.parse::<HostPort>().unwrap_err();
-            assert!(matches!(error, EndpointError::NoBrackets { .. }), "{error}");
+            std::assert_matches!(error, EndpointError::NoBrackets { .. }, "{error}");
         }
-        assert!(matches!(
-            ":80".parse::<HostPort>(),
-            Err(EndpointError::NoHost { .. })
-        ));
+        std::assert_matches!(":80".parse::<HostPort>(), Err(EndpointError::NoHost { .. }));
     }
 }

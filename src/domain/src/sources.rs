@@ -349,7 +349,7 @@ mod tests {
         let error = managed(vec![node("A", &[]), node("A", &[])])
             .validate()
             .unwrap_err();
-        assert!(matches!(error, SourcesError::DuplicateName(name) if name.as_str() == "A"));
+        std::assert_matches!(error, SourcesError::DuplicateName(name) if name.as_str() == "A");
     }
 
     #[test]

@@ -39,10 +39,10 @@ async fn gzip_is_decompressed_and_other_compression_is_an_error() {
     let read = body(answer("/gzip").await.unwrap(), 100).await.unwrap();
     assert_eq!(read, ANSWER.as_bytes());
     let error = body(answer("/br").await.unwrap(), 100).await.unwrap_err();
-    assert!(matches!(&error, BodyError::Compressed { encoding } if encoding == "br"));
+    std::assert_matches!(&error, BodyError::Compressed { encoding } if encoding == "br");
     // The limit applies to the decompressed body.
     let error = body(answer("/gzip").await.unwrap(), 10).await.unwrap_err();
-    assert!(matches!(error, BodyError::TooLarge { bytes_max: 10 }));
+    std::assert_matches!(error, BodyError::TooLarge { bytes_max: 10 });
 }
 
 #[tokio::test]

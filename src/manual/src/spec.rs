@@ -401,7 +401,7 @@ mod tests {
     fn a_cluster_is_attached_to_with_its_credential() {
         let attach = "[attach]\nprovider = \"up\"\ncluster = \"demo\"\ncredential.bearer.token_env = \"CARGO_PKG_NAME\"\n";
         let scenario = scenario(attach).unwrap();
-        assert!(matches!(scenario.sources, ScenarioSources::Attached { .. }));
+        std::assert_matches!(scenario.sources, ScenarioSources::Attached { .. });
         let token = Credential::Bearer(env!("CARGO_PKG_NAME").parse().unwrap());
         assert_eq!(scenario.attached_credential, Some(token));
     }

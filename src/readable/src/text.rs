@@ -71,7 +71,7 @@ mod tests {
             "a\\u{1b}[2J\\u{9b}1m\\u{7f}\\u{0}\\rb\\u{202e}c\\u{2066}"
         );
         for kept in ["", "two\nlines\tand a tab", "Grüße, 世界 🦀"] {
-            assert!(matches!(text(kept), Cow::Borrowed(same) if same == kept));
+            std::assert_matches!(text(kept), Cow::Borrowed(same) if same == kept);
         }
         assert_eq!(text("Windows\r\n\u{7}"), "Windows\n\\u{7}");
     }

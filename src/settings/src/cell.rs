@@ -155,10 +155,10 @@ mod tests {
     #[test]
     fn a_variable_that_is_not_set_or_not_named_is_an_error() {
         for cell in ["env(MISSING)", "env( EMPTY )"] {
-            assert!(matches!(resolve(cell), Err(CellError::NotSet { .. })));
+            std::assert_matches!(resolve(cell), Err(CellError::NotSet { .. }));
         }
         for cell in ["env()", "env(TOKEN", "env(A B)"] {
-            assert!(matches!(resolve(cell), Err(CellError::NoName { .. })));
+            std::assert_matches!(resolve(cell), Err(CellError::NoName { .. }));
         }
     }
 

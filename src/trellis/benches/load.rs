@@ -108,7 +108,7 @@ impl Bench {
             folder,
         };
         while TcpStream::connect(address).is_err() {
-            assert!(matches!(bench.nginx.try_wait(), Ok(None)), "nginx ended");
+            std::assert_matches!(bench.nginx.try_wait(), Ok(None), "nginx ended");
             sleep(Duration::from_millis(10));
         }
         bench

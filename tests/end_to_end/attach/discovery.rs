@@ -16,10 +16,7 @@ async fn an_attached_cluster_without_nodes_is_an_error() {
         attached("static", &listing, Vec::new()),
     ))
     .await;
-    assert!(
-        matches!(error, BootstrapError::NothingFound { .. }),
-        "{text}"
-    );
+    std::assert_matches!(error, BootstrapError::NothingFound { .. }, "{text}");
     assert!(text.contains("no node was found in static:"), "{text}");
     assert!(text.contains("GONE (it is expected"), "{text}");
     test_folder.assert_clean();
@@ -34,10 +31,7 @@ async fn a_partial_cluster_is_accepted_if_the_policy_can_be_met() {
         let mut request = request(&test_folder, attached("static", &listing, Vec::new()));
         request.spec.readiness = policy;
         let (error, text) = failure(request).await;
-        assert!(
-            matches!(error, BootstrapError::TooFewFound { .. }),
-            "{text}"
-        );
+        std::assert_matches!(error, BootstrapError::TooFewFound { .. }, "{text}");
         assert!(text.contains("with the 2 nodes found in static:"), "{text}");
         assert!(text.contains("LISTED_3 (it is expected"), "{text}");
     }

@@ -106,11 +106,9 @@ async fn assert_ownership_clash(test_folder: TestFolder, mut request: BootstrapR
     let listed = external("LISTED", url);
     request.spec.sources = mixed(vec![node("OURS", &[])], vec![listed]);
     let (error, text) = failure(request).await;
-    assert!(
-        matches!(
-            error,
-            BootstrapError::Merge(MergeError::OwnershipClash { .. })
-        ),
+    std::assert_matches!(
+        error,
+        BootstrapError::Merge(MergeError::OwnershipClash { .. }),
         "{text}"
     );
     for origin in ["managed (local)", "external (the test's list of LISTED)"] {

@@ -32,8 +32,9 @@ async fn a_borrowed_node_rejects_other_operations_than_query_and_submit() {
         Operation::DisturbNetwork,
     ] {
         let refused = cluster.permit(&one, operation).unwrap_err();
-        assert!(
-            matches!(refused, OperationError::Refused(Refusal::Borrowed { .. })),
+        std::assert_matches!(
+            refused,
+            OperationError::Refused(Refusal::Borrowed { .. }),
             "{operation}: {refused}"
         );
     }
@@ -41,7 +42,7 @@ async fn a_borrowed_node_rejects_other_operations_than_query_and_submit() {
         assert!(cluster.permit(&one, operation).is_ok(), "{operation}");
     }
     let joined = cluster.join(&node("OURS", &[]), super::READY_WITHIN).await;
-    assert!(matches!(joined, Err(BootstrapError::NoFleet { .. })));
+    std::assert_matches!(joined, Err(BootstrapError::NoFleet { .. }));
     let kept = tempfile::tempdir().unwrap();
     cluster.collect(kept.path()).await;
     assert_eq!(std::fs::read_dir(kept.path()).unwrap().count(), 0);
@@ -62,11 +63,9 @@ async fn a_scenario_that_would_change_a_borrowed_node_is_rejected_before_it_star
     }];
     let folder = request.cluster.folder.clone();
     let (error, text) = failure(request).await;
-    assert!(
-        matches!(
-            error,
-            BootstrapError::Preflight(ValidationError::Refused(_))
-        ),
+    std::assert_matches!(
+        error,
+        BootstrapError::Preflight(ValidationError::Refused(_)),
         "{text}"
     );
     assert!(
@@ -119,15 +118,15 @@ async fn an_opt_in_allows_an_operation_and_is_recorded() {
         "opted in by the feature: pause LISTED_1, which is borrowed (attached (signals:any))";
     assert!(written.iter().any(|text| text == wanted), "{written:?}");
 
-    assert!(matches!(
+    std::assert_matches!(
         cluster.pause(&two).await,
         Err(OperationError::Refused(Refusal::Borrowed { .. }))
-    ));
+    );
     for operation in [Operation::Kill, Operation::PatchConfig] {
-        assert!(matches!(
+        std::assert_matches!(
             cluster.permit(&one, operation),
             Err(OperationError::Refused(Refusal::Incapable { .. }))
-        ));
+        );
     }
     cluster.release().await.unwrap();
     test_folder.assert_clean();

@@ -70,7 +70,7 @@ async fn no_policy_hides_a_managed_node_that_ended() {
         let mut request = request(&test_folder, mixed(nodes, foreign.all()));
         request.spec.readiness = readiness;
         let (error, text) = failure(request).await;
-        assert!(matches!(error, BootstrapError::Exited { .. }), "{text}");
+        std::assert_matches!(error, BootstrapError::Exited { .. }, "{text}");
         assert!(text.contains("CRASHES ended before it was ready"), "{text}");
     }
     test_folder.assert_clean();

@@ -312,7 +312,7 @@ mod tests {
             "0123456789012345678901234",
             "\"é\\",
         ] {
-            assert!(matches!(read(text), Err(JsonError::Syntax(_))), "{text}");
+            std::assert_matches!(read(text), Err(JsonError::Syntax(_)), "{text}");
         }
     }
 

@@ -233,7 +233,7 @@ mod tests {
             let mut chunks = 0;
             while scan.read(&log).next().is_some() {
                 assert!(scan.unfinished.len() + scan.overlap.len() < CHUNK_BYTES);
-                assert!(matches!(scan.finding(), Finding::Unknown(_)));
+                std::assert_matches!(scan.finding(), Finding::Unknown(_));
                 chunks += 1;
             }
             assert_eq!(scan.finding(), Finding::Logged, "split at {split}");

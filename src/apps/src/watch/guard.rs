@@ -217,6 +217,6 @@ mod tests {
 
         requests.close();
 
-        assert!(matches!(asked.now_or_never(), Some(None)));
+        std::assert_matches!(asked.now_or_never(), Some(None));
     }
 }

@@ -191,7 +191,7 @@ mod tests {
         }
         assert!(changes.has_changed().unwrap());
         let resolution = source.resolve(&node(10)).await.unwrap();
-        assert!(matches!(resolution, ConfigResolution::Ready(_)));
+        std::assert_matches!(resolution, ConfigResolution::Ready(_));
     }
 
     #[tokio::test]

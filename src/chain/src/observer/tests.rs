@@ -396,7 +396,7 @@ async fn a_transaction_is_not_final_while_a_node_does_not_answer() {
         .await;
 
     let state = view.inclusion(&id, &["NODE_1"]).unwrap();
-    assert!(matches!(state, Inclusion::Included { .. }), "{state}");
+    std::assert_matches!(state, Inclusion::Included { .. }, "{state}");
 }
 
 #[tokio::test(start_paused = true)]

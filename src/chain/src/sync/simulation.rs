@@ -283,10 +283,7 @@ async fn a_balancer_over_two_branches_confirms_neither() {
 
             let verdict = check.run(|_| {}).await.progress.verdict;
 
-            assert!(
-                matches!(verdict.verdict, Verdict::NoTarget(_)),
-                "{shown}: {verdict}"
-            );
+            std::assert_matches!(verdict.verdict, Verdict::NoTarget(_), "{shown}: {verdict}");
         }
     }
 }

@@ -58,7 +58,7 @@ async fn each_problem_has_its_own_verdict() {
 
     assert_eq!(verdict(&[]).await, Verdict::NoTarget(NoTarget::NoPeers));
     let stalled = verdict(&peers).await;
-    assert!(matches!(stalled, Verdict::NoTarget(NoTarget::Stalled { at, .. }) if at.height == 30));
+    std::assert_matches!(stalled, Verdict::NoTarget(NoTarget::Stalled { at, .. }) if at.height == 30);
 
     let others = [MemoryNode::new("peer-4"), MemoryNode::new("peer-5")];
     for peer in &others {
@@ -89,10 +89,10 @@ async fn each_problem_has_its_own_verdict() {
 
     let foreign = MemoryNode::of_network("NODE_2", 1);
     let report = check(&foreign, &peers_at(30)).run(|_| {}).await;
-    assert!(matches!(
+    std::assert_matches!(
         report.progress.verdict.verdict,
         Verdict::OtherNetwork { .. }
-    ));
+    );
     assert!(!report.timed_out, "waiting does not help");
 }
 
@@ -107,10 +107,7 @@ async fn a_peer_with_false_data_is_named_and_does_not_count() {
 
         assert!(verdict.is_synced(), "{verdict}");
         assert_eq!(verdict.target.unwrap().height, 30);
-        assert!(
-            matches!(verdict.peers[2].state, PeerState::Lying { .. }),
-            "{verdict}"
-        );
+        std::assert_matches!(verdict.peers[2].state, PeerState::Lying { .. }, "{verdict}");
     }
 }
 
@@ -129,7 +126,7 @@ async fn a_peer_that_grafts_the_target_on_a_fork_has_no_effect() {
 
     assert_eq!(verdict.verdict, Verdict::Forked, "{verdict}");
     let state = &verdict.locals[0].state;
-    assert!(matches!(state, LocalState::Forked { common, depth: 1 } if common.height == 28));
+    std::assert_matches!(state, LocalState::Forked { common, depth: 1 } if common.height == 28);
 }
 
 #[tokio::test(start_paused = true)]
@@ -168,8 +165,9 @@ async fn a_peer_that_cannot_know_confirms_no_node() {
 
         let Conclusion { report, text, .. } = check.conclude(|_| {}).await;
 
-        assert!(
-            matches!(report.progress.verdict.verdict, Verdict::NoTarget(_)),
+        std::assert_matches!(
+            report.progress.verdict.verdict,
+            Verdict::NoTarget(_),
             "{text}"
         );
         assert!(

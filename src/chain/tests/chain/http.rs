@@ -66,10 +66,7 @@ async fn credentials_are_sent_and_never_shown() {
     }
     for auth in [HttpAuth::None, basic("wrong")] {
         let error = ask(config(&url, auth)).await.unwrap_err();
-        assert!(matches!(
-            error.kind,
-            SourceErrorKind::Unauthorised { status: 401 }
-        ));
+        std::assert_matches!(error.kind, SourceErrorKind::Unauthorised { status: 401 });
         assert!(!format!("{error} {error:?}").contains("wrong"));
     }
     for (url, expected) in [
@@ -96,7 +93,7 @@ async fn calls_to_unreachable_and_hanging_nodes_end() {
     let mut silent = config(&url, HttpAuth::None);
     silent.within = Duration::from_millis(50);
     let error = ask(silent.clone()).await.unwrap_err();
-    assert!(matches!(error.kind, SourceErrorKind::TimedOut { within } if within == silent.within));
+    std::assert_matches!(error.kind, SourceErrorKind::TimedOut { within } if within == silent.within);
 
     drop(listener);
     let error = ask(config(&url, HttpAuth::None)).await.unwrap_err();

@@ -166,8 +166,5 @@ async fn errors_name_the_node_the_call_and_what_to_check() {
     assert!(error.to_string().contains(expected), "{error}");
     assert!(error.is_answer());
     let error = node.submit("{}").await.unwrap_err();
-    assert!(
-        matches!(error.kind, SourceErrorKind::Unsupported),
-        "{error}"
-    );
+    std::assert_matches!(error.kind, SourceErrorKind::Unsupported, "{error}");
 }

@@ -189,7 +189,7 @@ fn nodes_that_share_one_queue_need_not_share_another() {
     history.add_final_reads([done("A", Action::Dequeue { value: None }, 21)]);
     assert!(history.losses().is_none());
     for gap in [history.gap_of_drains(), history.gap_of_doubles()] {
-        assert!(matches!(gap, Some(Gap::UndrainedNode(_))), "{gap:?}");
+        std::assert_matches!(gap, Some(Gap::UndrainedNode(_)));
     }
 }
 

@@ -177,7 +177,7 @@ fn a_pass_needs_commits_that_depend_on_other_clients_and_final_reads() {
     assert_eq!(gap(50, apart), Some(Gap::FewConflicts(0)));
     let mixed = "2 0 3: x=; 1 2 5: x+a y+a; 2 4 7: x+b; 1 6 7: x=a,b; final 8 9: x=a,b y=a";
     assert_eq!(gap(50, mixed), None);
-    assert!(matches!(gap(49, mixed), Some(Gap::FewCommits(_))));
+    std::assert_matches!(gap(49, mixed), Some(Gap::FewCommits(_)));
     let one_key = mixed.replace(" y+a", "");
     assert_eq!(gap(50, &one_key), Some(Gap::NoSeveralKeys));
     for (from, to, missing) in [
@@ -189,7 +189,7 @@ fn a_pass_needs_commits_that_depend_on_other_clients_and_final_reads() {
         assert_eq!(gap, Some(Gap::NoDependency(missing)));
     }
     let unread = gap(50, &mixed.replace(" y=a", ""));
-    assert!(matches!(unread, Some(Gap::NoFinalRead(_))), "{unread:?}");
+    std::assert_matches!(unread, Some(Gap::NoFinalRead(_)));
 }
 
 #[test]

@@ -194,7 +194,7 @@ fn two_nodes_cannot_share_a_name() {
     let error = inventory
         .merge([external("A", 1), external("A", 2)])
         .unwrap_err();
-    assert!(matches!(error, MergeError::NameTaken { .. }), "{error}");
+    std::assert_matches!(error, MergeError::NameTaken { .. }, "{error}");
 }
 
 #[test]

@@ -187,7 +187,7 @@ async fn only_the_first_dropped_request_is_taken_for_a_keep_alive_timeout() {
         let dropped = async { drop(listener.accept().await.unwrap()) };
         let both = async { tokio::join!(kept.send(address, &request, 100), dropped) };
         let (third, ()) = timeout(CONNECTED_WITHIN, both).await.unwrap();
-        assert!(matches!(third, Err(SendError::Http(it)) if !it.is_idle_reset()));
+        std::assert_matches!(third, Err(SendError::Http(it)) if !it.is_idle_reset());
     }
 }
 

@@ -207,7 +207,7 @@ async fn a_poll_that_blocks_its_thread_is_reported_as_failing() {
     let expected = "the poll did not end within 10ms and blocks its thread";
     assert_eq!(error, expected);
     let kind = &handle.last_failure().unwrap().kind;
-    assert!(matches!(kind, FailureKind::Blocking { .. }));
+    std::assert_matches!(kind, FailureKind::Blocking { .. });
     handle
         .wait_until(LONG, |seen| seen.polls == 2)
         .await

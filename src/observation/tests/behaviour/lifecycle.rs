@@ -22,7 +22,7 @@ fn assert_stopped(status: &ObservationStatus, expected: StopReason) {
 async fn an_observation_is_starting_until_its_first_cycle_ends() {
     let (_runtime, handle) = Scripted::quiet().start();
     assert!(handle.latest().is_none());
-    assert!(matches!(handle.status(), ObservationStatus::Starting));
+    std::assert_matches!(handle.status(), ObservationStatus::Starting);
 
     let first = handle.wait_until(LONG, |_| true).await.unwrap();
 

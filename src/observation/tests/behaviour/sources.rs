@@ -102,10 +102,7 @@ async fn a_slow_source_does_not_delay_the_others() {
         ["slow", "quick", "refusing"],
         "in the order of the sources"
     );
-    assert!(matches!(
-        polls[0].result,
-        Err(SourcePollError::TimedOut { .. })
-    ));
+    std::assert_matches!(polls[0].result, Err(SourcePollError::TimedOut { .. }));
     assert_eq!(*polls[1].result.as_ref().unwrap(), 7);
     let refused = polls[2].result.as_ref().unwrap_err();
     assert_eq!(

@@ -50,7 +50,7 @@ fn a_complete_generation_is_served_and_can_be_rolled_back_until_retirement() {
         generation,
     };
     let refused = decided(&plan, &serve(2), false);
-    assert!(matches!(refused, Err(DecisionError::NotComplete(..))));
+    std::assert_matches!(refused, Err(DecisionError::NotComplete(..)));
     plan = decided(&plan, &serve(2), true).unwrap();
     plan = decided(&plan, &serve(1), true).unwrap();
     assert_eq!(plan.served, 1);
@@ -59,13 +59,13 @@ fn a_complete_generation_is_served_and_can_be_rolled_back_until_retirement() {
     assert_ne!(plan.generations[&2].state, GenerationState::Retired);
     plan.retire_old(0);
     let gone = decided(&plan, &serve(2), true);
-    assert!(matches!(gone, Err(DecisionError::NoGeneration(..))));
+    std::assert_matches!(gone, Err(DecisionError::NoGeneration(..)));
     let retire = Decision::Retire {
         projection: "account".into(),
         generation: 1,
     };
     let served = decided(&plan, &retire, true);
-    assert!(matches!(served, Err(DecisionError::Served(..))));
+    std::assert_matches!(served, Err(DecisionError::Served(..)));
 }
 
 #[test]

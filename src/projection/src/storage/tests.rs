@@ -114,10 +114,7 @@ fn a_second_process_is_refused_and_the_store_is_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
     let second = ViewStore::open(folder.path(), BYTES_MAX).err();
-    assert!(
-        matches!(second, Some(StorageError::Locked(_))),
-        "{second:?}"
-    );
+    std::assert_matches!(second, Some(StorageError::Locked(_)));
     assert_eq!(
         store.snapshot().unwrap().served(&"account".into()).unwrap(),
         None
@@ -178,7 +175,7 @@ fn a_full_store_reports_it_and_continues_with_more_room() {
         }
         assert!(last < 1_000, "the store never became full");
     };
-    assert!(matches!(error, StorageError::Full(_)), "{error:?}");
+    std::assert_matches!(error, StorageError::Full(_));
     drop(store);
     let store = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
     let found = store

@@ -175,10 +175,7 @@ mod tests {
             },
             0,
         );
-        assert!(matches!(
-            truncated,
-            BlockedReason::StreamTruncated { last: 99, .. }
-        ));
+        std::assert_matches!(truncated, BlockedReason::StreamTruncated { last: 99, .. });
         let published = [(100, 2_000)].into();
         let rewritten = at(
             StreamState {
@@ -187,7 +184,7 @@ mod tests {
             },
             0,
         );
-        assert!(matches!(rewritten, BlockedReason::StreamRewritten { .. }));
+        std::assert_matches!(rewritten, BlockedReason::StreamRewritten { .. });
         let lost = at(
             StreamState {
                 first: 150,
@@ -195,7 +192,7 @@ mod tests {
             },
             149,
         );
-        assert!(matches!(lost, BlockedReason::EventsLost { first: 150, .. }));
+        std::assert_matches!(lost, BlockedReason::EventsLost { first: 150, .. });
         let other = examine(&facts(), &checkpoint(), "OTHERS", 0);
         assert_eq!(other, Err(BlockedReason::SourceChanged));
     }

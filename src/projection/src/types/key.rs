@@ -253,8 +253,6 @@ mod tests {
         let key = |kind: &str, id: &str| ViewKey::new(TenantId::default(), kind.into(), id.into());
         assert_eq!(key("account", ""), Err(KeyError::EmptyId));
         assert_eq!(key("", "1"), Err(KeyError::EmptyType));
-        assert!(
-            matches!(key("account", &long), Err(KeyError::TooLong { bytes }) if bytes > KEY_BYTES_MAX)
-        );
+        std::assert_matches!(key("account", &long), Err(KeyError::TooLong { bytes }) if bytes > KEY_BYTES_MAX);
     }
 }

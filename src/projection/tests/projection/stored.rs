@@ -116,10 +116,7 @@ fn leftovers_without_data_are_not_a_store_of_format_1() {
         await_closed(folder.path());
         let _open = ViewStore::open(folder.path(), BYTES_MAX).unwrap();
         let second = ViewStore::open(folder.path(), BYTES_MAX).err();
-        assert!(
-            matches!(second, Some(StorageError::Locked(_))),
-            "{second:?}"
-        );
+        std::assert_matches!(second, Some(StorageError::Locked(_)));
     }
 }
 

@@ -112,15 +112,12 @@ fn limits_hold_at_instantiation_and_in_recursion() {
     let simd = format!("(drop (i32x4.splat (i32.const 1))) {ANSWER}");
     assert_eq!(keys(MEMORY, &simd), Ok(1));
     let recursion = keys(MEMORY, "(call $key (i32.const 0) (i32.const 0))");
-    assert!(
-        matches!(recursion, Err(ProgramError::Contract { .. })),
-        "{recursion:?}"
-    );
+    std::assert_matches!(recursion, Err(ProgramError::Contract { .. }));
     let looping = format!("{MEMORY} (func $start (loop $on (br $on))) (start $start)");
     assert_eq!(
         keys(&looping, ANSWER),
         Err(ProgramError::Gas { gas_max: 100_000 })
     );
     let large = keys(r#"(memory (export "memory") 1025)"#, ANSWER);
-    assert!(matches!(large, Err(ProgramError::Size { .. })), "{large:?}");
+    std::assert_matches!(large, Err(ProgramError::Size { .. }));
 }

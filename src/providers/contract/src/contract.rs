@@ -48,10 +48,7 @@ pub async fn nodes_have_their_files_and_can_be_reached(backend: Backend) {
     let outside = ArtifactFile::new("../data/log", "");
     let refused = cluster.control.configure(&node("NODE_1"), &[outside]).await;
     let refused = refused.unwrap_err();
-    assert!(
-        matches!(refused, ProviderError::PathEscape { .. }),
-        "{refused}"
-    );
+    std::assert_matches!(refused, ProviderError::PathEscape { .. }, "{refused}");
     cluster.control.teardown().await.unwrap();
 }
 

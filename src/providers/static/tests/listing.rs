@@ -139,9 +139,6 @@ async fn a_secret_comes_from_a_variable_or_a_file_only() {
 async fn a_cluster_without_a_file_is_unknown() {
     let error = StaticProvider.discover("/nowhere/shop.yaml").await;
     let error = error.unwrap_err();
-    assert!(
-        matches!(error, AttachError::UnknownCluster { .. }),
-        "{error}"
-    );
+    std::assert_matches!(error, AttachError::UnknownCluster { .. }, "{error}");
     assert!(error.to_string().contains("/nowhere/shop.yaml"), "{error}");
 }

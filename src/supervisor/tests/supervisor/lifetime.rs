@@ -62,10 +62,7 @@ fn the_end_of_a_supervisor_ends_its_node_and_refuses_new_ones() {
 
     assert_eq!(node.receive(), None);
     assert_eq!(node.process.wait().unwrap().signal(), Some(libc::SIGKILL));
-    assert!(matches!(
-        rig.supervisor.freeze(),
-        Err(SupervisorError::Failed { .. })
-    ));
+    std::assert_matches!(rig.supervisor.freeze(), Err(SupervisorError::Failed { .. }));
     let refusal = rig.spawn(Node::command(rig.root.path())).err().unwrap();
     assert_eq!(refusal.raw_os_error(), Some(libc::EPIPE));
 }

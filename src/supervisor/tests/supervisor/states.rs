@@ -258,7 +258,7 @@ fn a_state_is_not_restored_while_a_process_has_an_id_of_its_node() {
     let moments = States(&rig.supervisor).finish().unwrap().moments;
     // The supervisor kills it, and it keeps its id until it is waited for.
     let restored = States(&rig.supervisor).restore(moments[0].states[0].number);
-    assert!(matches!(restored, Ok(Restored::IdInUse)));
+    std::assert_matches!(restored, Ok(Restored::IdInUse));
     assert_eq!(rig.text("log"), "x");
 }
 

@@ -12,10 +12,8 @@ fn briefs(feature: &str) -> Vec<String> {
 fn assert_refused(feature: &str, line: usize, part: &str) {
     let briefs = briefs(feature);
     let place = format!("features/a.feature:{line}: ");
-    assert!(
-        matches!(&briefs[..], [one] if one.starts_with(&place) && one.contains(part)),
-        "{feature}\n{briefs:?}"
-    );
+    std::assert_matches!(&briefs[..], [one] if one.starts_with(&place) && one.contains(part),
+        "{feature}\n{briefs:?}");
 }
 
 #[test]

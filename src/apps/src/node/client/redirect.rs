@@ -171,6 +171,6 @@ mod tests {
     async fn a_circle_is_a_refusal() {
         let nodes = ["http://node-1/", "http://node-0/"].map(redirecting);
         let written = first_of(nodes.into()).await.write_key("k", "v").await;
-        assert!(matches!(written, Err(KeyError::Refused(_))), "{written:?}");
+        std::assert_matches!(written, Err(KeyError::Refused(_)));
     }
 }

@@ -35,10 +35,7 @@ async fn old_blocks_are_read_once_a_transaction_is_named() {
 
     let after = observation.poll().await;
     let found = after.inclusion(&OLD, &["NODE_1"]);
-    assert!(
-        matches!(found, Some(Inclusion::Finalised { block }) if block.height == 1),
-        "{found:?}"
-    );
+    std::assert_matches!(found, Some(Inclusion::Finalised { block }) if block.height == 1);
     assert_eq!(search.gap(&after, &after.nodes["NODE_1"], &ABSENT), None);
 }
 

@@ -241,10 +241,7 @@ async fn a_node_that_comes_and_goes_does_not_hide_another_that_stops() {
     let claim = lapse_of(SyncInvariant::new(watch, SILENCE_MAX, |_| None), 120);
     let (lapse, ()) = tokio::join!(claim, restarts);
 
-    assert!(
-        matches!(lapse, Some((LapseCause::Left, 46..50))),
-        "{lapse:?}"
-    );
+    std::assert_matches!(lapse, Some((LapseCause::Left, 46..50)));
 }
 
 #[tokio::test(start_paused = true)]

@@ -173,7 +173,7 @@ fn a_query_reads_no_more_views_than_it_may() {
     assert!(answer.rows.is_empty() && answer.next_cursor.is_some());
     assert_eq!((answer.scanned, answer.checkpoint), (10, SEQUENCE));
     let error = run(json!({"view": "thing", "sort": [{"field": "n"}]})).unwrap_err();
-    assert!(matches!(error, QueryError::TooManyViews { scanned: 10 }));
+    std::assert_matches!(error, QueryError::TooManyViews { scanned: 10 });
     // The filter narrows the scan.
     let by_prefix = json!({"view": "thing", "filter": {"$id": {"prefix": "001"}}, "sort": [{"field": "n", "dir": "desc"}], "limit": 1});
     assert_eq!(ids(&run(by_prefix).unwrap().rows), ["0019"]);
@@ -193,12 +193,12 @@ fn a_cursor_belongs_to_its_filter_and_sort() {
     let larger = json!({"view": "thing", "sort": [{"field": "n"}], "limit": 3});
     assert_eq!(ids(&with(larger).unwrap().rows), ["0002", "0003", "0004"]);
     let other = json!({"view": "thing", "sort": [{"field": "n", "dir": "desc"}]});
-    assert!(matches!(with(other), Err(QueryError::Cursor)));
+    std::assert_matches!(with(other), Err(QueryError::Cursor));
     let other = json!({"view": "thing", "sort": [{"field": "n"}], "filter": {"n": 2}});
-    assert!(matches!(with(other), Err(QueryError::Cursor)));
+    std::assert_matches!(with(other), Err(QueryError::Cursor));
     for cursor in ["", "AAAA", "no cursor"] {
         let query = json!({"view": "thing", "cursor": cursor});
-        assert!(matches!(stored.run("", &query), Err(QueryError::Cursor)));
+        std::assert_matches!(stored.run("", &query), Err(QueryError::Cursor));
     }
 }
 
@@ -242,16 +242,16 @@ fn views_that_are_not_here_or_too_old_are_refused() {
     let stored = numbered(1);
     let refused = |query| stored.run("", &query).unwrap_err();
     let late = refused(json!({"view": "thing", "min_seq": 8}));
-    assert!(matches!(
+    std::assert_matches!(
         late,
         QueryError::Behind {
             min_seq: 8,
             checkpoint: SEQUENCE
         }
-    ));
+    );
     for view in ["other", "thing@2"] {
         let error = refused(json!({ "view": view }));
-        assert!(matches!(error, QueryError::NotStored { .. }), "{error}");
+        std::assert_matches!(error, QueryError::NotStored { .. }, "{error}");
     }
     assert!(
         stored

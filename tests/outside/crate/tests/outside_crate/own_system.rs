@@ -70,10 +70,7 @@ async fn a_port_shows_the_leader_and_changes_the_voters() -> StepResult {
     followers.retain(|node| *node.name() != name);
 
     let refused = StorePort.put(&followers[0], "status", "ready").await;
-    assert!(
-        matches!(refused, Err(KvError::NotLeader { .. })),
-        "{refused:?}"
-    );
+    std::assert_matches!(refused, Err(KvError::NotLeader { .. }));
     // Raft changes its voters only after the leader has committed an entry.
     StorePort.put(&leader, "status", "ready").await?;
 

@@ -92,7 +92,7 @@ async fn the_helpers_serve_fetch_and_write() {
 async fn the_materializer_decides_between_not_ready_ready_and_missing() {
     let client = client_of(cached(NeedsSeed));
     let status = async |name| client.fetch_node_config_status(&node(name)).await.unwrap();
-    assert!(matches!(status("a").await, ConfigStatus::Missing { .. }));
+    std::assert_matches!(status("a").await, ConfigStatus::Missing { .. });
     client.register_node(&node("a")).await.unwrap();
     let message = "not ready: 1 registered".to_owned();
     assert_eq!(status("a").await, ConfigStatus::NotReady { message });
@@ -100,15 +100,9 @@ async fn the_materializer_decides_between_not_ready_ready_and_missing() {
     let payload = client.fetch_node_config(&node("a")).await.unwrap();
     assert_eq!(text(&payload, "/config.yaml"), "seed: 10.0.0.1");
     client.register_node(&node("omitted")).await.unwrap();
-    assert!(matches!(
-        status("omitted").await,
-        ConfigStatus::Missing { .. }
-    ));
+    std::assert_matches!(status("omitted").await, ConfigStatus::Missing { .. });
     let error = client.wait_for_node_config(&node("omitted"), SOON).await;
-    assert!(
-        matches!(error, Err(ClientError::UnknownNode { .. })),
-        "{error:?}"
-    );
+    std::assert_matches!(error, Err(ClientError::UnknownNode { .. }));
 }
 
 /// Counts the calls of a materializer.
@@ -213,10 +207,7 @@ async fn failures_of_the_application_are_reported_and_not_cached() {
         "two artifacts have the path \"size\"",
     ] {
         let error = client.fetch_node_config(&node("seed")).await.unwrap_err();
-        assert!(
-            matches!(error, ClientError::Refused { status, .. } if status == 500),
-            "{error:?}"
-        );
+        std::assert_matches!(error, ClientError::Refused { status, .. } if status == 500);
         assert!(error.to_string().contains(reason), "{error}");
     }
     client.fetch_node_config(&node("seed")).await.unwrap();

@@ -74,10 +74,7 @@ async fn the_router_works_below_a_path_of_another_server() {
     let client = CfgsyncClient::new(format!("http://{}/cfg/", listener.local_addr().unwrap()));
     tokio::spawn(axum::serve(listener, axum::Router::new().nest("/cfg", routes)).into_future());
     let error = client.fetch_node_config(&node("a")).await;
-    assert!(
-        matches!(error, Err(ClientError::Refused { status, .. }) if status == 401),
-        "{error:?}"
-    );
+    std::assert_matches!(error, Err(ClientError::Refused { status, .. }) if status == 401);
     let client = client.with_bearer_token(token);
     assert_eq!(
         text(&client.fetch_node_config(&node("a")).await.unwrap(), "x"),
@@ -205,10 +202,8 @@ async fn a_wait_reports_its_states_and_ends_with_the_last() {
     let Err(ClientError::TimedOut { last, .. }) = waited else {
         panic!("{waited:?}");
     };
-    assert!(
-        matches!(&last, WaitState::ServerError { message } if message.ends_with("panic: a defect")),
-        "{last}"
-    );
+    std::assert_matches!(&last, WaitState::ServerError { message } if message.ends_with("panic: a defect"),
+        "{last}");
     assert_eq!(*states.lock().unwrap(), [last]);
 }
 
@@ -268,9 +263,6 @@ async fn a_newer_payload_is_refused() {
         let client = CfgsyncClient::new(format!("http://{}", listener.local_addr().unwrap()));
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(body)).into_future());
         let error = client.wait_for_node_config(&node("a"), SOON).await;
-        assert!(
-            matches!(error, Err(ClientError::Schema { version: 2, .. })),
-            "{error:?}"
-        );
+        std::assert_matches!(error, Err(ClientError::Schema { version: 2, .. }));
     }
 }
