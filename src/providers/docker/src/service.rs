@@ -10,9 +10,10 @@ use futures::{FutureExt as _, future::BoxFuture};
 use quick_async_trait::async_trait;
 use testcontainers::{
     ContainerRequest, Image, ImageExt as _, ReuseDirective, TestcontainersError,
-    core::{ContainerPort, PortMapping},
+    core::{ContainerPort, PortMapping, logs::LogFrame},
     runners::AsyncRunner as _,
 };
+use tokio::sync::mpsc::UnboundedSender;
 use trellis_bootstrap::{
     Application, ArtifactFile, Deployer, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec,
     Probe, SelfDescription,
@@ -21,7 +22,11 @@ use trellis_domain::{AppName, Capability, CapabilitySet, NodeHandle};
 
 use self::deployer::{ServiceDeployer, Site};
 
-type Start = dyn Fn(Site) -> BoxFuture<'static, Result<(), TestcontainersError>> + Send + Sync;
+/// Takes what a container prints during its start.
+type Output = UnboundedSender<Vec<u8>>;
+
+type Start =
+    dyn Fn(Site, Output) -> BoxFuture<'static, Result<(), TestcontainersError>> + Send + Sync;
 
 /// A service that [`testcontainers`] starts for each cluster that needs it. Local nodes and nodes in Docker can reach it.
 ///
@@ -43,8 +48,8 @@ impl TestcontainersService {
         I: Image + 'static,
         R: Into<ContainerRequest<I>>,
     {
-        let start = move |site| {
-            let request = placed(image().into(), site);
+        let start = move |site, output| {
+            let request = placed(image().into(), site, output);
             async move { request.start().await.map(drop) }.boxed()
         };
         Self {
@@ -69,7 +74,11 @@ impl TestcontainersService {
 }
 
 /// Puts `request` into the network of its cluster, and publishes its ports on the loopback address only.
-fn placed<I: Image>(mut request: ContainerRequest<I>, site: Site) -> ContainerRequest<I> {
+fn placed<I: Image>(
+    mut request: ContainerRequest<I>,
+    site: Site,
+    output: Output,
+) -> ContainerRequest<I> {
     let mapped = request.ports().into_iter().flatten();
     let mapped: Vec<_> = mapped.map(PortMapping::container_port).collect();
     let ports = site.ports.into_iter().map(ContainerPort::Tcp);
@@ -83,8 +92,10 @@ fn placed<I: Image>(mut request: ContainerRequest<I>, site: Site) -> ContainerRe
         .with_container_name(site.container)
         .with_network(site.network)
         .with_labels(site.labels)
-        // Otherwise a container that does not get ready is removed before its log is read.
+        // Otherwise the container is removed with its handle.
         .with_reuse(ReuseDirective::Always)
+        // Once the service is ready, nothing receives this.
+        .with_log_consumer(move |frame: &LogFrame| drop(output.send(frame.bytes().to_vec())))
         .with_host_config_modifier(move |config| {
             config.publish_all_ports = Some(false);
             let ports = config.port_bindings.iter_mut().flatten();

@@ -2,21 +2,27 @@
 
 use std::{
     collections::HashMap,
+    io::Write as _,
     path::PathBuf,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use bollard::Docker;
 use quick_async_trait::async_trait;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout_at},
+};
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, DynError, FaultSupport, Instance, NodeControl,
     Placement, PortSpec, ProviderError, ReapError, ReapReport,
     backend::{
         ContainerCluster, ContainerControl, ContainerNode, LedgerEntry, NodeLock, NodeProcess,
-        StartRequest, container_ports, host_name,
+        StartRequest, container_ports, host_name, node_log,
     },
     log_file,
 };
@@ -30,6 +36,9 @@ use crate::{
     node::network_of,
     removal::Removal,
 };
+
+/// The output of a failed start ends with its container, unless `TESTCONTAINERS_COMMAND` keeps that.
+const OUTPUT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Where the container of a service belongs.
 #[derive(Clone)]
@@ -197,26 +206,23 @@ struct ServiceNode {
 }
 
 impl ServiceNode {
-    /// Starts the container, and follows it even if it did not get ready.
+    /// Starts the container, and follows it.
     async fn run(&self) -> Result<Instance, DynError> {
+        let (output, mut printed) = mpsc::unbounded_channel();
         self.starting.fetch_add(1, Ordering::SeqCst);
-        let started = (self.deployer.service.start)(self.site.clone()).await;
+        let started = (self.deployer.service.start)(self.site.clone(), output).await;
         self.starting.fetch_sub(1, Ordering::SeqCst);
         let Err(error) = started else {
             return self.container.follow().await;
         };
-        let mut text = format!("testcontainers: {error}");
-        // An image that cannot be pulled has no container.
-        if self.container.inspect().await.is_ok() {
-            self.container.follow().await?;
-            self.container.run.end(&*self.container).await?;
-            let log = self.container.run.log().path();
-            text = format!(
-                "{text}\n{}",
-                trellis_bootstrap::backend::node_log::tail(log, 20)?
-            );
+        // `testcontainers` has removed the container, so the engine no longer has its log.
+        let log = self.container.run.log().path();
+        let mut file = node_log::open(log, 1)?;
+        let deadline = Instant::now() + OUTPUT_ENDS_WITHIN;
+        while let Ok(Some(bytes)) = timeout_at(deadline, printed.recv()).await {
+            file.write_all(&bytes)?;
         }
-        Err(text.into())
+        Err(format!("testcontainers: {error}\n{}", node_log::tail(log, 20)?).into())
     }
 }
 
