@@ -3,8 +3,8 @@
 use std::{path::Path, sync::OnceLock, time::Duration};
 
 use reqwest::{
-    Client, ClientBuilder, StatusCode, Url,
-    header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, LOCATION, RANGE},
+    Client, ClientBuilder, RequestBuilder, StatusCode, Url,
+    header::{ACCEPT_ENCODING, AUTHORIZATION, HeaderMap, HeaderValue, LOCATION, RANGE},
     redirect::{Action, Attempt, Policy},
 };
 
@@ -41,6 +41,16 @@ pub fn accept_gzip(headers: &mut HeaderMap) {
         let gzip = const { HeaderValue::from_static("gzip") };
         headers.entry(ACCEPT_ENCODING).or_insert(gzip);
     }
+}
+
+/// Like [`RequestBuilder::bearer_auth`], which takes only ASCII.
+pub fn with_bearer(request: RequestBuilder, token: &str) -> RequestBuilder {
+    let Ok(mut value) = HeaderValue::from_bytes(format!("Bearer {token}").as_bytes()) else {
+        // That makes the request fail.
+        return request.bearer_auth(token);
+    };
+    value.set_sensitive(true);
+    request.header(AUTHORIZATION, value)
 }
 
 /// A client for the server at a Unix socket.

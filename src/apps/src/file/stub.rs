@@ -34,7 +34,22 @@ impl AppFile {
 pub(crate) fn unpack_headers(headers: &mut HeaderMap) {
     if let Some(packed) = headers.remove(RECEIVED_HEADERS) {
         *headers = form_urlencoded::parse(packed.as_bytes())
-            .filter_map(|(name, value)| Some((name.parse().ok()?, value.parse().ok()?)))
+            .filter_map(|(name, value)| {
+                Some((name.parse().ok()?, value.as_bytes().try_into().ok()?))
+            })
             .collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_received_header_may_have_any_letters() {
+        let mut headers = HeaderMap::new();
+        headers.insert(RECEIVED_HEADERS, "x-name=Zo%C3%AB".parse().unwrap());
+        unpack_headers(&mut headers);
+        assert_eq!(headers["x-name"].as_bytes(), "Zoë".as_bytes());
     }
 }

@@ -20,9 +20,10 @@ impl BearerToken {
     /// The value of the `Authorization` header.
     #[cfg(any(feature = "client", feature = "server"))]
     pub(crate) fn header(&self) -> std::io::Result<HeaderValue> {
-        let mut value = HeaderValue::try_from(format!("Bearer {}", self.0)).map_err(|_| {
-            std::io::Error::other("the token has characters that a header cannot have")
-        })?;
+        let mut value =
+            HeaderValue::from_bytes(format!("Bearer {}", self.0).as_bytes()).map_err(|_| {
+                std::io::Error::other("the token has characters that a header cannot have")
+            })?;
         // Debug output does not show it then.
         value.set_sensitive(true);
         Ok(value)

@@ -113,7 +113,7 @@ impl HttpClient {
         let request = match &self.0.config.auth {
             HttpAuth::None => request,
             HttpAuth::Basic { user, password } => request.basic_auth(user, Some(password)),
-            HttpAuth::Bearer(token) => request.bearer_auth(token),
+            HttpAuth::Bearer(token) => node_http::with_bearer(request, token),
         };
         let response = request.send().await;
         response.map_err(|error| SourceErrorKind::Connection(Arc::new(error.into())))

@@ -65,7 +65,7 @@ async fn a_node_sees_the_same_request_as_from_the_client() {
         client.get(format!("{node}/a%20b?c=d#e")),
         client.get(node.replace("//", "//user:password@")),
         client.get(&node).header(HOST, "a").header(ACCEPT, "a/b"),
-        client.put(&node).bearer_auth("token").body("value"),
+        crate::with_bearer(client.put(&node), "tökén").body("value"),
         client.post(&node).header("content-length", 0).body(""),
         client.delete(&node),
     ] {

@@ -122,7 +122,7 @@ impl Target {
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
         let mut request = node_http::client().request(method, &url);
         if let Some(token) = &self.token {
-            request = request.bearer_auth(token);
+            request = node_http::with_bearer(request, token);
         }
         if let Some(body) = body {
             request = request.json(body);

@@ -27,7 +27,7 @@ impl Faucet for FaucetClient {
             Some(Credential::Basic { user, password }) => {
                 request.basic_auth(user, Some(password.expose()))
             }
-            Some(Credential::Bearer(token)) => request.bearer_auth(token.expose()),
+            Some(Credential::Bearer(token)) => node_http::with_bearer(request, token.expose()),
         };
         let answer = request.send().await?;
         let status = answer.status();

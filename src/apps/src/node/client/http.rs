@@ -56,7 +56,7 @@ impl NodeClient {
             Some(Credential::Basic { user, password }) => {
                 builder.basic_auth(user, Some(password.expose()))
             }
-            Some(Credential::Bearer(token)) => builder.bearer_auth(token.expose()),
+            Some(Credential::Bearer(token)) => node_http::with_bearer(builder, token.expose()),
         };
         for (name, value) in headers {
             // As text, a value could only be ASCII.
