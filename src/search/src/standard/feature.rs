@@ -142,7 +142,29 @@ impl Writer<'_> {
                 &format!("Crash points during {request}"),
                 &faults,
             );
+            self.crash_after(&request, RandomStep::cuts_power(crashes));
         }
+    }
+
+    /// A request may leave the node writing to a file that its next start will not find.
+    fn crash_after(&mut self, request: &str, cuts_power: bool) {
+        let node = named(&self.system.victims().swap_remove(0));
+        let crash = if cuts_power {
+            "cut the power of"
+        } else {
+            "kill"
+        };
+        // Its peers would refill a single node.
+        let victims = if self.promises.needs_majority {
+            &node
+        } else {
+            "all nodes"
+        };
+        let steps = format!(
+            "When I send {request} to {node}\nAnd {WRITE}\nAnd I {crash} {victims}\nAnd I start the stopped nodes"
+        );
+        let name = format!("A crash after {request} and more writes");
+        self.scenario("", &name, &Faults::new(steps, cuts_power));
     }
 
     fn deposed_leaders(&mut self) {

@@ -173,6 +173,27 @@ fn the_crash_points_of_a_request_come_first_and_a_known_one_is_skipped() {
 }
 
 #[test]
+fn writes_after_a_request_must_survive_a_crash() {
+    if !is_runnable() {
+        return;
+    }
+    let keeps_old_file = (
+        "        self.respond(True)\n",
+        "        with lock:\n            Path(data, 'new').write_bytes(path.read_bytes())\n            Path(data, 'new').rename(path)\n        self.respond(True)\n",
+    );
+    let promises = format!("{KILLS}\nduring = ['POST /compact']");
+    for (changes, code, text) in [
+        (&[][..], 0, "no failure"),
+        (&[keeps_old_file], 1, "a lost write"),
+    ] {
+        let trellis = changed_survivor("none", &promises, changes);
+        let name = "A crash after POST /compact and more writes";
+        trellis.write("a.feature", &only_scenarios(&trellis, &[name]));
+        explore(&trellis, "a.feature --all --for 0s").assert(code, &[text]);
+    }
+}
+
+#[test]
 fn a_follower_is_crashed_while_it_catches_up() {
     if !is_runnable() {
         return;
