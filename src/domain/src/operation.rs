@@ -50,7 +50,7 @@ pub enum Operation {
     DisturbSyncs,
     /// Set its wall clock.
     SetClock,
-    /// Follow its calls in its data folder, and hold it at one.
+    /// Follow its file calls, and hold it at one.
     TraceFiles,
 }
 

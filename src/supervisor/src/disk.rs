@@ -32,7 +32,7 @@ use std::{
 pub(crate) use self::{
     changes::index,
     cut::Cut,
-    files::{FileId, Place, link_to},
+    files::{FileId, Place, in_data, link_to},
     folders::NameChange,
     inspect::Inspected,
     operation::Operation,
@@ -41,7 +41,7 @@ pub(crate) use self::{
 };
 use self::{
     entry::Entry,
-    files::{Folder, Inode, in_data},
+    files::{Folder, Inode},
     folders::Folders,
     log::Log,
 };

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct Scope {
     /// The data folder as the node sees it, for power loss and sync faults. It need not exist yet.
     pub data: Option<PathBuf>,
-    /// Whether the parent of the data folder belongs to the node, so that a power loss reaches it too.
+    /// Whether the parent of the data folder belongs to the node, so that it has crash points and disk faults too.
     pub has_home: bool,
     /// Whether the wall clock can be set.
     pub clock: bool,

@@ -7,7 +7,7 @@ use std::{
 
 use globset::{Glob, GlobMatcher};
 
-use crate::{CallCount, CrashPoint, FileCall, PointAction, SupervisorError};
+use crate::{CallCount, CrashPoint, FileCall, PointAction, SupervisorError, disk::in_data};
 
 /// The number of names that are counted.
 const NAMES_MAX: usize = 1_000;
@@ -92,6 +92,8 @@ impl Points {
         self.armed.as_ref().is_some_and(|armed| {
             armed.fired.is_none()
                 && (armed.point.call, armed.point.is_after) == (call, is_after)
+                // A `*` does not leave the data folder.
+                && in_data(path) == in_data(armed.point.pattern.as_ref())
                 && armed.pattern.is_match(shown(path))
         })
     }

@@ -14,7 +14,7 @@ pub const BLIND_SPOT: &str = "blind_spot";
 /// The number of names in a message.
 const SHOWN_MAX: usize = 30;
 
-/// The calls of one node in its data folder since the last such list. It is the value of an observed event.
+/// The file calls of one node since the last such list. It is the value of an observed event.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileCalls {
     /// Why they were listed.
@@ -45,7 +45,7 @@ impl FileCalls {
 }
 
 impl Cluster {
-    /// Shows and records the calls of a node in its data folder, since the last list or crash point.
+    /// Shows and records the file calls of a node since the last list or crash point.
     ///
     /// # Errors
     /// A refusal, or a node without a supervisor.

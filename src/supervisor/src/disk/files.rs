@@ -282,8 +282,13 @@ impl Folder {
 }
 
 /// Whether a name in the node's folder is one in its data folder.
-pub(super) fn in_data(name: &Path) -> bool {
+pub(crate) fn in_data(name: &Path) -> bool {
     !name.starts_with("..")
+}
+
+/// Whether it is one in the node's `TMPDIR`, where names differ in each run.
+pub(super) fn is_temporary(name: &Path) -> bool {
+    name.starts_with("../tmp")
 }
 
 /// Keeps a file reachable without opening it: the node could not execute a file that is open for writing.

@@ -6,7 +6,7 @@ use rustix::fs::FileType;
 
 use super::{
     Disk,
-    files::{FileId, Found, Inode, PathArgument, in_data, link_to},
+    files::{FileId, Found, Inode, PathArgument, is_temporary, link_to},
     folders::NameChange,
     operation::{Effect, Operation, Resize, SyncTarget, can_sync},
 };
@@ -85,7 +85,7 @@ impl Disk {
     ) -> io::Result<Option<Inspected>> {
         let mut call = self.find_files(tracee, operation)?;
         if let Some(call) = &mut call {
-            call.point.take_if(|(_, name)| !in_data(name));
+            call.point.take_if(|(_, name)| is_temporary(name));
         }
         Ok(call)
     }
@@ -318,7 +318,7 @@ impl Disk {
         if target.is_some_and(|it| it.id == source.id) {
             return Ok(None);
         }
-        let name = from.name.clone().filter(|it| in_data(it));
+        let name = from.name.clone().filter(|it| !is_temporary(it));
         let name = name.or_else(|| to.name.clone());
         let change = if exchange {
             NameChange::Exchanged(from, to)

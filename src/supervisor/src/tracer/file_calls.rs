@@ -9,7 +9,7 @@ use super::{State, Tracer, recording::Entered, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
     abi::{Call, Register},
-    disk::{Cut, Inspected, Operation, Pending},
+    disk::{Cut, Inspected, Operation, Pending, in_data},
     notification::Listener,
     syncs::Waiting,
     sys::{self, Control},
@@ -92,11 +92,12 @@ impl Tracer {
             return State::Running;
         };
         if let Some((kind, path)) = &call.point {
-            // Sockets work during a stall, so that an early answer can leave.
-            if self.points.in_effect() == Some(PointAction::Stall)
-                || self
-                    .active_recorder()
-                    .is_some_and(|it| it.stalls(tracee, *kind, path))
+            // Sockets, and logs beside the data, work during a stall, so that an early answer can leave.
+            if in_data(path)
+                && (self.points.in_effect() == Some(PointAction::Stall)
+                    || self
+                        .active_recorder()
+                        .is_some_and(|it| it.stalls(tracee, *kind, path)))
             {
                 return State::AtPoint(AtPoint::Entry);
             }

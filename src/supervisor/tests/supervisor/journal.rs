@@ -162,18 +162,22 @@ fn nothing_outside_the_folder_is_changed_back() {
 }
 
 #[test]
-fn a_power_loss_reaches_the_home_which_has_no_crash_points() {
+fn the_home_has_power_losses_and_crash_points_except_in_its_temporary_folder() {
     let rig = Rig::with_home();
     let mut node = rig.start();
     node.run(&append("../keys", "kept"));
     node.run(&fsync("../keys"));
     node.run(&append("../keys", " lost"));
     node.run(&Action::Rename("../keys".into(), "../moved".into()));
+    std::fs::create_dir(rig.path("../tmp")).unwrap();
+    node.run(&append("../tmp/scratch", "x"));
 
     rig.cut_power(node).unwrap();
 
     assert_eq!(rig.text("../keys"), "kept");
-    assert_eq!(rig.supervisor.take_calls(), Ok(vec![]));
+    let calls = rig.supervisor.take_calls().unwrap();
+    let patterns: Vec<_> = calls.iter().map(|it| &it.pattern).collect();
+    assert_eq!(patterns, ["../keys"; 4]);
 }
 
 #[test]

@@ -85,6 +85,15 @@ fn each_state_is_judged_by_the_writes_before_its_moment() {
 }
 
 #[test]
+fn a_file_beside_the_data_has_crash_points() {
+    let start = "[ -s ../index ] || [ ! -s log ] || exit 1; echo a >../index";
+    let trellis = server(start, "echo a >../index", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}"));
+    let printed = explore(&trellis, "--during progress --only resizes");
+    printed.assert(1, &[r#"resizes "../index""#]);
+}
+
+#[test]
 fn a_missing_sync_is_found_and_its_report_has_the_data_and_the_read() {
     let trellis = store("mv new keys");
     // This one does not wait for late writes.

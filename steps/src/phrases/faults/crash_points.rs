@@ -268,7 +268,7 @@ async fn crash_leader_within(
     crash_now(world, &leader, ending).await
 }
 
-/// Prints the node's operations in its data folder since the last list or crash point.
+/// Prints the node's file operations since the last list or crash point.
 /// Use the list to choose a crash point, since it has the names that `{point}` accepts.
 ///
 /// ```gherkin
@@ -382,9 +382,9 @@ impl FromStr for Point {
             Regex::new(parts).expect("the expression is valid")
         });
         let parts = PARTS.captures(text).ok_or("expected a file call")?;
-        // The data folder itself.
-        if &parts[4] != "." {
-            parts[4].parse::<FilePattern>()?;
+        // The data folder itself, and the node's folder around it.
+        if !matches!(&parts[4], "." | ".." | "../") {
+            parts[4].trim_prefix("../").parse::<FilePattern>()?;
         }
         let mut point = CrashPoint::new(parts[3].parse()?, parts[4].to_owned());
         point.is_after = &parts[1] != "before";
