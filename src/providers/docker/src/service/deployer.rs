@@ -217,6 +217,7 @@ impl ServiceNode {
         };
         // `testcontainers` has removed the container, so the engine no longer has its log.
         let log = self.container.run.log().path();
+        std::fs::create_dir_all(log.with_file_name(""))?;
         let mut file = node_log::open(log, 1)?;
         let deadline = Instant::now() + OUTPUT_ENDS_WITHIN;
         while let Ok(Some(bytes)) = timeout_at(deadline, printed.recv()).await {
