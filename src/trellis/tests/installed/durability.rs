@@ -239,7 +239,7 @@ fn safe_settings_of_sqlite_keep_its_promises_in_both_modes() {
     for app in ["--app=sqlite", "--app=wal"] {
         let time = format!("--for={}s", 30 * rounds());
         let printed = trellis.call(&["explore", app, "--seed=1", &time]);
-        printed.assert(0, &["no failure in 4 scenarios"]);
+        printed.assert(0, &["no failure in 5 scenarios"]);
     }
 }
 
