@@ -140,7 +140,7 @@ impl<'a> Points<'a> {
         let queue = self
             .queue
             .insert(Queue::of(rows, self.actions, self.arguments));
-        if queue.names.is_empty() {
+        if !queue.names.has_data() {
             return Err(match &self.arguments.during {
                 Some(request) => request::without_calls(request),
                 None => SearchError::new(

@@ -165,6 +165,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_pattern_stays_on_its_side_of_the_data_folder() {
+        for (pattern, path, is_awaited) in [
+            ("*", "db", true),
+            ("*", "../log", false),
+            ("../*", "../log", true),
+        ] {
+            let mut points = Points::default();
+            let point = CrashPoint::new(FileCall::Writes, pattern.to_owned());
+            let is_after = point.is_after;
+            points.arm(point).unwrap();
+            let awaits = points.awaits(FileCall::Writes, path.as_ref(), is_after);
+            assert_eq!(awaits, is_awaited, "{pattern} {path}");
+        }
+    }
+
+    #[test]
     fn a_path_becomes_a_pattern_that_matches_it_in_any_run() {
         for (path, expected) in [
             ("wal/000000000000000a-0000000000000f00.wal", "wal/*-*.wal"),

@@ -8,7 +8,7 @@ use std::{
 
 use crate::{FileCall, Syncs, disk::SyncCall, tracee::Tracee};
 
-/// The syncs in the data folder that have been entered, and neither run nor failed yet.
+/// The syncs in the folder of the node that have been entered, and neither run nor failed yet.
 #[derive(Debug, Default)]
 pub(crate) struct SyncQueue {
     setting: Syncs,

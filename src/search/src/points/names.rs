@@ -54,8 +54,8 @@ impl Names {
         self.all.iter()
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty()
+    pub(super) fn has_data(&self) -> bool {
+        self.all.keys().any(|name| is_in_data(&name.path))
     }
 
     pub(super) fn get(&self, name: &Name) -> Option<&Facts> {
@@ -123,6 +123,11 @@ impl Names {
         };
         ends.map(|end| format!("*{end}")).find(is_unique)
     }
+}
+
+/// Whether `pattern` is in the data folder. Calls beside it may be only those of a log, so they alone show nothing.
+pub(super) fn is_in_data(pattern: &str) -> bool {
+    !pattern.starts_with("../")
 }
 
 impl fmt::Display for Names {

@@ -1,6 +1,9 @@
 //! Tries the request of `--during` twice before a search, while no client works.
 
-use super::plan::{Aim, LIST, named};
+use super::{
+    names::is_in_data,
+    plan::{Aim, LIST, named},
+};
 use crate::{
     Arguments, SearchError, error::Extent, scenario::Faults, trial::Trials, verdict::Verdict,
 };
@@ -12,7 +15,7 @@ struct Steps(String);
 /// Sets [`Template::request_again`](crate::scenario::Template::request_again), if the request succeeds both times.
 ///
 /// # Errors
-/// The request makes no file call, so that all its crash points would be those of the clients.
+/// The request makes no call in the data folder, so that all its crash points would be those of the clients.
 pub(crate) async fn try_request(
     trials: &Trials,
     arguments: &Arguments,
@@ -38,7 +41,7 @@ pub(crate) async fn try_request(
     let Some((_, listed)) = record.calls.get(1) else {
         return Ok(());
     };
-    if listed.calls.is_empty() {
+    if !listed.calls.iter().any(|it| is_in_data(&it.pattern)) {
         return Err(without_calls(&request));
     }
     match record.verdict {

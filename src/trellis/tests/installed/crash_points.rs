@@ -169,6 +169,14 @@ fn a_node_that_lost_a_file_of_its_first_start_gets_a_remedy() {
 }
 
 #[test]
+fn a_log_beside_the_data_does_not_stand_for_the_data() {
+    let logs = "while :; do echo x >>server.log; sleep 0.05; done";
+    with_kills(&SLEEPER.replace("exec sleep 1000", logs))
+        .call(&SEARCH)
+        .assert(2, &["there is no crash point"]);
+}
+
+#[test]
 fn a_search_without_any_point_or_crash_is_refused() {
     let trellis = with_kills(SLEEPER);
     trellis

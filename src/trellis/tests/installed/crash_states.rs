@@ -189,6 +189,7 @@ fn an_interrupted_request_is_sent_again_unless_it_never_succeeds_twice() {
         ),
         ("mkdir migrated", 0, "it is not sent again"),
         ("true", 2, "made no call in its data folder"),
+        ("echo x >>../log", 2, "made no call in its data folder"),
     ] {
         let work = format!("requests.work = \"run sh -c 'cd $0; {script}' {{{{ node.data }}}}\"");
         let trellis = with_file(&format!(

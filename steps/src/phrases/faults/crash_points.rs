@@ -383,7 +383,7 @@ impl FromStr for Point {
         });
         let parts = PARTS.captures(text).ok_or("expected a file call")?;
         // The data folder itself, and the node's folder around it.
-        if !matches!(&parts[4], "." | ".." | "../") {
+        if !matches!(&parts[4], "." | "../") {
             parts[4].trim_prefix("../").parse::<FilePattern>()?;
         }
         let mut point = CrashPoint::new(parts[3].parse()?, parts[4].to_owned());
