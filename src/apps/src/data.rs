@@ -19,7 +19,8 @@ pub(crate) mod worker;
 
 pub(crate) use placeholders::{
     begins_with_value, decode_reference, ends_in_json_string, fill_body, fill_expected_json,
-    fill_path, inside_json_string, percent_encoded, split_reference, unescaped_value,
-    untyped_operand,
+    inside_json_string, percent_encoded, split_reference, unescaped_value, untyped_operand,
 };
-pub use placeholders::{fill_condition, fill_json, fill_text, placeholder, without_comments};
+pub use placeholders::{
+    fill_condition, fill_json, fill_path, fill_text, placeholder, without_comments,
+};

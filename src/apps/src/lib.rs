@@ -41,7 +41,7 @@ pub use node::{
     client::{
         NodeClient, RepeatedRequest, Transport, Unread,
         call::{Call, Ending},
-        response::{Part, Response, Section},
+        response::{Part, Response, Section, collected::Items},
         shown::Sent,
     },
     driver::renew_drivers,
@@ -53,6 +53,9 @@ pub use node::{
     },
     replica::{ReplicaState, implied::ImpliedKeys},
     starts::releases_of,
+    stub::{
+        CountQuestion, RequestsQuestion, STEP_HEADER, StubClient, StubCount, StubRule, UnmetRule,
+    },
 };
 pub use request::{
     Request,
@@ -62,6 +65,7 @@ pub use request::{
     credentials::{conceal_credential, credentials_in, is_authorization},
     error::RequestError,
     payload::Field,
+    stub_request::{StubRequest, form_decoded, form_fields},
 };
 pub use watch::{
     Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,

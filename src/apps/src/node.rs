@@ -12,4 +12,5 @@ pub(crate) mod ready;
 pub(crate) mod replica;
 mod serverless;
 pub(crate) mod starts;
+pub(crate) mod stub;
 pub(crate) mod tls;

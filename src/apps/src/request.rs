@@ -14,6 +14,7 @@ pub(crate) mod payload;
 pub(crate) mod reader;
 pub(crate) mod rpc;
 pub(crate) mod spelling;
+pub(crate) mod stub_request;
 pub(crate) mod wording;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

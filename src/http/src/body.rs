@@ -115,15 +115,29 @@ impl<'a> Reader<'a> {
     }
 
     fn finish(self) -> Result<Vec<u8>, BodyError> {
-        // The answer to `HEAD` has the header, but no body.
-        if !self.is_gzip || self.read.is_empty() {
-            return Ok(self.read);
-        }
-        let (plain, decoded) = decompress(&self.read, self.bytes_max);
-        decoded.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
-        limit(plain.len() as u64, self.bytes_max)?;
-        Ok(plain)
+        plain(self.read, self.is_gzip, self.bytes_max)
     }
+}
+
+/// A whole `body` without the compression that its `headers` name, up to `bytes_max` bytes.
+pub fn decompressed(
+    headers: &HeaderMap,
+    body: Vec<u8>,
+    bytes_max: usize,
+) -> Result<Vec<u8>, BodyError> {
+    let is_gzip = !body.is_empty() && is_gzip(headers)?;
+    plain(body, is_gzip, bytes_max)
+}
+
+fn plain(body: Vec<u8>, is_gzip: bool, bytes_max: usize) -> Result<Vec<u8>, BodyError> {
+    // The answer to `HEAD` has the header, but no body.
+    if !is_gzip || body.is_empty() {
+        return Ok(body);
+    }
+    let (plain, decoded) = decompress(&body, bytes_max);
+    decoded.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
+    limit(plain.len() as u64, bytes_max)?;
+    Ok(plain)
 }
 
 /// What can be decompressed, up to one byte beyond the limit, and the error that has ended it.

@@ -24,7 +24,7 @@ mod proxy;
 mod rate_limit;
 mod tls;
 
-pub use body::{BodyError, body, body_for};
+pub use body::{BodyError, body, body_for, decompressed};
 pub use client::{
     accept_gzip, builder, client, client_instead_of, followed_redirect, needs_new_connection,
     on_a_new_connection, unix_client, verbatim_client, with_bearer, without_redirects,

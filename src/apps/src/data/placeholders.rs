@@ -215,7 +215,7 @@ fn fill_literal(text: &str, operator: &str) -> String {
 ///
 /// # Errors
 /// The path, if a value makes a segment `.` or `..`: URLs resolve these even if they are encoded.
-pub(crate) fn fill_path(text: &str) -> Result<String, String> {
+pub fn fill_path(text: &str) -> Result<String, String> {
     if !text.starts_with('/') {
         return fill_path(&with_link(text).ok_or_else(|| fill_text(text))?);
     }

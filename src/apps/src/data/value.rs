@@ -48,6 +48,14 @@ impl ValueRef {
         }
     }
 
+    /// Whether it names the field `name` of an answer.
+    pub(crate) fn reads(&self, name: &str) -> bool {
+        match self.filter() {
+            Some(code) => Filter::new(code).is_ok_and(|it| it.reads(name)),
+            None => self.pointer().and_then(|it| it.split('/').nth(1)) == Some(name),
+        }
+    }
+
     /// Its place in the result of its request, which has applied any filter. A metric has none.
     pub(crate) fn pointer(&self) -> Option<&str> {
         match self {

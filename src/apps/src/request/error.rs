@@ -6,7 +6,10 @@ use rustix::io::Errno;
 use thiserror::Error;
 use trellis_domain::VerdictKind;
 
-use crate::data::placeholders::digits::TWO_READINGS;
+use crate::data::{placeholders::digits::TWO_READINGS, text::shortened};
+
+/// The number of characters of a request in a message.
+const SHOWN_CHARS_MAX: usize = 1_000;
 
 /// A request or command that produced no answer.
 #[derive(Debug, Error)]
@@ -82,6 +85,10 @@ pub enum RequestError {
     /// A node without a server is down, or has ended before its answer.
     #[error("{0}")]
     Disconnected(String),
+    /// A part of what Trellis has collected cannot be read.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Unknown(String),
     /// The deadline passed.
     #[error("no answer within {:?}", readable::rounded(*.0))]
     TimedOut(Duration),
@@ -107,6 +114,7 @@ impl RequestError {
             // A filter or a driver may fail because it is wrong, or because the node is.
             Self::Filter { .. }
             | Self::Driver(_)
+            | Self::Unknown(_)
             | Self::Disconnected(_)
             | Self::Http(_)
             | Self::Body(_)
@@ -144,5 +152,7 @@ fn filter_failure(request: &str, problem: &str) -> String {
     if problem.contains(TWO_READINGS) {
         return format!("the filter failed: {problem}");
     }
+    // It may have a long recorded list.
+    let request = shortened(request, SHOWN_CHARS_MAX);
     format!("the filter of {request:?} failed: {problem}")
 }

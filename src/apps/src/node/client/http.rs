@@ -2,7 +2,7 @@
 
 use reqwest::{
     Method,
-    header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE},
+    header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
 use url::{Url, form_urlencoded};
@@ -99,6 +99,18 @@ impl NodeClient {
         }
         request.set_cookies(&self.node, &mut http);
         Ok(http)
+    }
+
+    /// A request of Trellis itself, without the templates and the rules of a step.
+    pub(in crate::node) fn bare_request(
+        &self,
+        method: Method,
+        port: &str,
+        path: &str,
+    ) -> Result<reqwest::RequestBuilder, RequestError> {
+        let request = self.http.request(method, self.url(port, path)?);
+        // A kept connection may be that to an earlier start of the node.
+        Ok(request.header(CONNECTION, "close"))
     }
 
     /// An external node may be known by its port `http` alone.

@@ -1,18 +1,19 @@
 //! The response to the request of a step. Conditions read its status, its headers and its body.
 
+pub(crate) mod collected;
 mod header_case;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use readable::{is_received, joined, without_values};
-use reqwest::{
-    StatusCode,
-    header::{HeaderMap, HeaderName},
-};
+use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::{Map, Value};
 
-use self::header_case::HeaderCase;
+use self::{
+    collected::{Collected, Gap},
+    header_case::HeaderCase,
+};
 use super::{
     NodeClient, Purpose, misspelling,
     shown::{Sent, header_lines},
@@ -33,6 +34,7 @@ use crate::{
         error::RequestError,
         error_filter::is_set,
         guess::signs::Fields,
+        stub_request::header_object,
     },
 };
 
@@ -53,6 +55,8 @@ pub struct Response {
     pub answer: Answer,
     /// Before it was judged, since another filter may deal with an error in it.
     received: Received,
+    collected: Option<Collected>,
+    gap: Option<Gap>,
 }
 
 /// The part of a response that a value refers to.
@@ -79,6 +83,8 @@ pub struct Part {
     pub hides_error: bool,
     /// Whether that filter reads a plain value beside the error, such as the state of a failed job.
     pub(crate) reads_data: bool,
+    /// Whether it comes from a list with bytes that are invalid in their encoding.
+    is_undecoded: bool,
 }
 
 impl Section {
@@ -102,21 +108,6 @@ impl Section {
 }
 
 impl Response {
-    /// A `value` that Trellis itself gives as the answer of a step.
-    pub fn of_value(client: NodeClient, title: &str, value: Value) -> Self {
-        let received = Received::of_driver(true, value.to_string());
-        Self {
-            client,
-            request: Request::command(title),
-            sent: Arc::default(),
-            answer: Answer {
-                value,
-                ..received.answer.clone()
-            },
-            received,
-        }
-    }
-
     /// The same response for a step that expects `status`, which no guess overrules.
     ///
     /// # Errors
@@ -157,6 +148,8 @@ impl Response {
             sent: Arc::default(),
             answer,
             received,
+            collected: None,
+            gap: None,
         })
     }
 
@@ -178,20 +171,13 @@ impl Response {
 
     /// Why a search for `text` that finds nothing proves nothing.
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
-        self.doubt_of_rest().or(self.doubt_of_encoding(text))
+        let undecoded = doubt_of_encoding(text).filter(|_| self.received.is_undecoded);
+        self.doubt_of_rest().or(self.unread()).or(undecoded)
     }
 
     /// Why its body refutes nothing, if more of that may follow.
     pub fn doubt_of_rest(&self) -> Option<String> {
         self.received.is_open.then(|| OPEN_STREAM.to_owned())
-    }
-
-    fn doubt_of_encoding(&self, text: &str) -> Option<String> {
-        (self.received.is_undecoded && !text.is_ascii()).then(|| {
-            format!(
-                "cannot search the answer for {text:?}, because it is not valid UTF-8, and no header gives its encoding; search for a part in ASCII"
-            )
-        })
     }
 
     /// The values of a header, with commas between them.
@@ -229,13 +215,7 @@ impl Response {
         let mut values = cookie_values(headers);
         values.extend(all.filter(|it| is_received(it)));
         // A stub reports the headers of a request.
-        let names = headers.keys().map(HeaderName::as_str);
-        let names = names.filter(|name| CREDENTIALS.iter().any(|it| name.contains(it)));
-        values.extend(
-            names
-                .filter_map(|name| self.header(name))
-                .filter(|_| self.client.file.is_stub()),
-        );
+        values.extend(credentials_of(headers).filter(|_| self.client.file.is_stub()));
         values
     }
 
@@ -280,6 +260,11 @@ impl Response {
     pub fn part<'a>(&'a self, value: &'a ValueRef) -> BoxFuture<'a, Result<Part, RequestError>> {
         Box::pin(async move {
             let section = Section::of(value).unwrap_or(Section::Body);
+            if section == Section::Body
+                && let Some(part) = self.in_list(value).await?
+            {
+                return Ok(part);
+            }
             let found = match (section, value.filter()) {
                 (Section::Body, None) => return Ok(self.in_body(value)),
                 (Section::Body, Some(_)) => return self.filtered(value).await,
@@ -305,12 +290,10 @@ impl Response {
     pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
         let mut part = self.part(&condition.value).await?;
         if Section::of(&condition.value) == Some(Section::Body)
-            && self.received.is_undecoded
+            && (self.received.is_undecoded || part.is_undecoded)
             && condition.holds(part.value.as_ref()) == condition.denies()
         {
-            part.doubt = part
-                .doubt
-                .or(self.doubt_of_encoding(&condition.to_string()));
+            part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
         }
         if Section::of(&condition.value) == Some(Section::Body)
             && self.received.is_open
@@ -353,7 +336,7 @@ impl Response {
         let headers = &self.received.headers;
         match section {
             Section::Status => self.answer.status.into(),
-            Section::Headers => self.headers().into(),
+            Section::Headers => header_object(headers).into(),
             Section::Cookies => cookies_in(headers)
                 .map(|it| (it.name().to_owned(), it.value().to_owned()))
                 .collect(),
@@ -361,16 +344,9 @@ impl Response {
         }
     }
 
-    fn headers(&self) -> Map<String, Value> {
-        let names = self.received.headers.keys();
-        names
-            .map(|name| (name.to_string(), self.header(name.as_str()).into()))
-            .collect()
-    }
-
     /// Applies the filter `code` of `value` to the headers. HTTP ignores the case of their names, but jq does not.
     async fn in_headers(&self, value: &ValueRef, code: &str) -> Result<Part, RequestError> {
-        let headers = HeaderCase::new(self.headers(), code);
+        let headers = HeaderCase::new(header_object(&self.received.headers), code);
         let mut part = Part {
             value: apply(value, code, headers.as_spelt()).await?,
             ..Part::default()
@@ -401,6 +377,7 @@ impl Response {
             ),
             hides_error: self.request.has_filter() && !self.answer.is_success,
             reads_data: !self.answer.is_success && self.has_data_for(&self.request),
+            is_undecoded: false,
         }
     }
 
@@ -429,6 +406,7 @@ impl Response {
             doubt: misspelling(client, &request, ""),
             hides_error: !was_success,
             reads_data: !was_success && self.has_data_for(&request),
+            is_undecoded: false,
         })
     }
 
@@ -440,6 +418,23 @@ impl Response {
             .iter()
             .any(|(name, value)| request.reads(name) && is_data(value))
     }
+}
+
+fn doubt_of_encoding(text: &str) -> Option<String> {
+    (!text.is_ascii()).then(|| {
+        format!(
+            "cannot search the answer for {text:?}, because it is not valid UTF-8, and no header gives its encoding; search for a part in ASCII"
+        )
+    })
+}
+
+/// The values of the headers whose names tell of a credential.
+pub(crate) fn credentials_of(headers: &HeaderMap) -> impl Iterator<Item = String> {
+    let is_credential = |name: &str| CREDENTIALS.iter().any(|it| name.contains(it));
+    let found = headers
+        .iter()
+        .filter(move |(name, _)| is_credential(name.as_str()));
+    found.map(|(_, value)| String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
 /// The result of the filter `code` of `value` for `input`.

@@ -1,0 +1,165 @@
+//! The answers that Trellis composes from what it has collected: the requests to a stub, and the responses to a load.
+//!
+//! Such a list can be large, so it is read only for a value that names it. It is no part of the text that steps search.
+
+use std::sync::Arc;
+
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, Shared},
+};
+use serde_json::Value;
+
+use super::{Part, Response};
+use crate::{
+    data::{json, text::BYTES_MAX, value::ValueRef},
+    node::client::NodeClient,
+    request::{Request, answer::Received, error::RequestError},
+};
+
+/// A list beside the fields of an answer.
+pub(super) struct Collected {
+    name: &'static str,
+    items: Shared<BoxFuture<'static, Result<Arc<Items>, String>>>,
+}
+
+/// The items of such a list.
+#[derive(Default)]
+pub struct Items {
+    /// Their JSON, with commas between them.
+    json: String,
+    /// Whether one has bytes that are invalid in its encoding.
+    pub(crate) is_undecoded: bool,
+}
+
+/// Why the field `body` of an answer has no value.
+#[derive(Clone)]
+pub(crate) enum Gap {
+    /// The text lacks it too.
+    Unread(String),
+    /// The text has it, so a search or a filter can read it.
+    Unparsed(String),
+}
+
+impl Items {
+    /// The size limit of a list.
+    pub const BYTES_MAX: usize = BYTES_MAX;
+
+    /// Adds a text: as it is if it is JSON, or else as a string.
+    ///
+    /// # Errors
+    /// A list that has become too large.
+    pub fn push(&mut self, text: &str) -> Result<(), String> {
+        if !self.json.is_empty() {
+            self.json.push(',');
+        }
+        if json::check_syntax(text).is_ok() {
+            self.json += text;
+        } else {
+            self.json += &Value::from(text.trim()).to_string();
+        }
+        if self.json.len() > Self::BYTES_MAX {
+            return Err(Self::too_large());
+        }
+        Ok(())
+    }
+
+    /// Why a list that exceeds the limit is unknown.
+    pub fn too_large() -> String {
+        format!("the list is larger than the limit of {BYTES_MAX} bytes")
+    }
+}
+
+impl Response {
+    /// The answer of the step `title`, which is the object `value`.
+    pub fn of_value(client: NodeClient, title: &str, value: Value) -> Self {
+        let received = Received::of_driver(true, json::json_text(&value));
+        Self::composed(client, title, received, value)
+    }
+
+    pub(crate) fn composed(
+        client: NodeClient,
+        title: &str,
+        received: Received,
+        value: Value,
+    ) -> Self {
+        let mut answer = received.answer.clone();
+        answer.value = value;
+        Self {
+            client,
+            request: Request::command(title),
+            sent: Arc::default(),
+            answer,
+            received,
+            collected: None,
+            gap: None,
+        }
+    }
+
+    /// Adds the field `name`. The error of `items` says why that list is unknown.
+    #[must_use]
+    pub fn with_list(
+        mut self,
+        name: &'static str,
+        items: impl Future<Output = Result<Items, String>> + Send + 'static,
+    ) -> Self {
+        self.collected = Some(Collected {
+            name,
+            items: items.map(|it| it.map(Arc::new)).boxed().shared(),
+        });
+        self
+    }
+
+    pub(crate) fn with_gap(self, gap: Option<Gap>) -> Self {
+        Self { gap, ..self }
+    }
+
+    /// Why its text is incomplete.
+    pub(super) fn unread(&self) -> Option<String> {
+        match &self.gap {
+            Some(Gap::Unread(why)) => Some(why.clone()),
+            _ => None,
+        }
+    }
+
+    /// The part of the body at `value`, if that reads the list.
+    ///
+    /// # Errors
+    /// A list or a field that is unknown.
+    pub(super) async fn in_list(&self, value: &ValueRef) -> Result<Option<Part>, RequestError> {
+        let collected = self.collected.as_ref();
+        let Some(collected) = collected.filter(|it| value.reads(it.name)) else {
+            return self.check_gap(value).map(|()| None);
+        };
+        let name = collected.name;
+        let unknown = |why| RequestError::Unknown(format!("cannot read /{name}: {why}"));
+        let items = collected.items.clone().await.map_err(unknown)?;
+
+        let fields = self.received.body().trim_prefix('{');
+        let text = format!(r#"{{"{name}":[{}],{fields}"#, items.json);
+        let parsed = match value.filter() {
+            Some(_) => Value::Null,
+            None => json::parse_json(&text).map_err(unknown)?,
+        };
+        let received = Received::of_driver(true, text);
+        let whole = Self {
+            request: self.request.clone(),
+            ..Self::composed(self.client.clone(), "", received, parsed)
+        };
+        let mut part = whole.part(value).await?;
+        part.is_undecoded = items.is_undecoded;
+        Ok(Some(part))
+    }
+
+    fn check_gap(&self, value: &ValueRef) -> Result<(), RequestError> {
+        let pointer = value.pointer().filter(|_| value.filter().is_none());
+        let is_elsewhere = pointer.is_some_and(|it| it.len() > 1) && !value.reads("body");
+        match &self.gap {
+            Some(Gap::Unread(why)) if !is_elsewhere => Err(RequestError::Unknown(why.clone())),
+            Some(Gap::Unparsed(why)) if !is_elsewhere && pointer.is_some() => {
+                Err(RequestError::Unknown(why.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+}
