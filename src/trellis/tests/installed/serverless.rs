@@ -20,6 +20,7 @@ client.write = "run sh {{ app.dir }}/tool.sh {{ node.data }} put {{ key }} {{ va
 client.read = "run sh {{ app.dir }}/tool.sh {{ node.data }} get {{ key }}"
 "#;
 
+/// After `abort`, its end comes later than that of its output.
 const DRIVER: &str = r#"cd "$1" || exit 9
 echo opened
 field() { echo "$line" | sed "s/.*\"$1\":\"\([^\"]*\)\".*/\1/"; }
@@ -27,7 +28,7 @@ while read -r line; do
     case $line in
         *'"write"'*) field value >"$(field key)"; echo '{"ok": true}' ;;
         *'"read"'*) value=$(cat "$(field key)" 2>&-) && echo "{\"ok\": \"$value\"}" || echo '{"ok": null}' ;;
-        *'"abort"'*) echo "fatal: the index is torn" >&2; exit 4 ;;
+        *'"abort"'*) echo "fatal: the index is torn" >&2; exec >&-; sleep 0.3; exit 4 ;;
         *) touch flushed; echo '{"ok": true}' ;;
     esac
 done

@@ -1,6 +1,7 @@
 //! The inside of the process of a node without a server. Like a worker, it takes that role before `main`.
 
 use std::{
+    convert::Infallible,
     env, fs,
     future::pending,
     io::{self, Write as _},
@@ -59,20 +60,24 @@ extern "C" fn before_main() {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();
-    let ended = runtime.and_then(|it| it.block_on(serve(serde_json::from_str(&start)?)));
-    let status = ended.unwrap_or_else(|error| {
-        let _ = writeln!(io::stderr(), "error: {error}");
-        process::exit(1)
-    });
-    // The end of the driver is that of the node.
+    let served = runtime.and_then(|it| it.block_on(serve(serde_json::from_str(&start)?)));
+    let Err(error) = served;
+    let _ = writeln!(io::stderr(), "error: {error}");
+    process::exit(1)
+}
+
+/// The end of the driver is that of the node.
+fn end_with(status: ExitStatus) -> ! {
     if let Some(signal) = status.signal().and_then(Signal::from_named_raw) {
         let _ = kill_process(getpid(), signal);
     }
-    process::exit(status.code().unwrap_or(1));
+    process::exit(status.code().unwrap_or(1))
 }
 
-/// Returns when the driver has ended, or when a node without one is stopped.
-async fn serve(start: Start) -> io::Result<ExitStatus> {
+/// Ends the process when the driver has ended, or when a node without one is stopped.
+///
+/// Only that end closes the connections. A client that learnt of it sooner could have the node killed, and its crash would go unreported.
+async fn serve(start: Start) -> io::Result<Infallible> {
     let mut stop = signal(SignalKind::terminate())?;
     // Rust ignores this signal only from `main` on.
     let _pipes = signal(SignalKind::pipe())?;
@@ -121,8 +126,8 @@ async fn serve(start: Start) -> io::Result<ExitStatus> {
         status
     };
     tokio::select! {
-        status = ended => status,
-        () = stopped => Ok(ExitStatus::default()),
+        status = ended => end_with(status?),
+        () = stopped => end_with(ExitStatus::default()),
         error = accepted => error,
     }
 }
@@ -139,15 +144,21 @@ async fn answer(socket: UnixStream, turn: Turn) -> io::Result<()> {
         driver = turn.lock() => driver,
     };
     let answer = match (order, &mut *driver) {
-        (Order::Command(program, input), _) => run(&program, input).await?,
+        (Order::Command(program, input), _) => Some(run(&program, input).await?),
         (Order::Operation(operation), Some(Driver { input, replies })) => {
-            input.write_all(format!("{operation}\n").as_bytes()).await?;
-            replies.recv().await.unwrap_or_default()
+            match input.write_all(format!("{operation}\n").as_bytes()).await {
+                Ok(()) => replies.recv().await,
+                Err(_) => None,
+            }
         }
-        (Order::Operation(_), None) => Vec::new(),
+        (Order::Operation(_), None) => None,
     };
     drop(driver);
-    socket.write_all(&answer).await
+    match answer {
+        Some(answer) => socket.write_all(&answer).await,
+        // The driver is ending, and the process will follow it.
+        None => socket.read_u8().await.map(drop),
+    }
 }
 
 async fn run(program: &Program, input: Option<String>) -> io::Result<Vec<u8>> {
