@@ -180,10 +180,10 @@ impl Process {
         grace.is_some_and(|(begun, length)| begun.elapsed() < length)
     }
 
-    /// A request after the end has no effect: the process has ended by itself.
+    /// A request during or after the end has no effect: the process has ended by itself.
     fn mark_end_requested(&self, leader: &mut Leader) {
         let has_ended = leader.is_reaped || has_ended(self.pid).unwrap_or(true);
-        leader.is_end_requested |= !has_ended;
+        leader.is_end_requested |= !has_ended && !table().is_exiting(self.pid);
     }
 
     /// Whether the harness requested its end.

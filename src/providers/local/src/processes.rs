@@ -37,6 +37,9 @@ pub(crate) trait Table {
     /// Whether it has a thread that has not ended.
     fn is_alive(&self, pid: Pid) -> io::Result<bool>;
 
+    /// Whether it is known to have begun its exit. It closes its connections then, some time before its parent can see its end.
+    fn is_exiting(&self, pid: Pid) -> bool;
+
     /// Whether it is known to have got a fatal signal.
     fn is_killed(&self, pid: Pid) -> bool;
 

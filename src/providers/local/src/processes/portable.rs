@@ -98,6 +98,10 @@ impl Table for Portable {
         Ok(status(pid)?.is_some())
     }
 
+    fn is_exiting(&self, pid: Pid) -> bool {
+        is_exiting(pid)
+    }
+
     fn is_killed(&self, pid: Pid) -> bool {
         // A killed process must be scheduled to begin its exit. One that sleeps was not killed.
         let deadline = Instant::now() + Duration::from_millis(100);
@@ -194,7 +198,7 @@ fn inherit<T: Copy>(
 /// `sysinfo` does not tell, and a large process takes seconds to free its memory.
 #[cfg(target_os = "linux")]
 fn is_exiting(pid: Pid) -> bool {
-    super::procfs::Procfs.is_killed(pid)
+    super::procfs::Procfs.is_exiting(pid)
 }
 
 #[cfg(target_os = "macos")]

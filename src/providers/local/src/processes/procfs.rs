@@ -120,6 +120,13 @@ impl Table for Procfs {
         Ok(stat.is_some_and(|stat| !is_dead(stat.state) || stat.threads > 1))
     }
 
+    fn is_exiting(&self, pid: Pid) -> bool {
+        /// `PF_EXITING`.
+        const EXITING: u32 = 0x4;
+        let mut threads = threads(pid).peekable();
+        threads.peek().is_some() && threads.all(|it| it.flags & EXITING != 0)
+    }
+
     fn is_killed(&self, pid: Pid) -> bool {
         /// `PF_SIGNALED`, which the kernel sets when it takes such a signal from the pending ones.
         const SIGNALED: u32 = 0x400;
@@ -137,11 +144,11 @@ impl Table for Procfs {
     }
 
     fn is_frozen(&self, pid: Pid) -> bool {
-        threads(pid).all(|state| matches!(state, 'T' | 't' | 'D') || is_dead(state))
+        threads(pid).all(|it| matches!(it.state, 'T' | 't' | 'D') || is_dead(it.state))
     }
 
     fn is_thawed(&self, pid: Pid) -> bool {
-        threads(pid).all(|state| state != 'T')
+        threads(pid).all(|it| it.state != 'T')
     }
 }
 
@@ -189,12 +196,10 @@ fn is_dead(state: char) -> bool {
     matches!(state, 'Z' | 'X')
 }
 
-fn threads(pid: Pid) -> impl Iterator<Item = char> {
+fn threads(pid: Pid) -> impl Iterator<Item = Stat> {
     let tasks = format!("/proc/{pid}/task");
     let threads = fs::read_dir(&tasks).into_iter().flat_map(numbers);
-    threads
-        .filter_map(move |thread| stat(&format!("{tasks}/{thread}/stat")))
-        .map(|s| s.state)
+    threads.filter_map(move |thread| stat(&format!("{tasks}/{thread}/stat")))
 }
 
 fn numbers(folder: fs::ReadDir) -> impl Iterator<Item = i32> {
@@ -221,7 +226,23 @@ fn parse(stat: &str) -> Option<Stat> {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Stdio;
+
     use super::*;
+
+    #[test]
+    fn a_process_is_exiting_once_its_exit_has_closed_its_files() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "read -r line"]);
+        let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = pipes.spawn().unwrap();
+        let pid = Pid::from_child(&child);
+        assert!(!Procfs.is_exiting(pid));
+        drop(child.stdin.take());
+        io::read_to_string(child.stdout.take().unwrap()).unwrap();
+        assert!(Procfs.is_exiting(pid));
+        child.wait().unwrap();
+    }
 
     #[test]
     fn a_name_with_brackets_and_spaces_is_parsed() {
