@@ -3,6 +3,7 @@
 mod bytes;
 mod interpreter;
 mod keys;
+mod literals;
 mod predicate;
 mod selection;
 
@@ -14,6 +15,7 @@ use trellis_clock::{Instant, timeout};
 
 pub(crate) use interpreter::Interpreter;
 pub(crate) use keys::{Key, keys_in};
+use literals::Program;
 pub(crate) use predicate::Predicate;
 use selection::Selection;
 
@@ -32,6 +34,8 @@ const BYTES_PER_SECOND: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Filter {
     code: String,
+    /// The same code, as it is run.
+    program: Program,
     /// Whether the `length` of a key that does not exist is 0, as in jq, instead of making the result missing.
     is_plain_jq: bool,
     /// The same filter, if it only selects values.
@@ -48,16 +52,15 @@ impl Filter {
     /// # Errors
     /// A jq syntax error, or a filter that is too long.
     pub(crate) fn new(code: &str) -> Result<Self, String> {
-        if code.len() > LARGE_STACK_TEXT_BYTES_MAX {
-            return Err(format!(
-                "the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes"
-            ));
-        }
-        let selection = Selection::parse(code);
+        let program = Program::of(code).ok_or_else(|| {
+            format!("the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes")
+        })?;
+        let selection = Selection::parse(&program.code);
         let mut keys = keys::Keys::default();
         if selection.is_none() {
             let compiled = worker::on_large_stack(|| {
-                interpreter::compile(code, "").map(|_| keys::Keys::of(code))
+                let compiled = interpreter::compile(&program.with_data(&program.code), "");
+                compiled.map(|_| keys::Keys::of(&program.code))
             });
             keys =
                 compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
@@ -66,6 +69,7 @@ impl Filter {
             selection,
             keys,
             code: code.to_owned(),
+            program,
             is_plain_jq: false,
             workers: Arc::new(Semaphore::new(WORKERS_MAX)),
             turns: Semaphore::new(WORKERS_MAX),
@@ -76,8 +80,9 @@ impl Filter {
     pub(crate) fn as_plain_jq(&self) -> Self {
         Self {
             code: self.code.clone(),
+            program: self.program.clone(),
             is_plain_jq: true,
-            selection: Selection::parse(&self.code),
+            selection: Selection::parse(&self.program.code),
             keys: self.keys.clone(),
             workers: Arc::clone(&self.workers),
             turns: Semaphore::new(WORKERS_MAX),
@@ -91,7 +96,7 @@ impl Filter {
     /// Whether it looks at a field with this name.
     pub(crate) fn reads(&self, key: &str) -> bool {
         let path = format!(".{key}");
-        let mut rests = self.code.split(&path).skip(1);
+        let mut rests = self.program.code.split(&path).skip(1);
         self.keys.iter().any(|it| it.name == key)
             || rests.any(|rest| !rest.starts_with(|it: char| it.is_alphanumeric() || it == '_'))
     }
@@ -106,7 +111,7 @@ impl Filter {
         text_form: TextForm,
         within: Duration,
     ) -> Result<Value, String> {
-        self.run(self.code.clone(), text, text_form, within).await
+        self.run(&self.program.code, text, text_form, within).await
     }
 
     /// A key that it reads, and for which the answer `text` has only a similar one.
@@ -126,7 +131,7 @@ impl Filter {
                 .any(|it| !self.reads(it) && strsim::osa_distance(it, key) == 1)
         };
         let ends_key = |it: char| !it.is_alphanumeric() && it != '_';
-        let paths = self.code.split('.').skip(1);
+        let paths = self.program.code.split('.').skip(1);
         paths
             .filter_map(|path| path.split(ends_key).next())
             .find(|key| !key.is_empty() && !present.contains(key) && has_look_alike(key))
@@ -144,7 +149,8 @@ impl Filter {
         within: Duration,
     ) -> Option<bool> {
         let meets = async |has| {
-            let probed = self.run(key.probe(&self.code, has)?, text, text_form, within);
+            let probed = key.probe(&self.program.code, has)?;
+            let probed = self.run(&probed, text, text_form, within);
             Some(probed.await.is_err_and(|error| error.contains(keys::MET)))
         };
         if present.contains(&*key.name) {
@@ -159,7 +165,7 @@ impl Filter {
 
     async fn run(
         &self,
-        code: String,
+        code: &str,
         text: &str,
         text_form: TextForm,
         within: Duration,
@@ -172,7 +178,7 @@ impl Filter {
             format!("it was busy with other answers for {within:.1?}; look for an endless loop")
         })?;
         let job = Job::Filter {
-            code,
+            code: self.program.with_data(code),
             text_form,
             is_plain_jq: self.is_plain_jq,
         };
@@ -192,6 +198,15 @@ mod tests {
     use super::*;
 
     const ANSWER: &str = r#"{"peers": [{"id": "a", "up": true}, {"id": "b", "up": false}], "leader": null, "wei": 18446744073709551617}"#;
+
+    #[tokio::test]
+    async fn a_long_list_is_data() {
+        let ids: Vec<String> = (0..20_000).map(|it| format!("[\"{it}\\(")).collect();
+        let list = serde_json::json!([&ids[..], &["a".to_owned()]].concat());
+        let code = format!("{list} - [.peers[].id] | [length, last]");
+        let found = result(&code, DONE_WITHIN).await;
+        assert_eq!(found.unwrap(), r#"[20000,"[\"19999\\("]"#);
+    }
 
     async fn result(code: &str, within: Duration) -> Result<String, String> {
         let filter = Filter::new(code)?;
