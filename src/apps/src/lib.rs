@@ -64,7 +64,7 @@ pub use request::{
     cookies::CookieJar,
     credentials::{conceal_credential, credentials_in, is_authorization},
     error::RequestError,
-    payload::Field,
+    payload::{Field, is_json_type},
     stub_request::{StubRequest, form_decoded, form_fields},
 };
 pub use watch::{

@@ -81,6 +81,7 @@ pub use undeclared_faults::UndeclaredFaults;
 pub use values::NodeValues;
 pub use workload::{Context, Expectation, Plan, Workload};
 pub use workloads::{
-    Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, NothingDoubled, Reads, Requests,
-    Shows, Transfers, Writes, aim::Aim, keep_mining, thread::keep_load_on_this_thread,
+    Clients, ConsistentLogs, Inscriptions, Isolated, Linearizable, LoadOutcome, NothingDoubled,
+    Reads, Requests, Shows, Transfers, Writes, aim::Aim, keep_mining,
+    thread::keep_load_on_this_thread,
 };

@@ -2,40 +2,46 @@
 //!
 //! Steps use the paths below `/_stub`, which are not counted as requests.
 
+mod control;
+mod log;
+mod pattern;
 mod record;
+mod rules;
 
 use std::{
-    collections::BTreeMap,
+    convert::Infallible,
     env,
-    io::{Write as _, stderr, stdout},
+    io::{self, Write as _, stderr, stdout},
     path::Path,
     process::ExitCode,
     sync::Arc,
     time::Duration,
 };
 
-use axum::{
-    Json, Router,
-    body::{Body, Bytes},
-    extract::{DefaultBodyLimit, Query, State},
-    http::{HeaderMap, Method, StatusCode, Uri},
-    response::{IntoResponse as _, Response},
-    routing::{get, put},
-};
-use serde::Deserialize;
-use serde_json::json;
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper::{Request, body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
 use tokio::{net::TcpListener, sync::watch};
-use trellis_apps::{AppFile, FileApp, RECEIVED_HEADERS};
+use trellis_apps::{AppFile, FileApp, StubRequest};
 use trellis_bootstrap::DynError;
-use trellis_clock::{sleep, timeout};
+use trellis_clock::sleep;
 use trellis_sessions::ScenarioApp;
 
-use self::record::{Entry, Received, Record, Rule};
+use self::{
+    record::{Record, RequestId},
+    rules::Rule,
+};
 use crate::node_program;
 
-const BODY_BYTES_MAX: usize = 16 << 20;
+/// The pause after a connection that cannot be accepted, as when delayed responses hold all file descriptors.
+const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-type Shared = State<Arc<watch::Sender<Record>>>;
+type Response = hyper::Response<Full<Bytes>>;
+
+/// The record, for all connections. A count waits for its changes.
+#[derive(Clone)]
+struct Stub(Arc<watch::Sender<Record>>);
 
 pub(crate) fn bind(file: &FileApp) -> ScenarioApp {
     let mut file = AppFile::clone(file.file());
@@ -46,130 +52,116 @@ pub(crate) fn bind(file: &FileApp) -> ScenarioApp {
 /// Runs a stub with the arguments `ADDRESS FOLDER`.
 pub(crate) fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let ended = match &arguments[..] {
+    let Err(error) = match &arguments[..] {
         [address, folder] => run(address, folder.as_ref()),
         _ => Err("expected the arguments ADDRESS FOLDER".into()),
     };
-    ended.map_or_else(
-        |error| {
-            let _ = writeln!(stderr(), "error: {error}");
-            ExitCode::FAILURE
-        },
-        |()| ExitCode::SUCCESS,
-    )
+    let _ = writeln!(stderr(), "error: {error}");
+    ExitCode::FAILURE
 }
 
-fn run(address: &str, folder: &Path) -> Result<(), DynError> {
-    let record = Arc::new(watch::Sender::new(Record::open(folder)?));
-    let router = Router::new()
-        .route("/_stub", get(async || "stub").delete(clear))
-        .route("/_stub/responses", put(add_rule))
-        .route("/_stub/requests", get(requests).delete(forget_requests))
-        .route("/_stub/scenario", put(begin).delete(end))
-        .route("/_stub/recent", get(recent))
-        .fallback(respond)
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .with_state(record);
+fn run(address: &str, folder: &Path) -> Result<Infallible, DynError> {
+    let stub = Stub(Arc::new(watch::Sender::new(Record::open(folder)?)));
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    Ok(runtime.block_on(async { axum::serve(TcpListener::bind(address).await?, router).await })?)
-}
-
-/// A stub that cannot keep its record would miscount, so it ends.
-fn enter(record: &watch::Sender<Record>, entry: Entry) {
-    record.send_modify(|record| {
-        if let Err(error) = record.add(entry) {
-            let _ = writeln!(stderr(), "error: cannot keep the record: {error}");
-            std::process::exit(1);
+    runtime.block_on(async {
+        let listener = TcpListener::bind(address).await?;
+        loop {
+            match listener.accept().await {
+                Ok((socket, _)) => drop(tokio::spawn(stub.clone().serve(TokioIo::new(socket)))),
+                Err(_) => sleep(ACCEPT_AGAIN_AFTER).await,
+            }
         }
-    });
+    })
 }
 
-async fn clear(State(record): Shared) {
-    enter(&record, Entry::Clear);
-}
+impl Stub {
+    async fn serve(self, socket: TokioIo<tokio::net::TcpStream>) {
+        let service = service_fn(|request| {
+            // At once, since a connection that breaks drops its response.
+            let id = (!control::is_for(&request)).then(|| self.change(|it| it.begin(&request)));
+            let stub = self.clone();
+            let arriving = id.map(|id| Arriving { stub, id });
+            async {
+                Ok::<_, Infallible>(match arriving {
+                    Some(arriving) => arriving.respond(request).await,
+                    None => control::respond(&self, request).await,
+                })
+            }
+        });
+        // Otherwise a request is dropped if its client does not wait for the response.
+        let served = http1::Builder::new()
+            .half_close(true)
+            .serve_connection(socket, service)
+            .await;
+        if let Some(error) = served.err().filter(hyper::Error::is_parse) {
+            self.change(Record::add_garbled);
+            let _ = writeln!(stdout(), "not a request of plain HTTP/1.1: {error}");
+        }
+    }
 
-async fn begin(State(record): Shared) {
-    enter(&record, Entry::Begin);
-}
-
-async fn end(State(record): Shared) {
-    enter(&record, Entry::End);
-}
-
-async fn forget_requests(State(record): Shared) {
-    let rules = record.borrow().own_rules().to_vec();
-    let entries = [Entry::End, Entry::Clear].into_iter();
-    for entry in entries.chain(rules.into_iter().map(Entry::Rule)) {
-        enter(&record, entry);
+    /// A stub that cannot keep its record would miscount, so it ends.
+    fn change<T>(&self, change: impl FnOnce(&mut Record) -> io::Result<T>) -> T {
+        let mut result = None;
+        self.0.send_modify(|record| result = Some(change(record)));
+        result.expect("it was just set").unwrap_or_else(|error| {
+            let _ = writeln!(stderr(), "error: cannot keep the record: {error}");
+            std::process::exit(1)
+        })
     }
 }
 
-async fn add_rule(State(record): Shared, Json(rule): Json<Rule>) -> Response {
-    if let Err(error) = response_of(&rule) {
-        return (StatusCode::BAD_REQUEST, error.to_string()).into_response();
+/// A request whose head is in the record. If it is dropped before its end, its body is incomplete.
+struct Arriving {
+    stub: Stub,
+    id: RequestId,
+}
+
+impl Arriving {
+    async fn respond(self, request: Request<Incoming>) -> Response {
+        let (head, mut body) = request.into_parts();
+        while let Some(frame) = body.frame().await {
+            let Ok(frame) = frame else {
+                return control::refusal("the body is incomplete");
+            };
+            let chunk = frame.into_data().unwrap_or_default();
+            self.stub.change(|it| it.add_chunk(self.id, &chunk));
+        }
+        let rule = self.rule().await;
+        self.stub.change(|it| it.end(self.id, rule.as_ref()));
+
+        let response = rule
+            .as_ref()
+            .map_or_else(Rule::default_response, |it| it.response());
+        let (path, status) = (head.uri.path(), response.status());
+        let _ = writeln!(stdout(), "{} {path}: {}", head.method, status.as_u16());
+        if let Some(delay) = rule.and_then(|it| it.delay()) {
+            sleep(delay).await;
+        }
+        response
     }
-    enter(&record, Entry::Rule(rule));
-    StatusCode::NO_CONTENT.into_response()
-}
 
-#[derive(Deserialize)]
-struct Question {
-    /// A method and a path; all requests without it.
-    like: Option<String>,
-    /// The response waits until there are so many, or the time is over.
-    #[serde(default)]
-    until: usize,
-    #[serde(default)]
-    within_ms: u64,
-}
-
-/// The last matching request and the `count` of those.
-async fn requests(State(record): Shared, Query(question): Query<Question>) -> Response {
-    let like = question.like.as_deref();
-    let mut changes = record.subscribe();
-    let enough = changes.wait_for(|it| it.matching(like).count() >= question.until);
-    drop(timeout(Duration::from_millis(question.within_ms), enough).await);
-    let record = record.borrow();
-    let (headers, mut answer) = match record.matching(like).last() {
-        Some(last) => last.report(),
-        None => (String::new(), json!({})),
-    };
-    answer["count"] = record.matching(like).count().into();
-    ([(RECEIVED_HEADERS, headers)], Json(answer)).into_response()
-}
-
-async fn recent(State(record): Shared) -> Json<Vec<String>> {
-    Json(record.borrow().recent())
-}
-
-async fn respond(
-    State(record): Shared,
-    method: Method,
-    uri: Uri,
-    headers: HeaderMap,
-    body: Bytes,
-) -> Response {
-    let received = Received::new(&method, &uri, &headers, &body);
-    let rule = record.borrow().rule_for(&received).cloned();
-    let rule = rule.unwrap_or_else(|| Rule {
-        like: String::new(),
-        status: 200,
-        headers: BTreeMap::from([("content-type".to_owned(), "application/json".to_owned())]),
-        body: "{}".to_owned(),
-        after_ms: 0,
-    });
-    let _ = writeln!(stdout(), "{method} {}: {}", uri.path(), rule.status);
-    enter(&record, Entry::Request(received));
-    sleep(Duration::from_millis(rule.after_ms)).await;
-    response_of(&rule).expect("the rule has been checked")
-}
-
-fn response_of(rule: &Rule) -> Result<Response, axum::http::Error> {
-    let mut response = Response::builder().status(rule.status);
-    for (name, value) in &rule.headers {
-        response = response.header(name, value.as_bytes());
+    async fn rule(&self) -> Option<Arc<Rule>> {
+        let candidates = self.stub.0.borrow().rules_for(self.id);
+        for rule in candidates {
+            if let Some(condition) = &rule.condition {
+                let request: Option<StubRequest> = self.stub.change(|it| it.whole(self.id));
+                if !request?.meets(condition).await {
+                    continue;
+                }
+            }
+            // Another request may have used it up meanwhile.
+            if !rule.is_used_up() {
+                return Some(rule);
+            }
+        }
+        None
     }
-    response.body(Body::from(rule.body.clone()))
+}
+
+impl Drop for Arriving {
+    fn drop(&mut self) {
+        self.stub.change(|it| it.cut(self.id));
+    }
 }

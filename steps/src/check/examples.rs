@@ -25,6 +25,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("port_name", "p2p"),
     ("rate", "1 Mbit/s"),
     ("request", "GET /status"),
+    ("requests", "POST /charges"),
     ("touched", "stopped and started"),
     ("value", "status/term"),
     ("word", "something"),

@@ -102,6 +102,15 @@ impl ValueState {
         Ok(data::fill_json(&self.with_placeholders(text, false)?))
     }
 
+    /// The same for a method and a path, in which a value is percent-encoded.
+    pub(crate) fn fill_request(&self, text: &Text) -> StepResult<String> {
+        let request = self.with_placeholders(text, false)?;
+        let (method, path) = request.split_once(' ').unwrap_or_default();
+        let path =
+            data::fill_path(path).map_err(|it| StepError::mistake(format!("{it} is no path")))?;
+        Ok(format!("{method} {path}"))
+    }
+
     /// The same for a reference to a value.
     pub(crate) fn value(&self, written: &ValueText) -> StepResult<ValueRef> {
         let text = with_fitting_digits(&self.with_placeholders(written, false)?);
@@ -143,7 +152,7 @@ impl ValueState {
         )))
     }
 
-    fn with_placeholders(&self, text: &Text, is_template: bool) -> StepResult<String> {
+    pub(crate) fn with_placeholders(&self, text: &Text, is_template: bool) -> StepResult<String> {
         let tags = text.tags().iter();
         let needed =
             tags.filter(|it| !is_template || it.form == Form::Name && it.content != SEQUENCE);

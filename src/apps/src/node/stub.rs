@@ -29,7 +29,7 @@ use crate::{
 /// The time for a response of the stub, beyond any that it is asked to wait.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// The header with the number of the step that sets a rule. Only such a rule can be a fault of the scenario.
+/// The header that marks a rule from a step. Only such a rule can be a fault of the scenario.
 pub const STEP_HEADER: &str = "trellis-step";
 
 /// The response to the requests that are `like` a method and a path.

@@ -112,6 +112,25 @@ impl StubRequest {
         })
     }
 
+    /// Refuses a condition that no request could meet.
+    pub fn check_condition(condition: &Condition) -> Result<(), String> {
+        let value = &condition.value;
+        let is_known = match value {
+            ValueRef::Watched { watch: None, .. } => {
+                value.filter().is_some()
+                    || ["body", "query", "path"].iter().any(|it| value.reads(it))
+            }
+            ValueRef::Watched { watch, .. } => watch.as_deref() == Some("headers"),
+            ValueRef::Metric { .. } => false,
+        };
+        if is_known {
+            return Ok(());
+        }
+        Err(format!(
+            "a request has no value {value}; write /body/NAME, /query/NAME or headers/NAME"
+        ))
+    }
+
     /// Whether it is known to meet `condition`, which may be about its body, its query or its headers.
     pub async fn meets(self, condition: &Condition) -> bool {
         let fields = self.fields();

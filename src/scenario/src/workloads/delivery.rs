@@ -5,10 +5,7 @@ mod parts;
 
 use std::{
     collections::BTreeSet,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -23,6 +20,7 @@ use trellis_domain::{NodeHandle, NodeName};
 use trellis_runtime::{Excuses, Timeline};
 use trellis_sessions::lack_of_success;
 
+use super::tally::Tally;
 use crate::{
     Context, Latencies, StepError, StepResult, checkpoint::Checkpoint, latency::micros,
     share::Share,
@@ -42,35 +40,7 @@ pub(super) struct Delivery {
     waiting: Mutex<TaskTracker>,
     /// Cancelled when the workload is to stop.
     stop: CancellationToken,
-    pub(super) requests: Arc<Counts>,
-}
-
-/// The requests of a workload, with those that confirm it at a checkpoint or in the end.
-#[derive(Debug, Default)]
-pub(super) struct Counts {
-    sent: AtomicU64,
-    succeeded: AtomicU64,
-    /// Those that no node could take.
-    unsent: AtomicU64,
-}
-
-impl Counts {
-    pub(super) fn send(&self) {
-        self.sent.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(super) fn succeed(&self) {
-        self.succeeded.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(super) fn leave_unsent(&self, count: u64) {
-        self.unsent.fetch_add(count, Ordering::Relaxed);
-    }
-
-    /// Those that were sent, that have succeeded, and that could not be sent.
-    pub(super) fn get(&self) -> [u64; 3] {
-        [&self.sent, &self.succeeded, &self.unsent].map(|it| it.load(Ordering::Relaxed))
-    }
+    pub(super) requests: Arc<Tally>,
 }
 
 /// The successes that a workload has waited for in vain.
@@ -119,7 +89,7 @@ impl Delivery {
     }
 
     /// The same for requests that end at `stop`, and are entered in `counts`.
-    pub(super) fn of_requests(self, stop: &CancellationToken, counts: &Arc<Counts>) -> Self {
+    pub(super) fn of_requests(self, stop: &CancellationToken, counts: &Arc<Tally>) -> Self {
         Self {
             stop: stop.clone(),
             requests: Arc::clone(counts),

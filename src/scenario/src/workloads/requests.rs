@@ -20,9 +20,10 @@ use trellis_settings::Limit;
 
 use super::{
     aim::{Aim, Selector},
-    delivery::{Counts, Delivery, Recovery},
+    delivery::{Delivery, Recovery},
     naming::Naming,
     sender::{Blame, Job, Mode, Remarks, Sender, Targets, probe},
+    tally::{LoadOutcome, Tally},
     thread,
 };
 use crate::{
@@ -58,7 +59,7 @@ pub struct Requests {
     first_fault: Arc<OnceLock<String>>,
     /// Stops it before the other workloads.
     stop: Option<CancellationToken>,
-    counts: Arc<Counts>,
+    tally: Arc<Tally>,
 }
 
 impl Requests {
@@ -77,7 +78,7 @@ impl Requests {
             blame: Arc::new(Mutex::new(Blame::Of(VerdictKind::Violation))),
             first_fault: Arc::default(),
             stop: None,
-            counts: Arc::default(),
+            tally: Arc::default(),
         }
     }
 
@@ -128,10 +129,10 @@ impl Requests {
         sent.map_err(|error| self.excused(error))
     }
 
-    /// How many requests were sent, how many of those have succeeded, and how many no node could take.
+    /// Adds its requests to `outcome`, after it has stopped.
     #[doc(hidden)]
-    pub fn counts(&self) -> [u64; 3] {
-        self.counts.get()
+    pub fn add_to(&self, outcome: &mut LoadOutcome) {
+        self.tally.add_to(outcome);
     }
 
     /// The failure if no request has succeeded. The request may be wrong, and a filter that was never true proves nothing.
@@ -191,7 +192,7 @@ impl Requests {
             ));
         };
         let stop = self.stop.as_ref().unwrap_or(&context.stop);
-        let delivery = Arc::new(Delivery::begin(context).of_requests(stop, &self.counts));
+        let delivery = Arc::new(Delivery::begin(context).of_requests(stop, &self.tally));
         let connections = Arc::default();
         let find_targets = || -> Targets {
             let mut clients = selector.targets(values, &request);

@@ -122,8 +122,8 @@ pub(super) struct Sender {
     last_error: Option<String>,
 }
 
-/// A request with a success, and when it was due.
-type Answered = (Arc<RepeatedRequest>, Instant);
+/// A request with a success, when it was due, and its response.
+type Answered = (Arc<RepeatedRequest>, Instant, String);
 
 enum Failed {
     Node {
@@ -249,12 +249,12 @@ impl Sender {
 
     fn count(&mut self, result: Result<Answered, Failed>) -> StepResult {
         match result {
-            Ok((request, due)) => {
+            Ok((request, due, response)) => {
                 if self.answered == 0 {
                     self.job.first_success.cancel();
                 }
                 self.answered += 1;
-                self.job.delivery.requests.succeed();
+                self.job.delivery.requests.succeed(response);
                 let node = request.client().node().name();
                 self.job.delivery.succeed(Some(node), 1, due);
             }
@@ -430,7 +430,7 @@ pub(super) async fn probe(
     match answer.await {
         Ok((_, Some(problem))) => Err(StepError::violation(format!("{node} {problem}"))),
         Ok((answer, _)) if answer.is_success => {
-            delivery.requests.succeed();
+            delivery.requests.succeed(request.item(answer));
             Ok(())
         }
         Ok((answer, _)) => {
@@ -478,7 +478,8 @@ async fn send(
         Ok((_, Some(problem))) => format!("{node} {problem}"),
         Ok((answer, _)) if answer.is_success => {
             entry.complete(Ok(()));
-            return Ok((request, due));
+            let response = request.item(answer);
+            return Ok((request, due, response));
         }
         Ok((answer, _)) => request.failure(&answer),
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {

@@ -1,286 +1,330 @@
 //! What a stub has been told and has received. A file keeps both, so that a kill loses neither.
+//!
+//! Headers and bodies stay in that file, unchanged.
 
-use std::{
-    collections::BTreeMap,
-    fs::{File, OpenOptions},
-    io::{self, Read as _, Write as _},
-    path::Path,
-};
+use std::{io, path::Path, sync::Arc};
 
-use axum::http::{HeaderMap, Method, Uri, header::CONTENT_TYPE};
-use percent_encoding::percent_decode_str;
+use hyper::{Request, body::Incoming};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use url::form_urlencoded;
+use trellis_apps::{StubRequest, StubRule, UnmetRule};
+
+use super::{
+    log::{Log, Span},
+    pattern::Pattern,
+    rules::{Rule, Rules},
+};
 
 /// The number of requests that a failure lists.
 const RECENT_MAX: usize = 10;
-/// Beyond this size of the record, requests are kept without their headers and bodies.
-const BYTES_MAX: usize = 128 << 20;
+/// Beyond this size of the file, requests are kept without their bodies.
+const BYTES_MAX: u64 = 1 << 30;
 
-/// The parameters of a query, or the fields of a form. A name may repeat.
-type Fields = Vec<(String, String)>;
+/// The number of a request among all that this process knows, also those that it has forgotten.
+#[derive(Clone, Copy)]
+pub(super) struct RequestId(usize);
 
-/// The response to the requests that are `like` a method and a path.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Rule {
-    pub(super) like: String,
-    pub(super) status: u16,
-    #[serde(default)]
-    pub(super) headers: BTreeMap<String, String>,
-    #[serde(default)]
-    pub(super) body: String,
-    #[serde(default)]
-    pub(super) after_ms: u64,
-}
-
+/// A change of the record. A request is known by its position.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Received {
-    method: String,
-    path: String,
-    query: Fields,
-    headers: BTreeMap<String, String>,
-    /// JSON, the fields of a form, or a text.
-    body: Value,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(super) enum Entry {
-    Rule(Rule),
-    Request(Received),
-    Clear,
+enum Entry {
+    Rule(StubRule, bool),
+    /// With the method and the target. Its bytes are the headers.
+    Head(String, String),
+    /// Its bytes are a part of the body.
+    Chunk(usize),
+    /// The rest of the body is left out.
+    Loss(usize, Loss),
+    /// The request is complete, and gets the response of the rule at this position.
+    End(usize, Option<usize>),
+    Garbled,
     /// A scenario has borrowed the stub. Requests count from here.
-    Begin,
+    Lent,
     /// It has ended, and so have its rules.
-    End,
+    Returned,
+}
+
+/// Why a body is not kept.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Loss {
+    TooLarge,
+    RecordFull,
+    Cut,
+}
+
+struct Received {
+    method: Box<str>,
+    target: Box<str>,
+    headers: Span,
+    body: Result<Vec<Span>, Loss>,
+    body_bytes: usize,
+    is_arriving: bool,
 }
 
 pub(super) struct Record {
-    file: File,
-    bytes: usize,
-    rules: Vec<Rule>,
+    log: Log,
+    state: State,
+    /// The number of requests before the first of `state`.
+    forgotten: usize,
+}
+
+#[derive(Default)]
+struct State {
+    rules: Rules,
     requests: Vec<Received>,
-    /// How many rules and requests are older than the scenario that has borrowed the stub.
-    older: Option<(usize, usize)>,
+    garbled: u64,
+    /// What is older than the scenario that has borrowed the stub.
+    older: Option<Older>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Older {
+    rules: usize,
+    requests: usize,
+    garbled: u64,
 }
 
 impl Record {
     pub(super) fn open(folder: &Path) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        let mut file = options
-            .read(true)
-            .append(true)
-            .create(true)
-            .open(folder.join("record.ndjson"))?;
-        let mut earlier = Vec::new();
-        file.read_to_end(&mut earlier)?;
-        let mut record = Self {
-            file,
-            bytes: earlier.len(),
-            rules: Vec::new(),
-            requests: Vec::new(),
-            older: None,
+        let mut state = State::default();
+        let log = Log::open(&folder.join("record"), |entry, span| {
+            state.apply(entry, span)
+        })?;
+        for request in state.requests.iter_mut().filter(|it| it.is_arriving) {
+            request.lose(Loss::Cut);
+        }
+        Ok(Self {
+            log,
+            state,
+            forgotten: 0,
+        })
+    }
+
+    pub(super) fn add_rule(&mut self, rule: Rule) -> io::Result<()> {
+        let entry = Entry::Rule(rule.written.clone(), rule.is_of_step);
+        self.log.append(&entry, &[])?;
+        self.state.rules.push(rule);
+        self.log.flush()
+    }
+
+    pub(super) fn add_garbled(&mut self) -> io::Result<()> {
+        self.commit(Entry::Garbled)
+    }
+
+    pub(super) fn lend(&mut self) -> io::Result<()> {
+        self.commit(Entry::Lent)
+    }
+
+    pub(super) fn take_back(&mut self) -> io::Result<()> {
+        self.commit(Entry::Returned)
+    }
+
+    /// Forgets all rules and requests.
+    pub(super) fn clear(&mut self) -> io::Result<()> {
+        let old = std::mem::take(&mut self.state);
+        self.forgotten += old.requests.len();
+        self.log.clear()?;
+        old.older.map_or(Ok(()), |_| self.lend())
+    }
+
+    /// Keeps only the rules that outlast scenarios.
+    pub(super) fn forget_requests(&mut self) -> io::Result<()> {
+        self.take_back()?;
+        let rules = std::mem::take(&mut self.state.rules);
+        self.clear()?;
+        (rules.iter()).try_for_each(|it| self.commit(Entry::Rule(it.written.clone(), false)))
+    }
+
+    /// Counts a request whose head has arrived.
+    pub(super) fn begin(&mut self, request: &Request<Incoming>) -> io::Result<RequestId> {
+        let id = RequestId(self.forgotten + self.state.requests.len());
+        let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
+        let head = Entry::Head(request.method().as_str().to_owned(), target.to_owned());
+        self.add(head, &StubRequest::header_lines(request.headers()))?;
+        Ok(id)
+    }
+
+    pub(super) fn add_chunk(&mut self, id: RequestId, chunk: &[u8]) -> io::Result<()> {
+        let Some((position, request)) = self.find(id).filter(|(_, it)| it.body.is_ok()) else {
+            return Ok(());
         };
-        // A kill may have cut a line off.
-        let lines = earlier.split(|byte| *byte == b'\n');
-        for entry in lines.flat_map(serde_json::from_slice) {
-            record.apply(entry);
+        if request.body_bytes + chunk.len() > StubRequest::BODY_BYTES_MAX {
+            self.add(Entry::Loss(position, Loss::TooLarge), &[])
+        } else if self.log.length() > BYTES_MAX {
+            self.add(Entry::Loss(position, Loss::RecordFull), &[])
+        } else {
+            self.add(Entry::Chunk(position), chunk)
         }
-        Ok(record)
     }
 
-    pub(super) fn add(&mut self, mut entry: Entry) -> io::Result<()> {
-        match &mut entry {
-            Entry::Clear => {
-                self.file.set_len(0)?;
-                self.bytes = 0;
-            }
-            Entry::Request(request) if self.bytes > BYTES_MAX => {
-                request.headers.clear();
-                request.body = "left out, because the record of the stub is full".into();
-            }
-            _ => {}
+    /// Completes a request, which gets the response of `rule` or else the default one.
+    pub(super) fn end(&mut self, id: RequestId, rule: Option<&Arc<Rule>>) -> io::Result<()> {
+        let Some((position, _)) = self.find(id) else {
+            return Ok(());
+        };
+        let rules = &self.state.rules;
+        let rule = rule.and_then(|rule| rules.iter().position(|it| Arc::ptr_eq(it, rule)));
+        self.commit(Entry::End(position, rule))
+    }
+
+    /// Notes that no more of a request will come.
+    pub(super) fn cut(&mut self, id: RequestId) -> io::Result<()> {
+        match self.find(id).filter(|(_, it)| it.is_arriving) {
+            Some((position, _)) => self.commit(Entry::Loss(position, Loss::Cut)),
+            None => Ok(()),
         }
-        let line = format!("\n{}", serde_json::to_string(&entry)?);
-        self.file.write_all(line.as_bytes())?;
-        self.bytes += line.len();
-        self.apply(entry);
-        Ok(())
     }
 
-    /// The last rule that applies.
-    pub(super) fn rule_for(&self, request: &Received) -> Option<&Rule> {
-        self.rules.iter().rfind(|rule| request.is_like(&rule.like))
+    pub(super) fn is_arriving(&self, id: RequestId) -> bool {
+        self.find(id).is_some_and(|(_, it)| it.is_arriving)
     }
 
-    pub(super) fn matching(&self, like: Option<&str>) -> impl Iterator<Item = &Received> {
-        let requests = self.counted().iter();
-        requests.filter(move |request| like.is_none_or(|like| request.is_like(like)))
+    /// A request for a step.
+    pub(super) fn kept(&mut self, id: RequestId) -> io::Result<Option<StubRequest>> {
+        let mut request = self.whole(id)?;
+        if let Some(request) = request.as_mut().filter(|_| self.is_arriving(id)) {
+            request.body = Err("it has not arrived completely".to_owned());
+        }
+        Ok(request)
+    }
+
+    /// A request whose body has arrived.
+    pub(super) fn whole(&mut self, id: RequestId) -> io::Result<Option<StubRequest>> {
+        let Some((position, _)) = self.find(id) else {
+            return Ok(None);
+        };
+        let request = &self.state.requests[position];
+        Ok(Some(StubRequest {
+            method: request.method.to_string(),
+            target: request.target.to_string(),
+            header_lines: self.log.read(&[request.headers])?,
+            body: match &request.body {
+                Ok(spans) => Ok(self.log.read(spans)?),
+                Err(loss) => Err(loss.reason()),
+            },
+        }))
+    }
+
+    pub(super) fn rules_for(&self, id: RequestId) -> Vec<Arc<Rule>> {
+        let rules = &self.state.rules;
+        self.find(id)
+            .map_or_default(|(_, it)| rules.candidates(&it.method, &it.target))
+    }
+
+    pub(super) fn unmet_rules(&self) -> Vec<UnmetRule> {
+        self.state.rules.unmet()
+    }
+
+    /// The requests of the scenario that are newer than `last`, and whether each matches `pattern`.
+    pub(super) fn after(
+        &self,
+        last: Option<RequestId>,
+        pattern: &Pattern,
+    ) -> impl Iterator<Item = (RequestId, bool)> {
+        let next = last.map_or(0, |it| (it.0 + 1).saturating_sub(self.forgotten));
+        (next.max(self.older().requests)..self.state.requests.len()).map(|position| {
+            let request = &self.state.requests[position];
+            let is_match = pattern.matches(&request.method, &request.target);
+            (RequestId(self.forgotten + position), is_match)
+        })
+    }
+
+    pub(super) fn garbled(&self) -> u64 {
+        self.state.garbled - self.older().garbled
     }
 
     pub(super) fn recent(&self) -> Vec<String> {
-        let counted = self.counted();
+        let counted = &self.state.requests[self.older().requests..];
         let recent = &counted[counted.len().saturating_sub(RECENT_MAX)..];
-        recent
-            .iter()
-            .map(|it| format!("{} {}", it.method, it.path))
-            .collect()
+        recent.iter().map(Received::shown).collect()
     }
 
-    /// The rules that outlast scenarios.
-    pub(super) fn own_rules(&self) -> &[Rule] {
-        &self.rules[..self.older.map_or(self.rules.len(), |(rules, _)| rules)]
+    fn older(&self) -> Older {
+        self.state.older.unwrap_or_default()
     }
 
-    fn counted(&self) -> &[Received] {
-        &self.requests[self.older.map_or(0, |(_, requests)| requests)..]
+    fn find(&self, id: RequestId) -> Option<(usize, &Received)> {
+        let position = id.0.checked_sub(self.forgotten)?;
+        Some((position, self.state.requests.get(position)?))
     }
 
-    fn apply(&mut self, entry: Entry) {
+    fn add(&mut self, entry: Entry, bytes: &[u8]) -> io::Result<()> {
+        let span = self.log.append(&entry, bytes)?;
+        self.state.apply(entry, span);
+        Ok(())
+    }
+
+    fn commit(&mut self, entry: Entry) -> io::Result<()> {
+        self.add(entry, &[])?;
+        self.log.flush()
+    }
+}
+
+impl State {
+    fn apply(&mut self, entry: Entry, span: Span) {
         match entry {
-            Entry::Rule(rule) => self.rules.push(rule),
-            Entry::Request(request) => self.requests.push(request),
-            Entry::Clear => {
-                self.rules.clear();
-                self.requests.clear();
-                self.older = self.older.map(|_| (0, 0));
+            Entry::Rule(written, is_of_step) => {
+                let rule = Rule::new(written, is_of_step);
+                self.rules.push(rule.expect("only a valid rule is entered"));
             }
-            Entry::Begin | Entry::End => {
-                self.rules.truncate(self.own_rules().len());
-                let counts = (self.rules.len(), self.requests.len());
-                self.older = matches!(entry, Entry::Begin).then_some(counts);
+            Entry::Head(method, target) => self.requests.push(Received {
+                method: method.into(),
+                target: target.into(),
+                headers: span,
+                body: Ok(Vec::new()),
+                body_bytes: 0,
+                is_arriving: true,
+            }),
+            Entry::Chunk(position) => {
+                let request = &mut self.requests[position];
+                request.body_bytes += span.length as usize;
+                if let Ok(spans) = &mut request.body {
+                    spans.push(span);
+                }
+            }
+            Entry::Loss(position, loss) => self.requests[position].lose(loss),
+            Entry::End(position, rule) => {
+                let request = &mut self.requests[position];
+                request.is_arriving = false;
+                match rule {
+                    Some(rule) => self.rules.note_use(rule),
+                    None => self.rules.note_default(|| request.shown()),
+                }
+            }
+            Entry::Garbled => self.garbled += 1,
+            Entry::Lent | Entry::Returned => {
+                if let Some(older) = self.older {
+                    self.rules.truncate(older.rules);
+                }
+                self.older = matches!(entry, Entry::Lent).then(|| Older {
+                    rules: self.rules.len(),
+                    requests: self.requests.len(),
+                    garbled: self.garbled,
+                });
             }
         }
     }
 }
 
 impl Received {
-    pub(super) fn new(method: &Method, uri: &Uri, headers: &HeaderMap, body: &[u8]) -> Self {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let media_type = headers.get(CONTENT_TYPE).map(|it| text(it.as_bytes()));
-        let is_form = media_type.is_some_and(|it| it.contains("x-www-form-urlencoded"));
-        // Many clients send JSON under the type of a form.
-        let body = serde_json::from_slice(body).unwrap_or_else(|_| {
-            if is_form {
-                as_json(&fields(body))
-            } else {
-                text(body).into()
-            }
-        });
-        let header = |name| {
-            let values: Vec<_> = headers
-                .get_all(name)
-                .iter()
-                .map(|it| text(it.as_bytes()))
-                .collect();
-            (format!("{name}"), values.join(", "))
-        };
-        Self {
-            method: method.to_string(),
-            path: uri.path().to_owned(),
-            query: fields(uri.query().unwrap_or_default().as_bytes()),
-            headers: headers.keys().map(header).collect(),
-            body,
+    fn lose(&mut self, loss: Loss) {
+        self.is_arriving &= !matches!(loss, Loss::Cut);
+        if self.body.is_ok() {
+            self.body = Err(loss);
         }
     }
 
-    /// Its headers in the encoding of a form, and the rest.
-    pub(super) fn report(&self) -> (String, Value) {
-        let mut headers = form_urlencoded::Serializer::new(String::new());
-        let rest = json!({ "method": self.method, "path": self.path, "query": as_json(&self.query), "body": self.body });
-        (headers.extend_pairs(&self.headers).finish(), rest)
-    }
-
-    /// Whether it has the method and the path of `pattern`, and the parameters that this names.
-    fn is_like(&self, pattern: &str) -> bool {
-        let (method, target) = pattern.split_once(' ').unwrap_or_default();
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let (wanted, found) = (path.split('/'), self.path.split('/'));
-        let decoded = |segment| percent_decode_str(segment).decode_utf8_lossy();
-        let is_same = |(wanted, found)| fits(&decoded(wanted), &decoded(found));
-        let has = |(name, value): (String, String)| {
-            self.query
-                .iter()
-                .any(|it| it.0 == name && fits(&value, &it.1))
-        };
-        method == self.method
-            && wanted.clone().count() == found.clone().count()
-            && wanted.zip(found).all(is_same)
-            && fields(query.as_bytes()).into_iter().all(has)
+    /// Without its query, which may have a credential.
+    fn shown(&self) -> String {
+        let path = self.target.split('?').next().unwrap_or_default();
+        format!("{} {path}", self.method)
     }
 }
 
-/// Whether `text` is `pattern`, in which each `*` stands for any text.
-fn fits(pattern: &str, text: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let rest = parts.next().and_then(|first| text.strip_prefix(first));
-    let Some(last) = parts.next_back() else {
-        return rest == Some("");
-    };
-    let rest =
-        rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)));
-    rest.is_some_and(|rest| rest.ends_with(last))
-}
-
-fn fields(encoded: &[u8]) -> Fields {
-    form_urlencoded::parse(encoded).into_owned().collect()
-}
-
-/// An object, in which a repeated name has a list of its values.
-fn as_json(fields: &Fields) -> Value {
-    let mut lists = BTreeMap::<&str, Vec<&str>>::new();
-    for (name, value) in fields {
-        lists.entry(name).or_default().push(value);
-    }
-    let entry = |(name, values): (_, Vec<_>)| match values[..] {
-        [one] => (name, json!(one)),
-        _ => (name, json!(values)),
-    };
-    lists.into_iter().map(entry).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn request(uri: &str) -> Received {
-        Received::new(&Method::POST, &uri.parse().unwrap(), &HeaderMap::new(), b"")
-    }
-
-    #[test]
-    fn a_pattern_names_a_method_segments_and_some_parameters() {
-        let received = request("/charges/a%20b/refund?mode=test&try=2&try=3");
-        assert_eq!(
-            received.report().1["query"],
-            json!({"mode": "test", "try": ["2", "3"]})
-        );
-        for (pattern, fits) in [
-            ("POST /charges/*/refund", true),
-            ("POST /charges/a b/refund?try=2", true),
-            ("POST /charges/*/refund?try=1", false),
-            ("POST /charges/a*/re*u*d?mode=t*", true),
-            ("POST /charges/b*/refund", false),
-            ("POST /charges/a b*b/refund", false),
-            ("GET /charges/*/refund", false),
-            ("POST /charges/*", false),
-            ("POST /charges/a/refund", false),
-        ] {
-            assert_eq!(received.is_like(pattern), fits, "{pattern}");
+impl Loss {
+    fn reason(self) -> String {
+        match self {
+            Self::TooLarge => StubRequest::too_large(),
+            Self::RecordFull => format!("the stub has already kept {BYTES_MAX} bytes"),
+            Self::Cut => "its connection ended before it was complete".to_owned(),
         }
-    }
-
-    #[test]
-    fn a_record_outlives_a_kill_within_a_line() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut record = Record::open(folder.path()).unwrap();
-        record.add(Entry::Request(request("/a"))).unwrap();
-        record.file.write_all(b"\n{\"Requ").unwrap();
-        let mut record = Record::open(folder.path()).unwrap();
-        record.add(Entry::Request(request("/b"))).unwrap();
-        assert_eq!(
-            Record::open(folder.path()).unwrap().recent(),
-            ["POST /a", "POST /b"]
-        );
     }
 }

@@ -1,5 +1,8 @@
 //! The stand-in for an outside service. It is also the server for what steps send.
 
+mod bodies;
+mod rules;
+
 use std::io::{self, Write as _};
 
 use test_support::trellis_command::TrellisCommand;
@@ -152,6 +155,31 @@ fn a_kept_stub_forgets_only_what_a_scenario_has_set() {
     }
     trellis.ok(&["down"]);
     up.wait();
+}
+
+#[test]
+fn stopped_load_names_the_items_that_are_lost() {
+    let steps = r#"Given NODE_1 responds to POST /orders with 201:
+          """
+          {"id": "kept"}
+          """
+        And NODE_1 responds to the next POST /orders with 201:
+          """
+          {"id": "lost"}
+          """
+        And NODE_1 responds to the next POST /orders with 500:
+          """
+          {"id": "failed"}
+          """
+        When I keep sending POST /orders 50 times a second
+        And NODE_1 has received 10 or more requests for POST /orders within 30 seconds
+        And I stop sending
+        Then the answer has `(.answers | length) == .succeeded`
+        And the answer does not contain "kept"
+        When I record `.answers | map(.id)` of the answer as "placed"
+        And I send POST /orders to NODE_1
+        Then the answer has `{{ placed }} - [.id]` = []"#;
+    assert_on_stub(steps, 1, &[r#"it is ["lost"]"#, "kind: violation"]);
 }
 
 #[test]

@@ -8,14 +8,15 @@ use quick_async_trait::async_trait;
 use readable::is_distinct;
 use serde_json::Value;
 use trellis_apps::{
-    Call, NodeClient, Polled, Request, RequestError, Response, Variables, json_text,
+    Call, NodeClient, Polled, Request, RequestError, Response, Sent, Variables, json_text,
 };
 use trellis_clock::Instant;
+use trellis_domain::NodeName;
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
-use super::ValueState;
+use super::{ValueState, stubs::faults::as_rule_of_step};
 use crate::world::{Extension, TrellisWorld};
 
 /// The number of recorded exchanges of an attempt, the last ones.
@@ -73,6 +74,8 @@ pub(super) async fn fetch(
     variables: &Variables,
     within: Duration,
 ) -> StepResult<Response> {
+    let rule = as_rule_of_step(world, client, request)?;
+    let request = rule.as_ref().unwrap_or(request);
     let (call, ending) = Call::new(client, request, variables, within)
         .map_err(|error| unanswered(client, &client.rendered(request, variables), error))?;
     let begun = Instant::now();
@@ -112,8 +115,18 @@ pub(super) fn keep_exchange(
     took: Duration,
     response: Option<&Response>,
 ) {
-    let node = call.client.node().name().clone();
-    let sent = &call.sent;
+    keep_sent(world, call.client.node().name(), &call.sent, took, response);
+}
+
+/// The same for a question that is no request of the user.
+pub(super) fn keep_sent(
+    world: &mut TrellisWorld,
+    node: &NodeName,
+    sent: &Sent,
+    took: Duration,
+    response: Option<&Response>,
+) {
+    let node = node.clone();
     let step = world.attempt.steps.begun;
     let mut exchange = Exchange::new(step, node, &sent.line, sent.body.as_deref(), took);
     exchange.request_headers.clone_from(&sent.headers);

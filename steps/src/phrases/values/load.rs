@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::Response;
 use trellis_clock::timeout;
-use trellis_scenario::{Aim, Context, Latency, NoFailedRequest, Requests};
+use trellis_scenario::{Aim, Context, Latency, LoadOutcome, NoFailedRequest, Requests};
 use trellis_sessions::{Needs, StepError, StepResult, fail_in_background};
 use trellis_settings::Limit;
 
@@ -437,17 +437,18 @@ impl Sending<'_> {
 
 /// Ends all load of `I keep sending`, waits for its open requests, and judges it as the end of a scenario does.
 /// Afterwards, `the answer` has the counts `/sent`, `/succeeded` and `/failed` since the load began.
+/// Its `/answers` is the list of the responses that succeeded, after the filter of a named request.
 /// A request that no node could take has failed without being sent.
-/// A failed request may still have had its effect, so compare stored data with `>=`.
+/// A failed request may still have had its effect, so counts can hide a loss: compare the items.
 /// A later step can begin load again, for example with a new token.
 ///
 /// ```gherkin
 /// When I keep sending POST /orders 20 times a second
 /// And the cluster runs for 5 seconds
 /// And I stop sending
-/// And I record /succeeded of the answer as "placed"
+/// And I record `.answers | map(.id)` of the answer as "placed"
 /// And I send GET /orders to NODE_1
-/// Then the answer has /count >= {{ placed }}
+/// Then the answer has `{{ placed }} - map(.id)` = []
 /// ```
 #[phrase(passive, companions(&[(Position::Earlier, SENDING)]), effect = Effect::GetsAnswer)]
 #[when(expr = "I stop sending")]
@@ -462,7 +463,7 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
     for sender in &senders {
         sender.stop.cancel();
     }
-    let (mut sent, mut succeeded, mut unsent) = (0, 0, 0);
+    let mut outcome = LoadOutcome::default();
     for RunningSender {
         requests, verdict, ..
     } in senders
@@ -470,20 +471,19 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
         // Load that has failed before is an incident already.
         let verdict = world.interruptible(verdict).await?.unwrap_or(Ok(()));
         load.report(verdict.map_err(|error| error.within(&requests)))?;
-        let counts = requests.counts();
-        sent += counts[0];
-        succeeded += counts[1];
-        unsent += counts[2];
+        requests.add_to(&mut outcome);
     }
     let counts =
-        json!({ "sent": sent, "succeeded": succeeded, "failed": sent - succeeded + unsent });
+        json!({ "sent": outcome.sent, "succeeded": outcome.succeeded, "failed": outcome.failed });
     world
         .journal()
         .note(format!("the load has ended: {counts}"));
     let nodes = world.inventory()?;
     let node = nodes.nodes().next().expect("a cluster has a node");
     let client = world.values()?.client(node.name())?;
-    keep_answer(world, Response::of_value(client, "I stop sending", counts)).await;
+    let response = Response::of_value(client, "I stop sending", counts);
+    let responses = async move { outcome.responses() };
+    keep_answer(world, response.with_list("answers", responses)).await;
     Ok(())
 }
 

@@ -3,22 +3,31 @@
 //! A stub responds with 200 and `{}` until a step says otherwise.
 //! A `*` stands for any text within one segment of the path, or within a parameter. A query matches if it has the parameters that you name.
 
+pub(super) mod faults;
+
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use serde_json::json;
-use trellis_apps::{AppFile, NodeClient, Request, Text, Variables, data};
-use trellis_domain::Evidence;
+use trellis_apps::{
+    AppFile, CountQuestion, NodeClient, Request, Sent, StubClient, StubCount, StubRule, Text,
+    Variables, data,
+};
+use trellis_clock::Instant;
+use trellis_domain::{Evidence, NodeName};
 use trellis_sessions::{StepError, StepResult};
 
+use self::faults::SET_RULE;
 use super::{
-    ValueState, effects::doc_string, exchanges::fetch, last_answer::keep_answer,
+    ValueState,
+    effects::doc_string,
+    exchanges::{fetch, keep_sent, unanswered},
+    last_answer::keep_answer,
     requests::ANSWER_WITHIN,
 };
 use crate::{
     phrase::{
-        Amount, Declaration, Denies, Effect, NodeRef, RequestText, Template, Topic, Within,
-        media_type_of, phrase, require,
+        Amount, Declaration, Denies, Effect, NodeRef, RequestText, StubRequests, Template, Topic,
+        Within, media_type_of, phrase, require,
     },
     world::{TrellisWorld, Verdict},
 };
@@ -37,15 +46,6 @@ pub(crate) fn lacks_stub(file: &AppFile) -> Option<String> {
     })
 }
 
-fn check_pattern(request: &RequestText) -> Result<(), String> {
-    let target = request.as_str().split_once(' ').unwrap_or_default().1;
-    let is_plain = request.as_str().starts_with(char::is_uppercase) && target.starts_with('/');
-    require(
-        is_plain,
-        "expected a method and a path, such as POST /charges",
-    )
-}
-
 fn check_status(status: i32) -> Result<(), String> {
     require(
         (200..600).contains(&status),
@@ -58,20 +58,24 @@ fn body(step: &Step) -> Result<Template, String> {
 }
 
 /// Makes the stub respond to such requests with this status from now on.
-/// If several of these steps match a request, the last one applies.
+/// If several of these steps match a request, those with `the next` apply first and in their order, and then the last of the others.
+///
+/// An error or a delay is a fault. If it meets no request while another request gets the default response, the scenario is `inconclusive`.
 ///
 /// ```gherkin
-/// Given PAYMENTS responds to POST /charges with 503
+/// Given PAYMENTS responds to POST /charges with 201
+/// And PAYMENTS responds to the next 2 POST /charges with 503
+/// And PAYMENTS responds to POST /charges having /body/amount > 100 with 402
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = Effect::NeedsStub)]
-#[given(expr = "{node} responds to {request} with {int}")]
+#[phrase(check = check_status(status), effect = Effect::NeedsStub)]
+#[given(expr = "{node} responds to {requests} with {int}")]
 async fn responds(
     world: &mut TrellisWorld,
     node: NodeRef,
-    request: RequestText,
+    requests: StubRequests,
     status: i32,
 ) -> StepResult {
-    add_rule(world, &node, &request, status, Duration::ZERO, None).await
+    add_rule(world, &node, &requests, status, Duration::ZERO, None).await
 }
 
 /// Makes the stub respond with this status, and with the doc string as the body.
@@ -83,16 +87,16 @@ async fn responds(
 ///   {"id": "charge-1"}
 ///   """
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
-#[given(expr = "{node} responds to {request} with {int}:")]
+#[phrase(check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
+#[given(expr = "{node} responds to {requests} with {int}:")]
 async fn responds_with_body(
     world: &mut TrellisWorld,
     node: NodeRef,
-    request: RequestText,
+    requests: StubRequests,
     status: i32,
     step: &Step,
 ) -> StepResult {
-    add_rule(world, &node, &request, status, Duration::ZERO, Some(step)).await
+    add_rule(world, &node, &requests, status, Duration::ZERO, Some(step)).await
 }
 
 /// Makes the stub wait before it responds, like a slow service.
@@ -100,16 +104,16 @@ async fn responds_with_body(
 /// ```gherkin
 /// Given PAYMENTS responds to POST /charges with 200 after 5 seconds
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = Effect::NeedsStub)]
-#[given(expr = "{node} responds to {request} with {int} after {duration}")]
+#[phrase(check = check_status(status), effect = Effect::NeedsStub)]
+#[given(expr = "{node} responds to {requests} with {int} after {duration}")]
 async fn responds_late(
     world: &mut TrellisWorld,
     node: NodeRef,
-    request: RequestText,
+    requests: StubRequests,
     status: i32,
     delay: Within,
 ) -> StepResult {
-    add_rule(world, &node, &request, status, *delay, None).await
+    add_rule(world, &node, &requests, status, *delay, None).await
 }
 
 /// Makes the stub wait, and then respond with the doc string as the body.
@@ -120,23 +124,23 @@ async fn responds_late(
 ///   {"id": "charge-1"}
 ///   """
 /// ```
-#[phrase(check = check_pattern(&request), check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
-#[given(expr = "{node} responds to {request} with {int} after {duration}:")]
+#[phrase(check = check_status(status), effect = body(step)?, effect = Effect::NeedsStub)]
+#[given(expr = "{node} responds to {requests} with {int} after {duration}:")]
 async fn responds_late_with_body(
     world: &mut TrellisWorld,
     node: NodeRef,
-    request: RequestText,
+    requests: StubRequests,
     status: i32,
     delay: Within,
     step: &Step,
 ) -> StepResult {
-    add_rule(world, &node, &request, status, *delay, Some(step)).await
+    add_rule(world, &node, &requests, status, *delay, Some(step)).await
 }
 
 async fn add_rule(
     world: &mut TrellisWorld,
     node: &NodeRef,
-    request: &RequestText,
+    requests: &StubRequests,
     status: i32,
     delay: Duration,
     step: Option<&Step>,
@@ -145,19 +149,23 @@ async fn add_rule(
     let state = world.extension_mut::<ValueState>();
     let media_type = step.and_then(media_type_of).unwrap_or(JSON.to_owned());
     let body = Text::from(step.and_then(|it| it.docstring.as_deref()).unwrap_or("{}"));
-    let body = if media_type.ends_with("json") {
+    let body = if trellis_apps::is_json_type(&media_type) {
         state.fill_json(&body)?
     } else {
         state.fill(&body)?
     };
-    let rule = json!({
-        "like": state.fill(request)?,
-        "status": status,
-        "headers": { "content-type": media_type },
-        "body": body,
-        "after_ms": delay.as_millis(),
-    });
-    let request = Request::parse("PUT /_stub/responses").map_err(StepError::mistake)?;
+    let condition = requests.condition.as_ref();
+    let rule = StubRule {
+        like: state.fill_request(&requests.pattern)?,
+        having: (condition.map(|it| state.with_placeholders(it, false))).transpose()?,
+        times: requests.times,
+        status: status.try_into().unwrap_or_default(),
+        headers: [("content-type".to_owned(), media_type)].into(),
+        body,
+        after_ms: delay.as_millis().try_into().unwrap_or(u64::MAX),
+    };
+    let rule = serde_json::json!(rule);
+    let request = Request::parse(SET_RULE).map_err(StepError::mistake)?;
     let request = request
         .with_media_type(JSON)
         .with_body(data::placeholder(&rule));
@@ -174,13 +182,15 @@ async fn add_rule(
 /// Counts such requests that the stub has received in this scenario.
 /// With `or more`, the step ends as soon as there are enough. Otherwise it watches for the whole time.
 /// The last of these requests becomes `the answer`, with `/method`, `/path`, `/query`, `/body` and `headers/NAME`.
+/// Its `/requests` is the list of all of them, the oldest first.
 ///
 /// ```gherkin
 /// Then PAYMENTS has received exactly 1 request for POST /charges within 2 seconds
 /// And the answer has /body/amount = 4
+/// And the answer has `.requests | map(.body.cart)` = ["first"]
 /// ```
 #[phrase(
-    check = check_pattern(&request),
+    check = request.check_as_pattern(),
     check = require(amount != Amount::AtLeast(0), "every stub has received 0 or more requests; expect at least 1"),
     effect = Denies(matches!(amount, Amount::AtMost(_) | Amount::Exactly(0))),
     effect = Effect::NeedsStub,
@@ -196,38 +206,59 @@ async fn has_received(
 ) -> Verdict {
     let client = client_of(world, &node).await?;
     let name = client.node().name();
-    let like = world.extension_mut::<ValueState>().fill(&request)?;
+    let stub = StubClient::of(&client).expect("the node is a stub");
     let until = match amount {
         Amount::AtLeast(count) => count,
         Amount::AtMost(count) | Amount::Exactly(count) => count.saturating_add(1),
     };
-    let within = world.time_left(*within)?;
-    let question = Request::parse(&format!(
-        "GET /_stub/requests?like={}&until={}&within_ms={}",
-        data::placeholder(&like.as_str().into()),
-        until.min(u32::MAX.into()),
-        within.as_millis()
-    ));
-    let question = question.map_err(StepError::mistake)?;
-    let limit = within + ANSWER_WITHIN;
-    let response = fetch(world, &client, &question, &Variables::new(), limit).await?;
-    let response = keep_answer(world, response).await;
-    let found = &response.answer.value;
-    let Some(count) = found["count"].as_u64() else {
-        return Err(StepError::environment(format!(
-            "{name} answered {}",
-            response.answer
-        )));
+    let question = CountQuestion {
+        like: world.extension_mut::<ValueState>().fill_request(&request)?,
+        until: until.try_into().unwrap_or(u64::MAX),
+        within: world.time_left(*within)?,
     };
-    if amount.holds(count.into()) {
-        return world.passed(Evidence::of(name));
+    let like = &question.like;
+    let sent = Sent {
+        line: format!("the last of its requests for {like}"),
+        ..Sent::default()
+    };
+    let begun = Instant::now();
+    let asked = async {
+        let counted = stub.count(&question).await?;
+        Ok((stub.answer(like, counted.count).await?, counted))
+    };
+    let asked = world.interruptible(asked).await?;
+    let (response, counted) =
+        asked.map_err(|error| unanswered(&client, "the question about its requests", error))?;
+    keep_sent(world, name, &sent, begun.elapsed(), Some(&response));
+    keep_answer(world, response).await;
+    judge_count(name, amount, like, &counted)?;
+    world.passed(Evidence::of(name))
+}
+
+fn judge_count(name: &NodeName, amount: Amount, like: &str, counted: &StubCount) -> StepResult {
+    let StubCount {
+        count,
+        garbled,
+        recent,
+    } = counted;
+    let count = u128::from(*count);
+    let text = format!(
+        "expected {name} to receive {amount} of {like}; it has received {count}\nits last requests of any kind: {recent:?}"
+    );
+    let is_certain = *garbled == 0
+        || match amount {
+            Amount::AtLeast(least) => count >= least,
+            Amount::AtMost(most) | Amount::Exactly(most) => count > most,
+        };
+    if !is_certain {
+        return Err(StepError::inconclusive(format!(
+            "{text}\nit could not read {garbled} more; a stub speaks only plain HTTP/1.1, without TLS"
+        )));
     }
-    let question = Request::parse("GET /_stub/recent").map_err(StepError::mistake)?;
-    let recent = fetch(world, &client, &question, &Variables::new(), ANSWER_WITHIN).await?;
-    Err(StepError::violation(format!(
-        "expected {name} to receive {amount} of {like}; it has received {count}\nits last requests of any kind: {}",
-        recent.answer.value
-    )))
+    if amount.holds(count) {
+        return Ok(());
+    }
+    Err(StepError::violation(text))
 }
 
 async fn client_of(world: &TrellisWorld, node: &NodeRef) -> StepResult<NodeClient> {

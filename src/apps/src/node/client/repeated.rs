@@ -16,7 +16,7 @@ use super::{
     varying::{Varying, is_varying},
 };
 use crate::{
-    data::{template::Variables, value::ValueRef},
+    data::{json::json_text, template::Variables, value::ValueRef},
     request::{
         Request,
         answer::{Answer, Received},
@@ -108,6 +108,14 @@ impl RepeatedRequest {
         })
     }
 
+    /// What a list of responses keeps of a success: its body, or the result of the filter.
+    pub fn item(&self, answer: Answer) -> String {
+        if answer.value.is_null() {
+            return answer.text;
+        }
+        json_text(&answer.value)
+    }
+
     /// The message for an `answer` that is no success.
     pub fn failure(&self, answer: &Answer) -> String {
         let text = format!("{} answered {answer}", self.client.node);
@@ -185,6 +193,9 @@ impl Unread<'_> {
             .judge(self.request, &mut received, Purpose::Load, within);
         judged.await?;
         if received.is_plain_success(self.request) {
+            // Without the error output of a command.
+            let length = received.body().len();
+            received.answer.text.truncate(length);
             return Ok(received.answer);
         }
         let _turn = match &self.request.filter {

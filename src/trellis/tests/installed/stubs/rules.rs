@@ -1,0 +1,106 @@
+//! Which response a stub gives, and whether its faults have had an effect.
+
+use super::{ONE, assert_on_stub, with_stub};
+use crate::{SLEEPER, assert_steps, with_file};
+
+#[test]
+fn the_rules_for_the_next_requests_come_first_and_outlast_a_kill() {
+    let steps = "Given NODE_1 responds to the next 2 POST /a with 503
+        And NODE_1 responds to the next POST /* with 429
+        And NODE_1 responds to POST /a with 204
+        When I send POST /a to NODE_1, expecting 503
+        And I kill NODE_1
+        And I start NODE_1
+        And I send POST /a to NODE_1, expecting 503
+        And I send POST /a to NODE_1, expecting 429
+        And I send POST /a to NODE_1, expecting 204
+        Then the answer has headers`has(\"content-length\")` = false";
+    assert_on_stub(steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_rule_can_depend_on_the_body_or_a_header() {
+    let call = |body: &str, status: u16| {
+        format!("And I send POST /rpc to NODE_1, expecting {status}:\n```\n{body}\n```\n")
+    };
+    let steps = [
+        r#"When I run "echo a b" on NODE_1
+        And I record / of the answer as "name"
+        And NODE_1 responds to POST /rpc having /body/name = {{ name }} with 201
+        And NODE_1 responds to POST /rpc having `.body.ids | any(. > 5)` with 202
+        And NODE_1 responds to POST /rpc having headers/Content-Length = 2 with 203
+        "#,
+        &call(r#"{"name": "a b"}"#, 201),
+        &call(r#"{"ids": [1, 7]}"#, 202),
+        &call("{}", 203),
+        &call(r#"{"name": "a", "ids": [1]}"#, 200),
+    ];
+    assert_on_stub(&steps.concat(), 0, &["1 passed"]);
+}
+
+#[test]
+fn the_check_refuses_a_rule_that_no_request_can_meet() {
+    let trellis = with_stub("");
+    for (requests, problem) in [
+        ("the next 0 POST /a", "at least 1"),
+        ("POST /a having /amount = 4", "write /body/NAME"),
+        ("POST /a having /body/id = {{ id }}", "\"id\""),
+    ] {
+        let steps = format!("{ONE}\nAnd PAY responds to {requests} with 503");
+        assert_steps(&trellis, &steps, 2, &[problem]);
+    }
+}
+
+#[test]
+fn a_recorded_value_in_a_pattern_is_only_itself() {
+    let steps = r#"When I run "echo a+b*&c" on NODE_1
+        And I record / of the answer as "name"
+        And I send GET /users?name={{ name }} to NODE_1
+        And I send GET /users?name=a%2Bbb%26c to NODE_1
+        Then NODE_1 has received exactly 1 request for GET /users?name={{ name }} within 100 ms"#;
+    assert_on_stub(steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_fault_that_has_met_no_request_is_inconclusive() {
+    let raw = "I send PUT /_stub/responses to PAY:\n```\n{\"like\": \"POST /charge\", \"status\": 429}\n```";
+    let trellis = with_stub("");
+    for rule in [
+        "PAY responds to POST /charge with 503",
+        "PAY responds to POST /charge with 200 after 1 second",
+        "PAY responds to POST /charge with 503\nAnd I restart PAY",
+        raw,
+    ] {
+        let steps = format!(
+            "{ONE}\nAnd {rule}
+            When I send POST /v1/charges to PAY
+            And PAY responds to POST /charge with 200"
+        );
+        let failure = [
+            "has met no request",
+            "POST /v1/charges",
+            "kind: inconclusive",
+        ];
+        assert_steps(&trellis, &steps, 1, &failure);
+    }
+}
+
+#[test]
+fn an_unused_rule_is_harmless_unless_a_request_may_have_been_meant() {
+    let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
+    let file = r#"extends = 'stub'
+        setup = [{ request = 'PUT /_stub/responses', body = '{"like": "GET /keys", "status": 404}' }]"#;
+    trellis.write("apps/needs/pay.toml", file);
+    let steps = format!(
+        "{ONE}
+        When I send POST /before to PAY
+        And PAY responds to POST /replaced with 503
+        And PAY responds to POST /replaced with 200
+        And PAY responds to POST /success with 201
+        And I send POST /between to PAY
+        And PAY responds to POST /refunds with 500
+        And PAY responds to POST /charges with 503
+        And I send POST /charges to PAY, expecting 503"
+    );
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}

@@ -1,0 +1,74 @@
+//! A rule of a stub with an error or a delay is a fault. Like any other, it must have had an effect.
+
+use std::{collections::BTreeMap, fmt::Write as _};
+
+use quick_async_trait::async_trait;
+use trellis_apps::{NodeClient, Request, STEP_HEADER, StubClient, UnmetRule, data};
+use trellis_domain::{NodeName, VerdictKind};
+use trellis_scenario::NodeValues;
+use trellis_sessions::StepResult;
+
+use crate::world::{Ending, Extension, TrellisWorld};
+
+/// The request that sets a rule.
+pub(super) const SET_RULE: &str = "PUT /_stub/responses";
+
+/// The stubs on which steps have set a rule.
+#[derive(Default)]
+struct ToldStubs(BTreeMap<NodeName, NodeValues>);
+
+#[async_trait]
+impl Extension for ToldStubs {
+    async fn finish(&mut self, ending: &Ending) {
+        for (name, values) in std::mem::take(&mut self.0) {
+            // A stub that is down has an outage of its own.
+            let client = values.client(&name).ok();
+            let running = client.filter(|it| ending.steps_passed && it.node().state.is_running());
+            let Some(stub) = running.as_ref().and_then(StubClient::of) else {
+                continue;
+            };
+            let problems = match stub.unmet_rules().await {
+                Ok(unmet) => unmet.iter().map(|it| describe(&name, it)).collect(),
+                Err(error) => vec![format!(
+                    "cannot ask {name} whether its errors and delays have met a request: {}",
+                    readable::in_one_line(&error)
+                )],
+            };
+            for problem in problems {
+                (ending.cluster.journal()).failed(VerdictKind::Inconclusive, problem);
+            }
+        }
+    }
+}
+
+/// If `request` sets a rule on a stub, returns its form that makes the stub watch the effect of that rule.
+pub(in crate::phrases::values) fn as_rule_of_step(
+    world: &mut TrellisWorld,
+    client: &NodeClient,
+    request: &Request,
+) -> StepResult<Option<Request>> {
+    if request.text() != SET_RULE || StubClient::of(client).is_none() {
+        return Ok(None);
+    }
+    let name = client.node().name();
+    let values = world.values()?.of_node(name).clone();
+    let told = world.extension_mut::<ToldStubs>();
+    told.0.insert(name.clone(), values);
+    let header = (STEP_HEADER.to_owned(), "true".to_owned());
+    Ok(Some(request.clone().with_headers([header].into())))
+}
+
+fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
+    let mut requests = rule.like.clone();
+    if let Some(condition) = &rule.having {
+        let _ = write!(requests, " having {}", data::fill_text(condition));
+    }
+    let fault = match rule.status {
+        400.. => format!("status {}", rule.status),
+        _ => "delay".to_owned(),
+    };
+    format!(
+        "the {fault} of {stub} for {requests} has met no request, so it has had no effect\nmeanwhile, it gave its default response to {}\ncorrect the step, or remove it, or set a response for those requests too",
+        missed.join(", ")
+    )
+}
