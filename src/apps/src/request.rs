@@ -8,6 +8,7 @@ pub(crate) mod cookies;
 pub(crate) mod credentials;
 pub(crate) mod error;
 pub(crate) mod error_filter;
+pub(crate) mod events;
 pub(crate) mod guess;
 pub(crate) mod parts;
 pub(crate) mod payload;

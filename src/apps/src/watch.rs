@@ -232,6 +232,9 @@ impl Watcher {
                 let view = Arc::new(timelines.view());
                 return Ok(Proof { view, evidence });
             }
+            if timelines.is_stuck() {
+                return Err(Unmet::doubting("expected", &timelines));
+            }
             let is_late = now - begun > within && !proof.is_pending_since(begun + within);
             if is_late || is_lost(&timelines, &feed, now) {
                 break;

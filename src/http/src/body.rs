@@ -1,8 +1,8 @@
 //! Reads response bodies, with a size limit.
 
-use std::io::{self, Read as _};
+use std::io::{self, Write as _};
 
-use flate2::read::MultiGzDecoder;
+use flate2::write::MultiGzDecoder;
 use http_body_util::BodyExt as _;
 use hyper::{
     body::{Body as _, Incoming},
@@ -15,6 +15,9 @@ use reqwest::{
 use thiserror::Error;
 
 use crate::{HttpError, events::Listener};
+
+/// Gzip can expand its input a thousand times, so the limit is checked after each such piece.
+const GZIP_PIECE_BYTES: usize = 4096;
 
 /// A body that cannot be read.
 #[derive(Debug, Error)]
@@ -78,10 +81,11 @@ pub(crate) async fn incoming(
     reader.finish()
 }
 
-/// Collects a body, on either transport.
+/// Collects and decompresses a body as it arrives, on either transport.
 struct Reader<'a> {
-    read: Vec<u8>,
-    is_gzip: bool,
+    plain: Vec<u8>,
+    gzip: Option<Box<MultiGzDecoder<Vec<u8>>>>,
+    received_bytes: usize,
     bytes_max: usize,
     listener: Option<&'a Listener>,
 }
@@ -94,28 +98,48 @@ impl<'a> Reader<'a> {
         bytes_max: usize,
         listener: Option<&'a Listener>,
     ) -> Result<Self, BodyError> {
-        let is_gzip = is_gzip(headers)?;
+        let gzip = is_gzip(headers)?.then(|| Box::new(MultiGzDecoder::new(Vec::new())));
         // The announced length may be wrong, so the limit is checked again while reading.
         limit(announced, bytes_max)?;
         Ok(Self {
-            read: Vec::new(),
-            is_gzip,
+            plain: Vec::new(),
+            gzip,
+            received_bytes: 0,
             bytes_max,
             listener: listener.filter(|it| it.begin(status, headers)),
         })
     }
 
     fn push(&mut self, chunk: &[u8]) -> Result<(), BodyError> {
-        limit((self.read.len() + chunk.len()) as u64, self.bytes_max)?;
-        self.read.extend_from_slice(chunk);
+        self.received_bytes += chunk.len();
+        limit(self.received_bytes as u64, self.bytes_max)?;
+        let Some(mut gzip) = self.gzip.take() else {
+            return self.keep(chunk);
+        };
+        for piece in chunk.chunks(GZIP_PIECE_BYTES) {
+            let decoded = gzip.write_all(piece).and_then(|()| gzip.flush());
+            self.keep(&std::mem::take(gzip.get_mut()))?;
+            decoded.map_err(damaged)?;
+        }
+        self.gzip = Some(gzip);
+        Ok(())
+    }
+
+    fn keep(&mut self, plain: &[u8]) -> Result<(), BodyError> {
+        limit((self.plain.len() + plain.len()) as u64, self.bytes_max)?;
+        self.plain.extend_from_slice(plain);
         if let Some(listener) = self.listener {
-            listener.push(chunk);
+            listener.push(plain);
         }
         Ok(())
     }
 
     fn finish(self) -> Result<Vec<u8>, BodyError> {
-        plain(self.read, self.is_gzip, self.bytes_max)
+        // The answer to `HEAD` has the header, but no body.
+        if let Some(gzip) = self.gzip.filter(|_| self.received_bytes > 0) {
+            gzip.finish().map_err(damaged)?;
+        }
+        Ok(self.plain)
     }
 }
 
@@ -125,30 +149,19 @@ pub fn decompressed(
     body: Vec<u8>,
     bytes_max: usize,
 ) -> Result<Vec<u8>, BodyError> {
-    let is_gzip = !body.is_empty() && is_gzip(headers)?;
-    plain(body, is_gzip, bytes_max)
-}
-
-fn plain(body: Vec<u8>, is_gzip: bool, bytes_max: usize) -> Result<Vec<u8>, BodyError> {
-    // The answer to `HEAD` has the header, but no body.
-    if !is_gzip || body.is_empty() {
+    if body.is_empty() || !is_gzip(headers)? {
         return Ok(body);
     }
-    let (plain, decoded) = decompress(&body, bytes_max);
-    decoded.map_err(|error| BodyError::Broken(HttpError::of_connection(error)))?;
-    limit(plain.len() as u64, bytes_max)?;
-    Ok(plain)
+    let mut reader = Reader::new(StatusCode::OK, headers, 0, bytes_max, None)?;
+    reader.push(&body)?;
+    reader.finish()
 }
 
-/// What can be decompressed, up to one byte beyond the limit, and the error that has ended it.
-pub(crate) fn decompress(gzip: &[u8], bytes_max: usize) -> (Vec<u8>, io::Result<usize>) {
-    let mut plain = Vec::new();
-    let mut decoder = MultiGzDecoder::new(gzip).take((bytes_max as u64).saturating_add(1));
-    let decoded = decoder.read_to_end(&mut plain);
-    (plain, decoded)
+fn damaged(error: io::Error) -> BodyError {
+    BodyError::Broken(HttpError::of_connection(error))
 }
 
-pub(crate) fn is_gzip(headers: &HeaderMap) -> Result<bool, BodyError> {
+fn is_gzip(headers: &HeaderMap) -> Result<bool, BodyError> {
     let Some(encoding) = headers.get(CONTENT_ENCODING) else {
         return Ok(false);
     };
@@ -165,4 +178,37 @@ fn limit(bytes: u64, bytes_max: usize) -> Result<(), BodyError> {
         return Err(BodyError::TooLarge { bytes_max });
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use flate2::{Compression, write::GzEncoder};
+    use reqwest::header::CONTENT_TYPE;
+
+    use super::*;
+
+    #[test]
+    fn a_compressed_stream_is_read_and_limited_as_it_arrives() {
+        let headers = HeaderMap::from_iter([
+            (CONTENT_TYPE, "text/event-stream".parse().unwrap()),
+            (CONTENT_ENCODING, "gzip".parse().unwrap()),
+        ]);
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        let mut compressed = |plain: &[u8]| {
+            encoder.write_all(plain).unwrap();
+            encoder.flush().unwrap();
+            std::mem::take(encoder.get_mut())
+        };
+        let listener = Listener::default();
+        let mut reader = Reader::new(StatusCode::OK, &headers, 0, 500, Some(&listener)).unwrap();
+
+        for byte in compressed(b"data: 7\n\n") {
+            reader.push(&[byte]).unwrap();
+        }
+        let stream = listener.stream();
+        assert_eq!(&*stream.borrow().as_ref().unwrap().events[0].data, "7");
+
+        let pushed = reader.push(&compressed(&[b':'; 500]));
+        std::assert_matches!(pushed, Err(BodyError::TooLarge { .. }));
+    }
 }

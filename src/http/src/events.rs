@@ -1,16 +1,28 @@
 //! Streams of server-sent events, which can be read before they end.
 
+use std::{num::NonZeroUsize, sync::Arc};
+
 use reqwest::{
     StatusCode,
-    header::{CONTENT_TYPE, HeaderMap, HeaderValue},
+    header::{CONTENT_TYPE, HeaderMap},
 };
+use sse_core::{MessageEvent, SseDecoder, SseEvent};
 use tokio::sync::watch;
 
-use crate::body::{decompress, is_gzip};
-
 const MEDIA_TYPE: &[u8] = b"text/event-stream";
-/// An empty line ends an event.
-const ENDS: [&[u8]; 3] = [b"\n\n", b"\n\r\n", b"\r\r"];
+
+/// An event as the HTML standard delivers it (9.2.6). Cheap to clone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Event {
+    /// Its type; `None` for the default, `message`.
+    pub kind: Option<Arc<str>>,
+    /// Its lines of data, with `\n` between them.
+    pub data: Arc<str>,
+    /// The id that the server has sent since the previous event.
+    pub id: Option<Arc<str>>,
+    /// The reconnection time that the server has sent since the previous event.
+    pub retry_ms: Option<u32>,
+}
 
 /// A response of the type `text/event-stream`, as far as it has arrived.
 pub struct EventStream {
@@ -18,19 +30,51 @@ pub struct EventStream {
     pub status: StatusCode,
     /// Its headers.
     pub headers: HeaderMap,
-    received: Vec<u8>,
+    /// Its complete events, the oldest first.
+    pub events: Vec<Event>,
+    decoder: SseDecoder,
+    last_id: Option<Arc<str>>,
+    retry_ms: Option<u32>,
 }
 
 impl EventStream {
-    /// The complete events so far, up to about `bytes_max` bytes.
-    pub fn events(&self, bytes_max: usize) -> Vec<u8> {
-        let mut text = match is_gzip(&self.headers) {
-            Ok(true) => decompress(&self.received, bytes_max).0,
-            _ => self.received.clone(),
-        };
-        let is_end = |end: &usize| ENDS.iter().any(|it| text[..*end].ends_with(it));
-        text.truncate((0..=text.len()).rfind(is_end).unwrap_or_default());
-        text
+    /// The stream that a response with this head begins; `None` for another media type.
+    pub fn begin(status: StatusCode, headers: &HeaderMap) -> Option<Self> {
+        let content_type = headers.get(CONTENT_TYPE)?.as_bytes();
+        // The crate `mime` refuses the space that HTTP allows before a semicolon.
+        let media_type = content_type.split(|it| *it == b';').next()?.trim_ascii();
+        media_type.eq_ignore_ascii_case(MEDIA_TYPE).then(|| Self {
+            status,
+            headers: headers.clone(),
+            events: Vec::new(),
+            // The reader of the body has the limit.
+            decoder: SseDecoder::with_limit(NonZeroUsize::MAX),
+            last_id: None,
+            retry_ms: None,
+        })
+    }
+
+    /// Parses the next bytes of the decompressed body.
+    pub fn push(&mut self, mut bytes: &[u8]) {
+        while let Some(parsed) = self.decoder.next(&mut bytes) {
+            match parsed.expect("the decoder has no limit") {
+                SseEvent::Message(message) => self.deliver(message),
+                SseEvent::Retry(retry_ms) => self.retry_ms = Some(retry_ms),
+            }
+        }
+    }
+
+    fn deliver(&mut self, message: MessageEvent) {
+        // An inherited id is the same allocation. One that is sent again is not, and may show a duplicate.
+        let is_inherited = |id: &_| self.last_id.as_ref().is_some_and(|it| Arc::ptr_eq(it, id));
+        let id = message.last_event_id.clone().filter(|it| !is_inherited(it));
+        self.last_id = message.last_event_id;
+        self.events.push(Event {
+            kind: (message.event != "message").then(|| message.event.into()),
+            data: message.data.into(),
+            id,
+            retry_ms: self.retry_ms.take(),
+        });
     }
 }
 
@@ -46,23 +90,18 @@ impl Listener {
 
     /// Begins to follow a response with this head. Returns `false` if it is no stream.
     pub(crate) fn begin(&self, status: StatusCode, headers: &HeaderMap) -> bool {
-        let media_type = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes);
-        let is_stream =
-            media_type.is_some_and(|it| it.to_ascii_lowercase().starts_with(MEDIA_TYPE));
+        let stream = EventStream::begin(status, headers);
+        let is_stream = stream.is_some();
         if is_stream {
-            self.0.send_replace(Some(EventStream {
-                status,
-                headers: headers.clone(),
-                received: Vec::new(),
-            }));
+            self.0.send_replace(stream);
         }
         is_stream
     }
 
-    pub(crate) fn push(&self, chunk: &[u8]) {
+    pub(crate) fn push(&self, bytes: &[u8]) {
         self.0.send_modify(|stream| {
             if let Some(stream) = stream {
-                stream.received.extend_from_slice(chunk);
+                stream.push(bytes);
             }
         });
     }
@@ -72,19 +111,47 @@ impl Listener {
 mod tests {
     use super::*;
 
+    fn begin(media_type: &'static str) -> Option<EventStream> {
+        let headers = HeaderMap::from_iter([(CONTENT_TYPE, media_type.parse().unwrap())]);
+        EventStream::begin(StatusCode::OK, &headers)
+    }
+
     #[test]
-    fn an_event_counts_when_it_is_complete() {
-        for (received, events) in [
-            ("data: a\n", ""),
-            ("data: a\n\ndata: b\n", "data: a\n\n"),
-            ("data: a\r\n\r\ndata: b\r\n", "data: a\r\n\r\n"),
+    fn a_stream_is_known_by_its_whole_media_type() {
+        assert!(begin("Text/Event-Stream").is_some());
+        assert!(begin("text/event-stream ; charset=UTF-8").is_some());
+        assert!(begin("text/event-streams").is_none());
+    }
+
+    #[test]
+    fn events_do_not_depend_on_their_spelling_or_their_chunks() {
+        let expected = [Event {
+            kind: Some("paid".into()),
+            data: "é\n 7".into(),
+            id: None,
+            retry_ms: None,
+        }];
+        for body in [
+            "event: paid\ndata: é\ndata:  7\n\n",
+            "\u{feff}event:paid\r\ndata:é\r\ndata:  7\r\n\r\n",
+            "data: é\r: note\rdata:  7\revent: paid\r\r",
+            "event: lost\n\nevent: paid\ndata: é\ndata:  7\n\rdata: unfinished\n",
         ] {
-            let stream = EventStream {
-                status: StatusCode::OK,
-                headers: HeaderMap::new(),
-                received: received.into(),
-            };
-            assert_eq!(stream.events(100), events.as_bytes());
+            for size in 1..=body.len() {
+                let mut stream = begin("text/event-stream").unwrap();
+                for chunk in body.as_bytes().chunks(size) {
+                    stream.push(chunk);
+                }
+                assert_eq!(stream.events, expected, "{body:?} in chunks of {size}");
+            }
         }
+    }
+
+    #[test]
+    fn an_event_has_an_id_only_if_the_server_has_sent_one() {
+        let mut stream = begin("text/event-stream").unwrap();
+        stream.push(b"id: 1\ndata: a\n\ndata: b\n\nid: 1\ndata: a\n\n");
+        let ids: Vec<_> = stream.events.iter().map(|it| it.id.as_deref()).collect();
+        assert_eq!(ids, [Some("1"), None, Some("1")]);
     }
 }

@@ -32,7 +32,7 @@ pub use client::{
 pub use connections::{Connections, SendError};
 pub use departure::Departure;
 pub use error::HttpError;
-pub use events::{EventStream, Listener};
+pub use events::{Event, EventStream, Listener};
 pub use gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 pub use private_tls::{PrivateTls, TlsError};
 pub use rate_limit::RateLimit;

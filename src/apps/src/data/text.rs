@@ -28,6 +28,24 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
     }
 }
 
+/// Whether `part` is in `text`. JSON may spell a string with escapes, such as `caf\u00e9`.
+pub(crate) fn has_text(text: &str, part: &str) -> bool {
+    let is_decoded_part = || serde_json::from_str(text).is_ok_and(|it| has_in_string(&it, part));
+    text.contains(part) || text.contains('\\') && is_decoded_part()
+}
+
+/// Whether `part` is in any string or key of `json`.
+fn has_in_string(json: &Value, part: &str) -> bool {
+    match json {
+        Value::String(text) => text.contains(part),
+        Value::Array(items) => items.iter().any(|item| has_in_string(item, part)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(key, value)| key.contains(part) || has_in_string(value, part)),
+        _ => false,
+    }
+}
+
 /// The fields of a text whose lines are like `role:master`. The value of a repeated one is unknown.
 pub fn fields_of(value: &Value) -> Option<Value> {
     let mut table = table_of(value.as_str()?).ok()??;

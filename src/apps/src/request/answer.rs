@@ -3,10 +3,12 @@
 use std::{
     fmt::{self, Write as _},
     process::ExitStatus,
+    sync::Arc,
     time::Duration,
 };
 
 use encoding_rs::{Encoding, UTF_8};
+use node_http::{Event, EventStream};
 use reqwest::{
     StatusCode,
     header::{CONTENT_TYPE, HeaderMap},
@@ -23,6 +25,7 @@ use crate::{
     request::{
         Request,
         error::RequestError,
+        events,
         guess::signs::Sign,
         rpc::{self, Reply},
     },
@@ -85,13 +88,31 @@ pub(crate) struct Received {
     problem: Option<String>,
     /// Whether it has bytes that are invalid in its encoding.
     pub(crate) is_undecoded: bool,
-    /// Whether it is the beginning of a stream of events.
-    pub(crate) is_open: bool,
+    /// If it is a stream, the events of which the text consists.
+    pub(crate) events: Option<Arc<[Event]>>,
+    pub(crate) extent: Extent,
     is_declared_json: bool,
+}
+
+/// How much of its body an answer has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Whole,
+    /// The beginning of a stream that goes on.
+    Open,
+    /// The beginning of a stream whose rest could not be read.
+    Cut,
 }
 
 impl Received {
     pub(crate) fn of_response(status: StatusCode, headers: HeaderMap, body: &[u8]) -> Self {
+        if let Some(mut stream) = EventStream::begin(status, &headers) {
+            stream.push(body);
+            // A server may choose the media type before it fails, and then send an ordinary error.
+            if status.is_success() || !stream.events.is_empty() {
+                return Self::of_events(status, headers, stream.events.into());
+            }
+        }
         let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
         let content_type = content_type.unwrap_or_default().to_ascii_lowercase();
         let mut parts = content_type.split(';').map(str::trim);
@@ -101,12 +122,23 @@ impl Received {
         let charset = parts.find_map(|part| part.strip_prefix("charset="));
         let charset = charset.and_then(|it| Encoding::for_label(it.trim_matches('"').as_bytes()));
         let mut received = Self::decoded(body, charset.unwrap_or(UTF_8));
-        received.answer.status = status.as_u16().into();
-        received.answer.is_success = status.is_success();
-        received.http_status = Some(status);
-        received.headers = headers;
         received.is_declared_json = is_declared_json;
-        received
+        received.with_head(status, headers)
+    }
+
+    pub(crate) fn of_events(status: StatusCode, headers: HeaderMap, events: Arc<[Event]>) -> Self {
+        let mut received = Self::of_driver(true, events::text_of(&events));
+        received.is_undecoded = received.body().contains(char::REPLACEMENT_CHARACTER);
+        received.events = Some(events);
+        received.with_head(status, headers)
+    }
+
+    fn with_head(mut self, status: StatusCode, headers: HeaderMap) -> Self {
+        self.answer.status = status.as_u16().into();
+        self.answer.is_success = status.is_success();
+        self.http_status = Some(status);
+        self.headers = headers;
+        self
     }
 
     pub(crate) fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
@@ -141,7 +173,8 @@ impl Received {
             headers: HeaderMap::new(),
             problem: None,
             is_undecoded: false,
-            is_open: false,
+            events: None,
+            extent: Extent::Whole,
             is_declared_json: false,
         }
     }

@@ -131,6 +131,15 @@ impl Condition {
         matches!(self.test, Test::IsSet)
     }
 
+    /// The text that it looks for, if it is `containing` on a whole value without a filter.
+    pub(crate) fn searched_text(&self) -> Option<&str> {
+        let is_whole = self.value.filter().is_none() && matches!(self.value.pointer()?, "" | "/");
+        match &self.test {
+            Test::Contains(_, text) if is_whole => Some(text),
+            _ => None,
+        }
+    }
+
     /// Whether it asks for a text, and `found` has that.
     pub(crate) fn finds_text_in(&self, found: &Value) -> bool {
         matches!(

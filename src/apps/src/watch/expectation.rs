@@ -1,5 +1,7 @@
 //! A condition on the responses to a repeated request. The poller tests it, because a filter runs in another process.
 
+mod streams;
+
 use std::{
     collections::BTreeMap,
     fmt,
@@ -10,19 +12,16 @@ use std::{
     time::Duration,
 };
 
-use trellis_clock::{Instant, sleep, timeout};
+use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
 
-use super::{
-    Problem,
-    quantifier::Quantifier,
-    view::{ANSWER_WITHIN, Reading},
-};
+use self::streams::Followed;
+use super::{Problem, quantifier::Quantifier, view::Reading};
 use crate::{
     data::{json, text::shortened},
     node::client::{
         NodeClient,
-        call::{Call, Ending},
+        call::Call,
         response::{Response, Section},
     },
     request::{
@@ -50,8 +49,13 @@ pub struct Expectation {
     /// The last response that has met it.
     met_by: Mutex<Option<Polled>>,
     /// They stay open between polls, so that no event is missed.
-    streams: Mutex<BTreeMap<NodeName, (Call, Ending)>>,
+    streams: Mutex<BTreeMap<NodeName, Followed>>,
+    /// The results that no further poll can change: a stream has had the text, or is too large.
+    settled: Mutex<BTreeMap<NodeName, Outcome>>,
 }
+
+/// The result of a poll.
+type Outcome = Result<Answer, Problem>;
 
 /// A request of a wait.
 pub struct Polled {
@@ -77,6 +81,7 @@ impl Expectation {
             polled: Mutex::default(),
             met_by: Mutex::default(),
             streams: Mutex::default(),
+            settled: Mutex::default(),
         }
     }
 
@@ -92,79 +97,79 @@ impl Expectation {
             .collect()
     }
 
-    /// If the stream of `response` is open, reads on until it ends, but no longer than a poll may take.
-    pub fn take_rest_of(&self, response: &Response) -> Option<Ending> {
-        let (call, ending) = lock(&self.streams).remove(response.client.node().name())?;
-        let within = response.request.longest_limit().unwrap_or(ANSWER_WITHIN);
-        Some(Box::pin(async move {
-            match timeout(within, ending).await {
-                Ok(Ok(whole)) => Ok(whole),
-                _ => call.so_far().await,
-            }
-        }))
-    }
-
     /// Asks a node. The answer is a success if the response meets the expectation, and its text says what was seen.
-    pub(super) async fn poll(
-        &self,
-        client: &NodeClient,
-        reading: &Reading,
-    ) -> Result<Answer, Problem> {
+    pub(super) async fn poll(&self, client: &NodeClient, reading: &Reading) -> Outcome {
         let node = client.node().name();
+        if let Some(outcome) = lock(&self.settled).get(node) {
+            return outcome.clone();
+        }
         let open = lock(&self.streams).remove(node);
-        let (call, mut ending) = match open {
+        let mut followed = match open {
             Some(open) => open,
-            None => Call::following(
-                client,
-                &reading.request,
-                &reading.variables,
-                reading.answer_within,
-            )
-            .map_err(problem)?,
+            None => Followed::new(client, reading)?,
         };
+        let call = followed.call.clone();
         let begun = Instant::now();
-        let polled = |response, took| Polled {
-            call: call.clone(),
-            response,
-            begun,
-            took,
-        };
         // The wait may end before any response.
         lock(&self.polled)
             .entry(node.clone())
-            .or_insert_with(|| polled(None, None));
+            .or_insert_with(|| Polled {
+                call: call.clone(),
+                response: None,
+                begun,
+                took: None,
+            });
         let events = async {
             call.stream_begins().await;
             sleep(STREAM_READ_FOR).await;
-            call.so_far().await
         };
-        let (response, is_open) = tokio::select! {
+        let ended = tokio::select! {
             biased;
-            response = &mut ending => (response, false),
-            response = events => (response, true),
+            response = &mut followed.ending => Some(response),
+            () = events => None,
         };
-        if is_open {
-            lock(&self.streams).insert(node.clone(), (call.clone(), ending));
+        match ended {
+            None => self.judge_open(followed, begun).await,
+            Some(Err(RequestError::Body(error))) => self.judge_cut(&call, begun, error).await,
+            Some(response) => self.judge(&call, begun, response).await,
         }
+    }
+
+    /// Tests `response`, and keeps it as the last one of its node.
+    async fn judge(
+        &self,
+        call: &Call,
+        begun: Instant,
+        response: Result<Response, RequestError>,
+    ) -> Outcome {
         let took = Some(begun.elapsed());
-        let tested = match &response {
+        let outcome = match &response {
             Ok(response) => self.answer_for(response).await,
             Err(error) => Err((error.verdict_kind(), readable::in_one_line(error))),
         };
-        let polled = polled(response.ok(), took);
-        let is_met = |answer: &Answer| {
-            if self.is_about_status(&reading.request) {
-                return reading.request.expected == Some(answer.status);
-            }
-            answer.is_success
+        let node = call.client.node().name();
+        let polled = Polled {
+            call: call.clone(),
+            response: response.ok(),
+            begun,
+            took,
         };
-        if tested.as_ref().is_ok_and(is_met) {
+        if self.is_met(call.request(), &outcome) {
             lock(&self.polled).remove(node);
             *lock(&self.met_by) = Some(polled);
         } else {
             lock(&self.polled).insert(node.clone(), polled);
         }
-        tested
+        outcome
+    }
+
+    fn is_met(&self, request: &Request, outcome: &Outcome) -> bool {
+        outcome.as_ref().is_ok_and(|answer| {
+            if self.is_about_status(request) {
+                return request.expected == Some(answer.status);
+            }
+            answer.is_success
+        })
     }
 
     /// Whether the claim itself tests the status of each response to `request`.
@@ -173,7 +178,7 @@ impl Expectation {
         self.condition.is_none() && !tests_filter
     }
 
-    async fn answer_for(&self, response: &Response) -> Result<Answer, Problem> {
+    async fn answer_for(&self, response: &Response) -> Outcome {
         let (is_success, text) = match &self.condition {
             Some(condition) => self.test(condition, response).await?,
             None if self.is_about_status(&response.request) => {
@@ -235,10 +240,10 @@ impl Expectation {
         if section == Some(Section::Body) && (hides_error || !counts(condition, found, response)) {
             return self.failed(response);
         }
-        let shown = found.map_or("missing".to_owned(), |it| {
-            json::shown_up_to(it, SHOWN_CHARS_MAX)
-        });
-        let seen = format!("{value} is {}", response.masked_part(value, &shown));
+        let seen = format!(
+            "{value} is {}",
+            response.shown_part(value, found, SHOWN_CHARS_MAX)
+        );
         if let Some(doubt) = part.doubt {
             return unknown(format!("{seen}; {doubt}"));
         }
@@ -250,7 +255,7 @@ impl Expectation {
         if found.is_none() && !was_reported && needs_value {
             return unknown(format!("{seen} in every response, so check its spelling"));
         }
-        match condition.test(found) {
+        match response.test(condition, found) {
             Ok(holds) => Ok((holds, seen)),
             Err(mismatch) => unknown(format!("{seen}: {mismatch}")),
         }
@@ -258,8 +263,11 @@ impl Expectation {
 
     fn failed(&self, response: &Response) -> Tested {
         let Response { client, answer, .. } = response;
-        let body = response.masked(answer.text.trim());
-        let body = shortened(&body, SHOWN_CHARS_MAX).replace('\n', " ");
+        let beginning = || shortened(&response.masked(answer.text.trim()), SHOWN_CHARS_MAX);
+        let body = response
+            .last_events(SHOWN_CHARS_MAX)
+            .unwrap_or_else(beginning);
+        let body = body.replace('\n', " ");
         let seen = format!(
             "the answer is {}: {}{}",
             answer.status,

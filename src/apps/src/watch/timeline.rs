@@ -132,6 +132,26 @@ impl<'c> Timelines<'c> {
         self.judge(|_, _| true)
     }
 
+    /// Whether the result is unknown, and only streams that have passed the size limit could make it true.
+    pub(super) fn is_stuck(&self) -> bool {
+        let reading = self.claim.readings().first();
+        let Some(expectation) = reading.and_then(|it| it.expectation.as_ref()) else {
+            return false;
+        };
+        let mut findings = self
+            .asked()
+            .map(|(name, node)| (name, node.latest.as_ref().map(|it| &it.finding)));
+        self.latest() == Truth::Unknown(Reason::UnknownNodes)
+            && self
+                .asked()
+                .any(|(name, _)| expectation.has_overflowed(name))
+            && findings.all(|(name, finding)| match finding {
+                Some(Finding::Yes) => true,
+                Some(Finding::Silent) => expectation.has_overflowed(name),
+                _ => false,
+            })
+    }
+
     /// Whether every node has answered, or failed to answer, a request that was sent at `time` or later.
     pub(super) fn all_asked_since(&self, time: Instant) -> bool {
         let mut nodes = self.asked();

@@ -1,14 +1,17 @@
 //! Responses that stay open, and bodies that cannot be decoded.
 
 use std::{
-    io::{BufRead as _, BufReader, Write as _},
-    net::{TcpListener, TcpStream},
+    io::{self, BufRead as _, BufReader, Write as _},
+    net::{SocketAddr, TcpListener, TcpStream},
     thread,
+    time::Duration,
 };
 
 use super::{assert_steps, with_file};
 
-const EVENTS: &[u8] = b"Content-Type: text/event-stream\r\n\r\nevent: paid\n\nevent: shipp";
+const EVENTS: &[u8] =
+    b"Content-Type: text/event-stream\r\n\r\nevent: paid\ndata: 7\n\nevent: shipp";
+const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream;charset=ISO-8859-1\r\n";
 
 /// Runs `steps` on a server WEB that sends `rest` after its status line, and never closes a connection.
 #[track_caller]
@@ -44,6 +47,44 @@ fn check_with_end(
         }
         open
     });
+    check_at(address, steps, code, parts);
+}
+
+/// Runs `steps` on a server WEB that lets `respond` handle each request, with its number.
+#[track_caller]
+fn check_server(
+    respond: impl Fn(usize, TcpStream) + Send + 'static,
+    steps: &str,
+    code: i32,
+    parts: &[&str],
+) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        let has_request = |stream: &TcpStream| {
+            let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
+            lines.any(|it| it.is_empty())
+        };
+        for (number, stream) in listener
+            .incoming()
+            .flatten()
+            .filter(has_request)
+            .enumerate()
+        {
+            respond(number, stream);
+        }
+    });
+    check_at(address, steps, code, parts);
+}
+
+/// Sends `text`, and leaves it to the client to close the connection.
+fn send_and_hold(mut stream: TcpStream, text: &str) {
+    let _ = stream.write_all(text.as_bytes());
+    thread::spawn(move || io::copy(&mut stream, &mut io::sink()));
+}
+
+#[track_caller]
+fn check_at(address: SocketAddr, steps: &str, code: i32, parts: &[&str]) {
     let steps = format!(
         "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready\n{steps}"
     );
@@ -82,7 +123,7 @@ fn the_answer_after_a_wait_is_the_whole_of_a_stream_that_ends() {
         And every node answers GET /end with 200 within 30 seconds
         And the answer contains "shipped"
         And the answer does not contain "lost""#;
-    check_with_end(EVENTS, Some(b"ed\n\n"), steps, 0, &[]);
+    check_with_end(EVENTS, Some(b"ed\ndata: 7\n\n"), steps, 0, &[]);
 }
 
 #[test]
@@ -90,6 +131,118 @@ fn a_stream_that_has_begun_is_an_answer() {
     let steps = "When I begin sending GET /events to WEB\nThen no answer arrives for 30 seconds";
     check(EVENTS, steps, 1, &["200", "kind: violation"]);
     check(b"Content-", &steps.replace("30 seconds", "100 ms"), 0, &[]);
+}
+
+#[test]
+fn a_claim_does_not_depend_on_the_spelling_of_events() {
+    const BODY: &str = "\u{feff}event:paid\rdata:{\"name\":\r\ndata:\"Ren\\u00e9e Müller\"}\r\n\r\n\
+        : event: lost\n\nevent: lost\n\ndata: event: lost\n\nevent: lost\ndata: 7\n";
+    let steps = r#"Then WEB answers GET /events with / containing "Renée Müller" within 30 seconds
+        When I begin sending GET /events to WEB
+        Then the answer arrives within 2 seconds
+        And the answer contains "event: paid"
+        And the answer contains "event:paid"
+        And the answer contains "Renée"
+        And the answer has / containing "Renée"
+        And the answer has `[scan("event: paid")] | length` = 1
+        And the answer does not contain "event: lost"
+        And the answer does not contain "Renée""#;
+    let failure = ["not to contain \"Renée\"", "kind: violation"];
+    let open = |_, stream| send_and_hold(stream, &format!("{HEAD}\r\n{BODY}"));
+    check_server(open, steps, 1, &failure);
+    let ended = |_, mut stream: TcpStream| drop(write!(stream, "{HEAD}\r\n{BODY}"));
+    check_server(ended, steps, 1, &failure);
+}
+
+#[test]
+fn an_error_without_events_keeps_its_body() {
+    let error = |_, mut stream: TcpStream| {
+        let head = HEAD.replace("200 OK", "401 Unauthorized");
+        drop(write!(stream, "{head}\r\n{{\"error\": \"expired\"}}"));
+    };
+    let steps =
+        "When I send GET /events to WEB, expecting 401\nThen the answer has /error = expired";
+    check_server(error, steps, 0, &[]);
+}
+
+/// A head, and `count` numbered events.
+fn numbered(count: usize) -> String {
+    let events: Vec<_> = (0..count)
+        .map(|it| format!("data: order {it};\n\n"))
+        .collect();
+    format!("{HEAD}\r\n{}", events.concat())
+}
+
+#[test]
+fn a_wait_searches_across_its_polls_and_keeps_all_events() {
+    let late = |_, mut stream: TcpStream| {
+        let _ = stream.write_all(numbered(1000).as_bytes());
+        thread::sleep(Duration::from_secs(1));
+        send_and_hold(stream, "data: end\n\n");
+    };
+    let steps = r#"Then WEB answers GET /events with / containing "999;\n\ndata: end" within 30 seconds
+        And the answer contains "order 0;""#;
+    check_server(late, steps, 0, &[]);
+}
+
+#[test]
+fn a_failed_wait_shows_the_last_events() {
+    let steps = r#"Then WEB answers GET /events with / containing "lost" within 3 seconds"#;
+    let open = |_, stream| send_and_hold(stream, &numbered(1000));
+    check_server(open, steps, 1, &["999;", "kind: violation"]);
+}
+
+#[test]
+fn a_stream_beyond_the_limit_ends_a_wait_and_is_not_opened_again() {
+    let flood = |number, stream| {
+        let data = match number {
+            0 => format!("data: {}\n\n", "x".repeat(1 << 16)).repeat(1 << 8),
+            _ => "data: paid\n\n".to_owned(),
+        };
+        send_and_hold(stream, &format!("{HEAD}\r\n{data}"));
+    };
+    let steps = r#"Then WEB answers GET /events with / containing "paid" within 60 seconds"#;
+    let failure = ["WEB; expected", "16777216", "kind: inconclusive"];
+    check_server(flood, steps, 1, &failure);
+}
+
+#[test]
+fn a_wait_repeats_a_stream_that_stays_open_with_an_error_status() {
+    let starting = |number, stream| match number {
+        0 => send_and_hold(
+            stream,
+            &format!("{}\r\n", HEAD.replace("200 OK", "503 Busy")),
+        ),
+        _ => send_and_hold(stream, &numbered(1)),
+    };
+    for expected in ["/ containing \"order\"", "200"] {
+        let steps = format!("Then WEB answers GET /events with {expected} within 20 seconds");
+        check_server(starting, &steps, 0, &[]);
+    }
+}
+
+#[test]
+fn complete_events_outlive_a_broken_connection() {
+    let broken = |number, mut stream: TcpStream| {
+        if number == 0 {
+            let chunk = "Transfer-Encoding: chunked\r\n\r\nc\r\ndata: paid\n\n\r\n";
+            drop(stream.write_all(format!("{HEAD}{chunk}").as_bytes()));
+        }
+    };
+    for first in [
+        r#"Then WEB answers GET /events with / containing "paid" within 20 seconds"#,
+        "When I begin sending GET /events to WEB\nThen the request ends within 20 seconds",
+    ] {
+        let steps = format!(
+            "{first}\nAnd the answer contains \"paid\"\nAnd the answer does not contain \"lost\""
+        );
+        let failure = [
+            "at And the answer does not",
+            "cut off",
+            "kind: inconclusive",
+        ];
+        check_server(broken, &steps, 1, &failure);
+    }
 }
 
 #[test]

@@ -234,7 +234,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
         let response = unread_answer(world)?;
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;
-        if !condition.holds(found.as_ref()) {
+        if !response.meets(&condition, found.as_ref()) {
             let in_body = Section::of(&condition.value) == Some(Section::Body);
             let doubt = response.doubt_of_rest().filter(|_| in_body);
             let mismatch = condition.mismatch(found.as_ref()).or(doubt);
@@ -268,18 +268,13 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
         Relation::Is | Relation::Contains => last_answer(world)?,
         Relation::Lacks => answer_for_absence(world)?,
     };
-    let text = response.answer.text.trim();
-    // JSON may spell a string with escapes, such as `caf\u00e9`.
-    let is_decoded_part =
-        || serde_json::from_str(text).is_ok_and(|json| has_in_string(&json, &expected));
-    let contains = || text.contains(&expected) || is_decoded_part();
     let (goal, holds) = match relation {
-        Relation::Is => (
-            "to be",
-            text == expected || response.answer.value.as_str() == Some(&expected),
+        Relation::Is => ("to be", response.is(&expected)),
+        Relation::Contains => (
+            "to contain",
+            !expected.is_empty() && response.contains(&expected),
         ),
-        Relation::Contains => ("to contain", !expected.is_empty() && contains()),
-        Relation::Lacks => ("not to contain", !contains()),
+        Relation::Lacks => ("not to contain", !response.contains(&expected)),
     };
     let is_found = holds != matches!(relation, Relation::Lacks);
     if let Some(doubt) = response.doubt_of_absence(&shown).filter(|_| !is_found) {
@@ -290,22 +285,10 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
         return world.passed(evidence);
     }
     let expected = abridged(&shown);
-    let text = abridged(&response.masked(text));
+    let text = abridged(&response.masked(response.answer.text.trim()));
     Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}; the answer was {text:?}"
     )))
-}
-
-/// Whether `part` is in any string or key of `json`.
-fn has_in_string(json: &Value, part: &str) -> bool {
-    match json {
-        Value::String(text) => text.contains(part),
-        Value::Array(items) => items.iter().any(|item| has_in_string(item, part)),
-        Value::Object(fields) => fields
-            .iter()
-            .any(|(key, value)| key.contains(part) || has_in_string(value, part)),
-        _ => false,
-    }
 }
 
 /// The `written` text with its recorded values, and its form for messages, which show no recorded header.

@@ -338,7 +338,11 @@ async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     world
         .journal()
         .note(format!("{} ended with {}", pending.name(), outcome(&ended)));
-    if let Ok(response) = ended {
+    let response = match ended {
+        Ok(response) => Some(response),
+        Err(_) => pending.call.before_failure().await.and_then(Result::ok),
+    };
+    if let Some(response) = response {
         keep_answer(world, response).await;
         require_reading_before_absence(world);
     }

@@ -21,6 +21,8 @@ use crate::world::{Extension, TrellisWorld};
 
 /// The number of recorded exchanges of an attempt, the last ones.
 const EXCHANGES_MAX: usize = 200;
+/// The number of recorded characters of a stream, which an exchange keeps whole.
+const EVENTS_CHARS_MAX: usize = 3_900;
 /// Follows each timeout of a request.
 pub(super) const SLOWER: &str = "if it needs longer, set `answer_within` in the application file";
 
@@ -137,11 +139,12 @@ pub(super) fn keep_sent(
             },
         ) => {
             exchange.headers = response.header_lines();
+            let events = response.last_events(EVENTS_CHARS_MAX);
             // As in messages, what a filter drops is not shown.
             let text = if request.has_filter() && answer.is_success {
                 &json_text(&answer.value)
             } else {
-                &answer.text
+                events.as_ref().unwrap_or(&answer.text)
             };
             exchange.answered(answer.status, &response.masked(text))
         }

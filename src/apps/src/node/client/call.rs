@@ -5,15 +5,21 @@
 use std::{future::ready, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{Connections, Departure, EventStream, Listener};
+use node_http::{Connections, Departure, Event, EventStream, Listener};
 use tokio::sync::watch;
 use trellis_clock::timeout;
 
 use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
 use crate::{
-    data::{template::Variables, text::BYTES_MAX, worker::DONE_WITHIN},
+    data::{template::Variables, worker::DONE_WITHIN},
     file::stub::unpack_headers,
-    request::{Request, answer::Received, cookies::conceal_cookies, error::RequestError},
+    request::{
+        Request,
+        answer::{Extent, Received},
+        cookies::conceal_cookies,
+        error::RequestError,
+        events::last_beyond,
+    },
 };
 
 /// The time limit of a request whose caller has the real one.
@@ -95,6 +101,11 @@ impl Call {
         }
     }
 
+    /// Its request, before that was rendered.
+    pub(crate) fn request(&self) -> &Request {
+        &self.request
+    }
+
     /// Whether another program sends it.
     pub fn is_command(&self) -> bool {
         let own = self.client.own(&self.request);
@@ -113,15 +124,38 @@ impl Call {
 
     /// If it is a stream, the response whose whole body are the events so far. That is for a time that the user has chosen.
     pub async fn cut_off(&self) -> Option<Result<Response, RequestError>> {
-        let mut received = self.events()?;
-        received.is_open = false;
+        let received = self.events(Extent::Whole, |all| all)?;
+        Some(self.read(received, DONE_WITHIN).await)
+    }
+
+    /// If it is a stream, the response with the events that had arrived when it failed.
+    pub async fn before_failure(&self) -> Option<Result<Response, RequestError>> {
+        let received = self.events(Extent::Cut, |all| all)?;
         Some(self.read(received, DONE_WITHIN).await)
     }
 
     /// The beginning of its stream, after [`Call::stream_begins`].
     pub(crate) async fn so_far(&self) -> Result<Response, RequestError> {
-        let received = self.events().expect("the stream has begun");
-        self.read(received, DONE_WITHIN).await
+        self.since(0, 0).await
+    }
+
+    /// The same without the first `skipped` events, except for the last `overlap` bytes of those.
+    pub(crate) async fn since(
+        &self,
+        skipped: usize,
+        overlap: usize,
+    ) -> Result<Response, RequestError> {
+        let received = self.events(Extent::Open, |all| {
+            let repeated = last_beyond(&all[..skipped], overlap).len();
+            &all[skipped - repeated..]
+        });
+        self.read(received.expect("the stream has begun"), DONE_WITHIN)
+            .await
+    }
+
+    /// The number of events so far; `None` if no stream has begun.
+    pub(crate) fn event_count(&self) -> Option<usize> {
+        Some(self.stream.borrow().as_ref()?.events.len())
     }
 
     fn prepare(
@@ -172,19 +206,23 @@ impl Call {
         if let Ok(received) = timeout(within, &mut whole).await {
             return received;
         }
-        match self.events() {
+        match self.events(Extent::Open, |all| all) {
             Some(_) if manner.keeps_streams => whole.await,
             Some(received) => Ok(received),
             None => Err(RequestError::TimedOut(within)),
         }
     }
 
-    fn events(&self) -> Option<Received> {
+    fn events(
+        &self,
+        extent: Extent,
+        select: impl FnOnce(&[Event]) -> &[Event],
+    ) -> Option<Received> {
         let stream = self.stream.borrow();
         let stream = stream.as_ref()?;
-        let events = stream.events(BYTES_MAX);
-        let mut received = Received::of_response(stream.status, stream.headers.clone(), &events);
-        received.is_open = true;
+        let events = select(&stream.events).into();
+        let mut received = Received::of_events(stream.status, stream.headers.clone(), events);
+        received.extent = extent;
         Some(received)
     }
 

@@ -22,17 +22,18 @@ use crate::{
     data::{
         filter::Filter,
         json,
-        text::{TextForm, fields_of},
+        text::{TextForm, fields_of, has_text},
         value::ValueRef,
         worker::DONE_WITHIN,
     },
     request::{
         Request,
-        answer::{Answer, Received},
-        condition::Condition,
+        answer::{Answer, Extent, Received},
+        condition::{Condition, Incomparable},
         cookies::{cookie_values, cookies_in, quotes},
         error::RequestError,
         error_filter::is_set,
+        events,
         guess::signs::Fields,
         stub_request::header_object,
     },
@@ -42,6 +43,7 @@ use crate::{
 const CREDENTIALS: [&str; 6] = ["auth", "cookie", "token", "secret", "api-key", "apikey"];
 
 const OPEN_STREAM: &str = "the stream of events is still open, so more may follow; to judge the events of a period, write `I begin sending` and `the answer arrives within` that time";
+const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
 
 /// A response, or the output of a command.
 pub struct Response {
@@ -169,6 +171,65 @@ impl Response {
         lines.iter().map(|it| self.masked_header(it)).collect()
     }
 
+    /// Whether `part` is in its unfiltered body, in a string of its JSON, or in its events.
+    pub fn contains(&self, part: &str) -> bool {
+        match &self.received.events {
+            Some(all) => events::contain(all, part),
+            None => has_text(self.answer.text.trim(), part),
+        }
+    }
+
+    /// Whether `text` is its body, or the string that its JSON or the filter of its request gives.
+    pub fn is(&self, text: &str) -> bool {
+        let events = self.received.events.as_ref();
+        self.answer.text.trim() == text
+            || self.answer.value.as_str() == Some(text)
+            || events.is_some_and(|it| events::are(it, text))
+    }
+
+    /// Whether `found`, its [part](Response::part_for) for `condition`, is known to meet that.
+    pub fn meets(&self, condition: &Condition, found: Option<&Value>) -> bool {
+        self.test(condition, found) == Ok(true)
+    }
+
+    pub(crate) fn test(
+        &self,
+        condition: &Condition,
+        found: Option<&Value>,
+    ) -> Result<bool, Incomparable> {
+        match self.searched_in_events(condition) {
+            Some(text) => Ok(self.contains(text)),
+            None => condition.test(found),
+        }
+    }
+
+    /// The text that `condition` looks for in its events, if it is a stream and `condition` is such a search.
+    fn searched_in_events<'a>(&self, condition: &'a Condition) -> Option<&'a str> {
+        searched_in_body(condition, &self.request).filter(|_| self.received.events.is_some())
+    }
+
+    /// If it is a stream, its last events in about `chars_max` characters, masked.
+    pub fn last_events(&self, chars_max: usize) -> Option<String> {
+        Some(self.masked(&events::shown(self.received.events.as_ref()?, chars_max)))
+    }
+
+    /// What was `found` at `value`, for a message. Of a whole stream, that is its last events.
+    pub(crate) fn shown_part(
+        &self,
+        value: &ValueRef,
+        found: Option<&Value>,
+        chars_max: usize,
+    ) -> String {
+        let Some(found) = found else {
+            return "missing".to_owned();
+        };
+        let is_whole = found.as_str() == Some(self.answer.text.trim());
+        match is_whole.then(|| self.last_events(chars_max)).flatten() {
+            Some(events) => json::shown(&events.into()),
+            None => self.masked_part(value, &json::shown_up_to(found, chars_max)),
+        }
+    }
+
     /// Why a search for `text` that finds nothing proves nothing.
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
         let undecoded = doubt_of_encoding(text).filter(|_| self.received.is_undecoded);
@@ -177,7 +238,11 @@ impl Response {
 
     /// Why its body refutes nothing, if more of that may follow.
     pub fn doubt_of_rest(&self) -> Option<String> {
-        self.received.is_open.then(|| OPEN_STREAM.to_owned())
+        match self.received.extent {
+            Extent::Whole => None,
+            Extent::Open => Some(OPEN_STREAM.to_owned()),
+            Extent::Cut => Some(CUT_STREAM.to_owned()),
+        }
     }
 
     /// The values of a header, with commas between them.
@@ -291,12 +356,13 @@ impl Response {
         let mut part = self.part(&condition.value).await?;
         if Section::of(&condition.value) == Some(Section::Body)
             && (self.received.is_undecoded || part.is_undecoded)
-            && condition.holds(part.value.as_ref()) == condition.denies()
+            && self.meets(condition, part.value.as_ref()) == condition.denies()
         {
             part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
         }
         if Section::of(&condition.value) == Some(Section::Body)
-            && self.received.is_open
+            && self.received.extent != Extent::Whole
+            && self.searched_in_events(condition).is_none()
             && condition.holds(part.value.as_ref())
             && !self.is_lasting_presence(condition).await
         {
@@ -320,9 +386,12 @@ impl Response {
     /// Whether the events of an open stream prove `condition`: it must not hold without them, and must still hold if they come again.
     async fn is_lasting_presence(&self, condition: &Condition) -> bool {
         let holds_for = async |times| {
-            let events = self.received.body().repeat(times);
-            let received =
-                Received::of_response(StatusCode::OK, HeaderMap::new(), events.as_bytes());
+            let events = self.received.events.as_deref()?;
+            let repeated = std::iter::repeat_n(events, times)
+                .flatten()
+                .cloned()
+                .collect();
+            let received = Received::of_events(StatusCode::OK, HeaderMap::new(), repeated);
             let other = Self::read(&self.client, &self.request, received, DONE_WITHIN)
                 .await
                 .ok()?;
@@ -423,7 +492,7 @@ impl Response {
 fn doubt_of_encoding(text: &str) -> Option<String> {
     (!text.is_ascii()).then(|| {
         format!(
-            "cannot search the answer for {text:?}, because it is not valid UTF-8, and no header gives its encoding; search for a part in ASCII"
+            "cannot search the answer for {text:?}, because it is not valid UTF-8, and no other encoding applies; search for a part in ASCII"
         )
     })
 }
@@ -435,6 +504,12 @@ pub(crate) fn credentials_of(headers: &HeaderMap) -> impl Iterator<Item = String
         .iter()
         .filter(move |(name, _)| is_credential(name.as_str()));
     found.map(|(_, value)| String::from_utf8_lossy(value.as_bytes()).into_owned())
+}
+
+/// The text that `condition` looks for in the whole body of a response to `request`.
+pub(crate) fn searched_in_body<'a>(condition: &'a Condition, request: &Request) -> Option<&'a str> {
+    let is_body = Section::of(&condition.value) == Some(Section::Body) && !request.has_filter();
+    condition.searched_text().filter(|_| is_body)
 }
 
 /// The result of the filter `code` of `value` for `input`.

@@ -1,0 +1,192 @@
+//! The streams of events that a wait follows from poll to poll.
+
+use node_http::BodyError;
+use trellis_clock::{Instant, timeout};
+use trellis_domain::{NodeName, VerdictKind};
+
+use super::{Expectation, Outcome, SHOWN_CHARS_MAX, lock, problem};
+use crate::{
+    data::text::shortened,
+    node::client::{
+        NodeClient,
+        call::{Call, Ending},
+        response::{Response, Section, searched_in_body},
+    },
+    request::{Request, answer::Answer},
+    watch::{
+        Problem,
+        view::{ANSWER_WITHIN, Reading},
+    },
+};
+
+/// How much of the searched events a poll reads again, so that reports can show the last events.
+const OVERLAP_BYTES: usize = 4_000;
+
+/// A request whose response may be an open stream.
+pub(super) struct Followed {
+    pub(super) call: Call,
+    pub(super) ending: Ending,
+    /// The number of its events at the last poll, and the result for them.
+    judged: Option<(usize, Outcome)>,
+}
+
+impl Followed {
+    pub(super) fn new(client: &NodeClient, reading: &Reading) -> Result<Self, Problem> {
+        let Reading {
+            request,
+            variables,
+            answer_within,
+            ..
+        } = reading;
+        let (call, ending) =
+            Call::following(client, request, variables, *answer_within).map_err(problem)?;
+        Ok(Self {
+            call,
+            ending,
+            judged: None,
+        })
+    }
+}
+
+impl Expectation {
+    /// If the stream of `response` is open, reads on until it ends, but no longer than a poll may take.
+    pub fn take_rest_of(&self, response: &Response) -> Option<Ending> {
+        let Followed { call, ending, .. } =
+            lock(&self.streams).remove(response.client.node().name())?;
+        let within = response.request.longest_limit().unwrap_or(ANSWER_WITHIN);
+        Some(Box::pin(async move {
+            match timeout(within, ending).await {
+                Ok(Ok(whole)) => Ok(whole),
+                Ok(Err(error)) => call.before_failure().await.unwrap_or(Err(error)),
+                Err(_) => call.so_far().await,
+            }
+        }))
+    }
+
+    /// Whether the stream of `node` has passed the size limit without meeting it.
+    pub(crate) fn has_overflowed(&self, node: &NodeName) -> bool {
+        lock(&self.settled).get(node).is_some_and(Result::is_err)
+    }
+
+    /// Judges the events so far, and keeps their stream if it is of further use.
+    pub(super) async fn judge_open(&self, mut stream: Followed, begun: Instant) -> Outcome {
+        let call = &stream.call;
+        let node = call.client.node().name().clone();
+        let count = call.event_count().unwrap_or_default();
+        let searched = self.searched_text(call.request());
+        let outcome = match (stream.judged.take(), searched) {
+            (Some((judged, outcome)), _) if judged == count => outcome,
+            (Some((judged, Ok(_))), Some(text)) => {
+                // The text may span events, and be longer in their spelling.
+                let new = call.since(judged, OVERLAP_BYTES + 2 * text.len()).await;
+                match self.judge(call, begun, new).await {
+                    // Later steps need all events.
+                    Ok(it) if it.is_success => self.judge(call, begun, call.so_far().await).await,
+                    outcome => outcome,
+                }
+            }
+            _ => self.judge(call, begun, call.so_far().await).await,
+        };
+        let is_met = self.is_met(call.request(), &outcome);
+        if is_met && searched.is_some() {
+            lock(&self.settled).insert(node.clone(), outcome.clone());
+        }
+        // Only a new request can bring another status or other headers.
+        let has_good_status = matches!(call.stream_begins().await, 200..300);
+        if is_met || has_good_status && self.reads_body(call.request()) {
+            stream.judged = Some((count, outcome.clone()));
+            lock(&self.streams).insert(node, stream);
+        }
+        outcome
+    }
+
+    /// Judges a response whose body has failed with `error`. The complete events of a stream can still meet the expectation.
+    pub(super) async fn judge_cut(&self, call: &Call, begun: Instant, error: BodyError) -> Outcome {
+        let is_too_large = matches!(error, BodyError::TooLarge { .. });
+        let Some(events) = call.before_failure().await else {
+            return self.judge(call, begun, Err(error.into())).await;
+        };
+        let mut outcome = self.judge(call, begun, events).await;
+        let is_met = self.is_met(call.request(), &outcome);
+        if !is_met {
+            let (Ok(Answer { text: seen, .. }) | Err((_, seen))) = outcome;
+            let seen = shortened(&seen, 2 * SHOWN_CHARS_MAX);
+            let cause = readable::in_one_line(&error);
+            outcome = Err((
+                VerdictKind::Inconclusive,
+                format!("{cause}; before that, {seen}"),
+            ));
+        }
+        // A new stream would lack these events, or pass the limit again.
+        if (is_met || is_too_large) && self.reads_body(call.request()) {
+            lock(&self.settled).insert(call.client.node().name().clone(), outcome.clone());
+        }
+        outcome
+    }
+
+    fn reads_body(&self, request: &Request) -> bool {
+        match &self.condition {
+            Some(condition) => Section::of(&condition.value) == Some(Section::Body),
+            None => !self.is_about_status(request),
+        }
+    }
+
+    fn searched_text(&self, request: &Request) -> Option<&str> {
+        searched_in_body(self.condition.as_ref()?, request)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use tokio::{io::AsyncWriteExt as _, net::TcpListener};
+    use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
+
+    use super::*;
+    use crate::{
+        data::template::Variables, file::AppFile, node::application::FileApp,
+        watch::quantifier::Quantifier,
+    };
+
+    fn client_of(listener: &TcpListener) -> NodeClient {
+        let listed_in = "test".to_owned();
+        let mut sighting = NodeSighting::new("A".parse().unwrap(), Origin::External { listed_in });
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        sighting
+            .endpoints
+            .insert(Endpoint::new("http".parse().unwrap(), &url).unwrap());
+        let mut inventory = NodeInventory::default();
+        inventory.merge([sighting]).unwrap();
+        let file = AppFile::parse(Path::new("app.toml"), "image = 'i'\nports.http = 80").unwrap();
+        FileApp::new(file).client(inventory.nodes().next().unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_poll_reads_only_the_new_events() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = client_of(&listener);
+        let reading = Reading::new(Request::parse("GET /").unwrap(), Variables::new(), None);
+        let condition = "/ containing lost".parse().unwrap();
+        let expectation = Expectation::new(Some(condition), &Quantifier::Every);
+        let poll = || expectation.poll(&client, &reading);
+        let poll_until = async |text: &str| while !poll().await.unwrap().text.contains(text) {};
+
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.readable().await.unwrap();
+            let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n";
+            let text = format!("{head}{}data: early\n\n", "data: 7\n\n".repeat(5_000));
+            stream.write_all(text.as_bytes()).await.unwrap();
+            stream
+        };
+        let (mut stream, ()) = tokio::join!(serve, poll_until("early"));
+        stream.write_all(b"data: late\n\n").await.unwrap();
+        poll_until("late").await;
+        let read = expectation.take_unmet().remove(0).response.unwrap();
+        assert!(read.answer.text.len() < 2 * OVERLAP_BYTES);
+
+        poll().await.unwrap();
+        assert!(expectation.take_unmet()[0].response.is_none());
+    }
+}
