@@ -29,7 +29,6 @@ pub use file::{
     phrases::WrittenPhrase,
     promises::Promises,
     replica::ReplicaField,
-    stub::RECEIVED_HEADERS,
 };
 pub use node::{
     application::{FileApp, nodes_variable},

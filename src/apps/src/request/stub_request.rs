@@ -205,19 +205,17 @@ impl Fields {
 }
 
 impl Decoder {
-    fn read(&mut self, content_type: Option<&HeaderValue>, bytes: &[u8]) -> Received {
-        let headers = content_type.map(|it| (CONTENT_TYPE, it.clone()));
-        let received = Received::of_response(StatusCode::OK, headers.into_iter().collect(), bytes);
+    fn text(&mut self, received: Received) -> String {
         self.is_undecoded |= received.is_undecoded;
-        received
+        received.answer.text
     }
 
     /// The JSON of a body, and whether that is the text of damaged JSON.
     fn body(&mut self, content_type: Option<&HeaderValue>, bytes: Vec<u8>) -> (String, bool) {
-        let received = self.read(content_type, &bytes);
+        let received = received(content_type, &bytes);
         // Many clients send JSON under the type of a form.
         if json::check_syntax(received.body()).is_ok() {
-            return (received.answer.text, false);
+            return (self.text(received), false);
         }
         let media_type = content_type.and_then(|it| it.to_str().ok()?.parse::<mime::Mime>().ok());
         let fields = media_type.and_then(|it| {
@@ -227,17 +225,15 @@ impl Decoder {
             let boundary = multer::parse_boundary(&it).ok()?;
             self.multipart(bytes, boundary).now_or_never()?.ok()
         });
-        match fields {
-            Some(fields) => (fields.to_string(), false),
-            None => (
-                Value::from(received.body()).to_string(),
-                received.is_broken(),
-            ),
+        if let Some(fields) = fields {
+            return (fields.to_string(), false);
         }
+        let is_broken = received.is_broken();
+        (Value::from(self.text(received)).to_string(), is_broken)
     }
 
     fn form(&mut self, encoded: &[u8], content_type: Option<&HeaderValue>) -> Value {
-        let mut text = |bytes: Vec<u8>| self.read(content_type, &bytes).answer.text;
+        let mut text = |bytes: Vec<u8>| self.text(received(content_type, &bytes));
         let pairs = form_fields(encoded).map(|(name, value)| (text(name), text(value).into()));
         as_object(pairs.collect())
     }
@@ -252,7 +248,7 @@ impl Decoder {
             let file = part.file_name().map(str::to_owned);
             let headers = part.headers().clone();
             let content_type = headers.get(CONTENT_TYPE);
-            let content = self.read(content_type, &part.bytes().await?).answer.text;
+            let content = self.text(received(content_type, &part.bytes().await?));
             let content_type = content_type.and_then(|it| it.to_str().ok());
             let value = match file {
                 Some(file) => json!({ "name": file, "type": content_type, "content": content }),
@@ -262,6 +258,11 @@ impl Decoder {
         }
         Ok(as_object(fields))
     }
+}
+
+fn received(content_type: Option<&HeaderValue>, bytes: &[u8]) -> Received {
+    let headers = content_type.map(|it| (CONTENT_TYPE, it.clone()));
+    Received::of_response(StatusCode::OK, headers.into_iter().collect(), bytes)
 }
 
 /// The names and values of a query or a form. Unlike `form_urlencoded`, it leaves the bytes of other charsets as they are.

@@ -12,7 +12,6 @@ use trellis_clock::timeout;
 use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
 use crate::{
     data::{template::Variables, worker::DONE_WITHIN},
-    file::stub::unpack_headers,
     request::{
         Request,
         answer::{Extent, Received},
@@ -226,14 +225,7 @@ impl Call {
         Some(received)
     }
 
-    async fn read(
-        &self,
-        mut received: Received,
-        within: Duration,
-    ) -> Result<Response, RequestError> {
-        if self.client.file.is_stub() {
-            unpack_headers(&mut received.headers);
-        }
+    async fn read(&self, received: Received, within: Duration) -> Result<Response, RequestError> {
         conceal_cookies(&received.headers);
         let mut response = Response::read(&self.client, &self.request, received, within).await?;
         response.sent = Arc::clone(&self.sent);
