@@ -27,14 +27,11 @@ pub use harness::{
     transcript::{FAILED_INNER_STEP, FAILED_START, TRIAL_REPORT},
 };
 pub use phrase::{
-    Composite, Count, Effect, ExternalRow, NodeRef, ParameterType, PlannedScenario, PlannedStep,
-    RandomFaults, Reads, Recorded, StepArguments, StepEffects, StepRole, Subject, Within,
-    foreign_names, rows_of,
+    Composite, Count, Effect, ExternalRow, HELPED_BY_PEERS, NodeRef, ParameterType,
+    PlannedScenario, PlannedStep, RandomFaults, Reads, Recorded, StepArguments, StepEffects,
+    StepRole, Subject, VICTIMS, Within, foreign_names, rows_of,
 };
-pub use phrases::{
-    faults::victims::{HELPED_BY_PEERS, VICTIMS},
-    lifecycle::start_nodes,
-};
+pub use phrases::lifecycle::start_nodes;
 pub use trellis_domain::Evidence;
 pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 pub use world::{Draft, Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict};

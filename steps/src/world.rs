@@ -6,12 +6,14 @@ pub(crate) mod arguments;
 mod attempt;
 mod boot;
 mod chain;
+mod declared;
 mod definitions;
 mod dependencies;
 mod dispatch;
 mod draft;
 mod expansion;
 mod extension;
+mod load;
 mod marks;
 pub(crate) mod names;
 mod nodes;
@@ -50,12 +52,14 @@ use crate::phrase::unsupported;
 pub use app::SuiteApp;
 pub(crate) use apps::SuiteApps;
 pub(crate) use boot::ALREADY_RUNNING;
+pub(crate) use declared::Declared;
 pub(crate) use definitions::{Definition, Definitions, Found};
 pub(crate) use dispatch::{begin_step, only_starts};
 pub use draft::Draft;
 pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
 pub(crate) use expansion::{Expansion, InnerStep};
 pub use extension::{Ending, Extension};
+pub(crate) use load::{RunningSender, Senders, current_load, run_in_background};
 pub(crate) use marks::Marks;
 pub(crate) use nodes::{describe_nodes, managed_nodes, member_nodes};
 pub use ports::Port;
@@ -100,7 +104,7 @@ pub struct TrellisWorld {
     /// State of steps for one cluster. A [`Port`] may add some before that runs.
     sessions: Extensions,
     /// State of steps for the whole scenario.
-    extensions: Extensions,
+    pub(crate) extensions: Extensions,
 }
 
 impl fmt::Debug for TrellisWorld {

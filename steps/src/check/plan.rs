@@ -40,8 +40,10 @@ use super::{
     problem::{Problem, Problems},
 };
 use crate::{
-    phrase::{Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole},
-    phrases::{cluster::already_in_cluster, values::stubs::lacks_stub},
+    phrase::{
+        Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole,
+        already_in_cluster, lacks_stub,
+    },
     world::{Definition, Found, ScenarioPlan, ScenarioRef, StepKey, SuiteApp, Windows},
 };
 

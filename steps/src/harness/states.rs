@@ -29,12 +29,7 @@ use self::{
     protocol::{Answer, Order, Script, keeps_trials},
 };
 use super::transcript::run_expanded;
-use crate::{
-    phrases::values::{
-        background::has_requests_in_flight, invariants::has_invariants, load::Senders,
-    },
-    world::{Extension, ScenarioRef, TrellisWorld},
-};
+use crate::world::{Extension, ScenarioRef, Senders, TrellisWorld};
 
 /// How often a state that has failed is checked again after the control, so that the report ends with its failure.
 const REPEATS_MAX: usize = 3;
@@ -146,8 +141,7 @@ impl Worker {
         };
         let (ran, recorded) = states.during(Some(recording), work).await?;
         ran?;
-        let has_other_work =
-            has_invariants(world) || has_requests_in_flight(world) || world.chain().is_ok();
+        let has_other_work = world.extensions.have_lasting_work() || world.chain().is_ok();
         match (Senders::of(world), &recorded.obstacle) {
             (_, Some(reason)) if recorded.moments.is_empty() => offer_nothing(world, reason),
             (Some(senders), _) if !has_other_work => {

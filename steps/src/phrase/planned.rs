@@ -5,6 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use trellis_scenario::FaultKind;
 
+/// The kind of the fact that the cluster took no write with a bare majority, so that the peers of the victim may have refilled it.
+pub const HELPED_BY_PEERS: &str = "helped_by_peers";
+/// The kind of the fact that has, for each node, the words by which a search names it as a victim, and its kind if it has no role.
+pub const VICTIMS: &str = "victims";
+
 /// One line of JSON.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PlannedScenario {

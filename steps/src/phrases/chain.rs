@@ -20,8 +20,6 @@ use trellis_sessions::{StepResult, chain::ChainSession};
 
 use crate::world::{TrellisWorld, records};
 
-pub(crate) use declared::Declared;
-pub(crate) use public::rough::read as read_roughness;
 pub(crate) use starting::await_online;
 
 /// The chain, with the silence that earlier steps allow its invariants.

@@ -3,7 +3,7 @@
 
 pub(crate) mod kinds;
 
-use trellis_domain::{Evidence, NodeName, NodeState, ReadinessPolicy};
+use trellis_domain::{Evidence, NodeState, ReadinessPolicy};
 use trellis_runtime::Cluster;
 use trellis_sessions::{Probes, StepError, StepResult};
 
@@ -11,19 +11,12 @@ use crate::{
     phrase::{
         Count, Declaration,
         Effect::{Capacity, Configures, Describes, Founds, Overrides, Uses},
-        NodeRef, Topic, Within, parsed, phrase, require,
+        NodeRef, Topic, Within, already_in_cluster, parsed, phrase, require,
     },
     world::{Draft, TrellisWorld, Verdict, describe_nodes},
 };
 
 const PHRASE: Declaration = Topic::Cluster.phrase();
-
-/// The error for configuring a node that is already in the cluster.
-pub(crate) fn already_in_cluster(name: &NodeName) -> String {
-    format!(
-        "{name} is already in the cluster, with its configuration; move this step before it starts, or restart it with the override"
-    )
-}
 
 /// Chooses the application that the nodes run.
 /// Without this step, Trellis uses the application from `--app` or the settings, or else [the first application of your project](application-file.md#finding-an-application).

@@ -4,14 +4,11 @@
 
 use std::time::Duration;
 
-use trellis_apps::{Claim, Quantifier};
+use trellis_apps::Claim;
 use trellis_scenario::NodeValues;
-use trellis_sessions::{Needs, StepResult};
+use trellis_sessions::Needs;
 
-use crate::{
-    phrase::NodesRef,
-    world::{TrellisWorld, Verdict, names::ValueState},
-};
+use crate::world::{TrellisWorld, Verdict, names::ValueState};
 
 mod answers;
 pub(crate) mod background;
@@ -32,18 +29,6 @@ mod waits;
 mod watched;
 
 pub(super) use recording::required_value;
-
-impl NodesRef {
-    /// The quantifier, with a role as the node that has it now.
-    async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
-        match self.node() {
-            Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
-            None => self
-                .quantifier()
-                .map_err(trellis_sessions::StepError::mistake),
-        }
-    }
-}
 
 /// Waits until a claim is true, and shows the values of the nodes meanwhile.
 async fn await_claim(

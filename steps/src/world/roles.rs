@@ -13,7 +13,7 @@ use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{TrellisWorld, extension::Extension};
-use crate::phrase::{Article, NodeRef, RoleRef};
+use crate::phrase::{Article, NodeRef, NodesRef, RoleRef};
 
 /// How long a phrase with a role waits for a node that has it; much longer than an election.
 pub(crate) const FOUND_WITHIN: Duration = Duration::from_secs(15);
@@ -217,5 +217,15 @@ impl TrellisWorld {
     fn holders(&self) -> StepResult<MutexGuard<'_, BTreeMap<String, LastHolders>>> {
         let holders = self.session::<Holders>("role")?.0.lock();
         Ok(holders.unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl NodesRef {
+    /// The quantifier, with a role as the node that has it now.
+    pub(crate) async fn resolve(&self, world: &TrellisWorld) -> StepResult<Quantifier> {
+        match self.node() {
+            Some(node) => Ok(Quantifier::Node(world.resolve(&node).await?)),
+            None => self.quantifier().map_err(StepError::mistake),
+        }
     }
 }

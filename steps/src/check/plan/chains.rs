@@ -7,7 +7,10 @@ use trellis_domain::KindName;
 use trellis_sessions::chain::{ChainApp, ChainOptions};
 
 use super::Planner;
-use crate::{phrase::ChainEffect, phrases::chain, world::SuiteApp};
+use crate::{
+    phrase::{ChainEffect, roughness_of},
+    world::{Declared, SuiteApp},
+};
 
 /// Why an application refuses options, by both.
 pub(crate) type Refusals = HashMap<String, Option<String>>;
@@ -15,7 +18,7 @@ pub(crate) type Refusals = HashMap<String, Option<String>>;
 /// The options of the chain of a scenario.
 #[derive(Default)]
 pub(super) struct PlannedChain {
-    pub(super) declared: chain::Declared,
+    pub(super) declared: Declared,
     options: ChainOptions,
     /// The options after each step that changed them.
     changes: Vec<(ChainOptions, Step)>,
@@ -62,7 +65,7 @@ impl Planner<'_> {
     }
 
     fn check_roughness(&mut self, step: &Step) {
-        if let Err(message) = chain::read_roughness(step, self.chain.public_nodes)
+        if let Err(message) = roughness_of(step, self.chain.public_nodes)
             && !self.uncertain
         {
             self.problem(step, message, None);

@@ -6,7 +6,10 @@ use trellis_scenario::FaultKind;
 use trellis_sessions::kv::KvFeature;
 
 use super::{Planner, nodes::are_different};
-use crate::{phrase::NodeRef, phrases::faults::network::Groups, world::SuiteApp};
+use crate::{
+    phrase::{Groups, NodeRef},
+    world::SuiteApp,
+};
 
 impl Planner<'_> {
     /// Notes what `operation` needs of the backend. Returns whether that is all: `node` gets its disk before the cluster starts.

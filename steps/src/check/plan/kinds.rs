@@ -9,8 +9,7 @@ use trellis_settings::suggest;
 
 use super::Planner;
 use crate::{
-    phrase::{KindEffect, NodeRef, RoleRef},
-    phrases::cluster::kinds::{KindList, KindRef},
+    phrase::{KindEffect, KindList, KindRef, NodeRef, RoleRef},
     world::Definition,
 };
 

@@ -9,7 +9,7 @@ use trellis_runtime::CrashStates;
 use trellis_sessions::{Past, StepResult, fail_in_background};
 
 use super::protocol::{FORGOTTEN_FAILURE, Offer};
-use crate::{phrases::values::load::Senders, world::TrellisWorld};
+use crate::world::{Senders, TrellisWorld};
 
 /// What it takes to return to a moment of the recorded step.
 pub(super) struct Checker {

@@ -5,25 +5,15 @@ use std::{sync::Arc, time::Duration};
 
 use trellis_domain::{Evidence, NodeName};
 use trellis_report::ClusterEvent;
-use trellis_scenario::{
-    Convergence, Liveness, Load, Plan, Transfers,
-    chain::{ChainApp, ChainOptions, ChainSession},
-};
 use trellis_sessions::{StepError, StepResult, chain::ChainFeature, fail_with_all};
 
 use crate::{
     phrase::{ChainEffect, Companion, Declaration, Effect, Position, Topic, phrase},
-    world::{Draft, Extension, TrellisWorld, Verdict},
+    world::{Declared, Draft, TrellisWorld, Verdict},
 };
 
-/// The longest time without a new block that counts as liveness.
-const BLOCK_WITHIN: Duration = Duration::from_secs(30);
-/// How long all nodes may take to be on one chain after the transactions.
-const CONVERGED_WITHIN: Duration = Duration::from_mins(1);
 /// The seed of declared scenarios.
 const SEED: u64 = 1;
-/// How many blocks a node may be behind by default.
-const LAG: u64 = 5;
 
 fn founds(nodes: usize) -> Result<Vec<Effect>, String> {
     match nodes {
@@ -39,24 +29,6 @@ const RUN: Companion = Companion(&["run scenario"]);
 const VERDICT: Companion = Companion(&["scenario should succeed"]);
 
 const PHRASE: Declaration = Topic::Chains.phrase();
-
-/// A scenario that is declared by phrases, and its result.
-#[derive(Clone, Default)]
-pub(crate) struct Declared {
-    nodes: usize,
-    /// How many of the nodes, the last ones, are executors.
-    executors: usize,
-    run_for: Duration,
-    funds: Option<u64>,
-    users: Option<u64>,
-    per_block: u32,
-    expects_liveness: bool,
-    lag: Option<u64>,
-    /// The observations on which it succeeded.
-    evidence: Option<Evidence>,
-}
-
-impl Extension for Declared {}
 
 /// Names the deployer of a declared scenario.
 /// `--on` chooses the backend of a run, so the check refuses a scenario for another one, unless you pass `--missing skip`.
@@ -342,54 +314,4 @@ fn succeeded(world: &mut TrellisWorld) -> Verdict {
     world.passed(evidence.ok_or_else(|| {
         StepError::mistake("no scenario was run; add the step `run scenario` first")
     })?)
-}
-
-impl Declared {
-    /// For the check, which needs only what changes the options.
-    pub(crate) fn set_nodes(&mut self, nodes: usize) {
-        self.nodes = nodes;
-    }
-
-    /// Likewise.
-    pub(crate) fn add_transfers(&mut self, users: Option<u64>) {
-        self.users = users.or(self.users);
-        self.per_block = 1;
-    }
-
-    /// The plan of its load on a chain of `app`.
-    pub(crate) fn planned(&self, options: ChainOptions, app: Option<&dyn ChainApp>) -> Plan {
-        let nodes = Draft::checked_names(self.nodes).unwrap_or_default();
-        let mut plan = Plan::new(nodes, options, false, true);
-        if let Some(app) = app {
-            plan.genesis_outputs_max = app.genesis_outputs_max(self.nodes);
-        }
-        self.load(None).plan(&mut plan);
-        plan
-    }
-
-    /// Its limits follow the pace of a running `chain`.
-    fn load(&self, chain: Option<&ChainSession>) -> Load {
-        let within = |blocks, least| chain.map_or(least, |it| it.blocks_within(blocks, least));
-        let mut load = Load {
-            run_for: self.run_for,
-            ..Load::default()
-        };
-        if self.per_block > 0 {
-            let mut transfers = Transfers::per_block(self.per_block);
-            if let Some(funds) = self.funds {
-                transfers = transfers.funded_with(funds);
-            }
-            if let Some(users) = self.users {
-                transfers = transfers.between(users);
-            }
-            load.workloads.push(Arc::new(transfers));
-        }
-        if self.expects_liveness {
-            let converged = Convergence::to(self.lag.unwrap_or(LAG), within(2, CONVERGED_WITHIN));
-            load.expectations
-                .push(Arc::new(Liveness::blocks_every(within(1, BLOCK_WITHIN))));
-            load.expectations.push(Arc::new(converged));
-        }
-        load
-    }
 }

@@ -12,10 +12,10 @@ use crate::{
         NodesRef, RequestText, Topic, ValueText, Within, phrase, require,
     },
     phrases::values::{
-        load::{LOAD, SENDING, Sending, check_aim, checked_rate, run_in_background},
+        load::{LOAD, SENDING, Sending, check_aim, checked_rate},
         outgoing::body,
     },
-    world::{TrellisWorld, Verdict},
+    world::{TrellisWorld, Verdict, run_in_background},
 };
 
 const FINAL_TRANSACTIONS: &[ChainFeature] = &[ChainFeature::Transactions, ChainFeature::Finality];

@@ -1,6 +1,6 @@
 //! Public chains: These steps give the cluster a public chain to follow.
 
-pub(crate) mod rough;
+mod rough;
 mod synced;
 
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use trellis_sessions::{StepError, StepResult, chain::has_same_place};
 
 use self::rough::RoughPeers;
 use crate::{
-    phrase::{ChainEffect, Count, Declaration, Topic, Within, phrase, rows_of},
+    phrase::{ChainEffect, Count, Declaration, Topic, Within, peer_name, phrase, rows_of},
     world::{Extension, TrellisWorld},
 };
 
@@ -155,11 +155,6 @@ async fn rough_peers(world: &mut TrellisWorld, step: &Step) -> StepResult {
 fn peers_stall(world: &mut TrellisWorld, after: Within) -> StepResult {
     world.draft.stall_after = Some(*after);
     world.update_public_peers()
-}
-
-fn peer_name(number: usize) -> NodeName {
-    let name = format!("PUBLIC_{number}").parse();
-    name.expect("it is a node name")
 }
 
 fn public_peer(

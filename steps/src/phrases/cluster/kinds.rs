@@ -1,17 +1,16 @@
 //! Kinds: An application file can define several *kinds* of nodes, such as a primary and a standby, or an old and a new version.
 //! These steps start nodes of a kind, and upgrade nodes to another kind.
 
-use std::{fmt, slice, str::FromStr};
+use std::slice;
 
-use cucumber::Parameter;
-use trellis_domain::{KindCounts, KindCountsError, KindName, NameError, NodeName, Operation};
+use trellis_domain::{KindName, NodeName, Operation};
 use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     phrase::{
         Declaration,
         Effect::{Does, DoesToAll, Founds},
-        KindEffect, NodeRef, Reach, Topic, parameter, phrase, plain_argument,
+        KindEffect, KindList, KindRef, NodeRef, Reach, Topic, phrase,
     },
     phrases::{
         chain::await_online,
@@ -20,51 +19,10 @@ use crate::{
     world::{Draft, TrellisWorld, member_nodes},
 };
 
-parameter!(KindRef, KindList);
-
-plain_argument!(KindRef, KindList);
-
 const PHRASE: Declaration = Topic::Cluster.phrase();
 
-impl KindList {
-    fn names(&self) -> Result<Vec<NodeName>, String> {
-        Draft::checked_names(self.0.nodes())
-    }
-}
-
-/// A kind of node from the application file, with or without quotes, such as `sentinel` or `"new"`.
-#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
-#[param(name = "node_kind", regex = "\"[^\"]*\"|[a-z][a-z0-9_-]*")]
-pub(crate) struct KindRef(pub(crate) KindName);
-
-/// How many nodes of each kind, such as `3 old` or `2 api, 1 worker and 1 proxy`.
-#[derive(Debug, Clone, PartialEq, Eq, Parameter)]
-#[param(
-    name = "node_kinds",
-    regex = "\\d+ [a-z][a-z0-9_-]*(?:(?:, and|,| and) \\d+ [a-z][a-z0-9_-]*)*"
-)]
-pub(crate) struct KindList(pub(crate) KindCounts);
-
-impl FromStr for KindRef {
-    type Err = NameError;
-
-    fn from_str(text: &str) -> Result<Self, NameError> {
-        text.trim_matches('"').parse().map(Self)
-    }
-}
-
-impl fmt::Display for KindRef {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl FromStr for KindList {
-    type Err = KindCountsError;
-
-    fn from_str(text: &str) -> Result<Self, KindCountsError> {
-        text.parse().map(Self)
-    }
+fn names_of(kinds: &KindList) -> Result<Vec<NodeName>, String> {
+    Draft::checked_names(kinds.0.nodes())
 }
 
 /// Starts a cluster with nodes of several kinds, and waits until they are ready.
@@ -75,8 +33,8 @@ impl FromStr for KindList {
 /// Given a cluster of 2 data and 3 sentinel nodes
 /// ```
 #[phrase(
-    effect = Founds(kinds.names()?),
-    effect = KindEffect::Founds(kinds.0.assign(kinds.names()?).into_iter().collect())
+    effect = Founds(names_of(&kinds)?),
+    effect = KindEffect::Founds(kinds.0.assign(names_of(&kinds)?).into_iter().collect())
 )]
 #[given(expr = "a cluster of {node_kinds} node(s)")]
 async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {

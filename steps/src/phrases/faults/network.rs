@@ -5,7 +5,6 @@
 //! Faults add up, and last until they are healed, even across restarts.
 //! A fault that ends without having affected a packet has tested nothing, so it fails the scenario.
 
-mod groups;
 mod ports;
 
 use std::time::Duration;
@@ -20,13 +19,11 @@ use crate::{
     phrase::{
         Companion, Declaration,
         Effect::{self, Does, Ends, Isolates, Partitions},
-        NodeRef, Percent, Position, Reach, Topic, Within, does_to_each, parameter, phrase,
+        Groups, NodeRef, Percent, Position, Reach, Topic, Within, does_to_each, parameter, phrase,
         plain_argument,
     },
     world::{TrellisWorld, managed_nodes},
 };
-
-pub(crate) use self::groups::Groups;
 
 parameter!(RateText);
 

@@ -16,16 +16,11 @@ use crate::{
     phrase::{
         Companion, Declaration,
         Effect::{ChoosesVictim, DoesToAll},
-        NodeRef, Position, Topic, phrase,
+        HELPED_BY_PEERS, NodeRef, Position, Topic, VICTIMS, phrase,
     },
     phrases::lifecycle::{kill_nodes, start_again},
     world::{TrellisWorld, Victim, member_nodes},
 };
-
-/// The kind of the fact that the cluster took no write with a bare majority, so that the peers of the victim may have refilled it.
-pub const HELPED_BY_PEERS: &str = "helped_by_peers";
-/// The kind of the fact that has, for each node, the words by which a search names it as a victim, and its kind if it has no role.
-pub const VICTIMS: &str = "victims";
 
 /// The writes that set a bare majority apart from the other nodes.
 const WRITES: usize = 3;

@@ -58,6 +58,10 @@ type Ended = Result<Response, RequestError>;
 
 #[async_trait]
 impl Extension for InFlight {
+    fn has_lasting_work(&self) -> bool {
+        !self.0.is_empty()
+    }
+
     async fn finish(&mut self, ending: &Ending) {
         for pending in self
             .0
@@ -71,12 +75,6 @@ impl Extension for InFlight {
             ending.cluster.journal().failed(VerdictKind::Mistake, text);
         }
     }
-}
-
-/// Whether no step has seen the end of some request.
-pub(crate) fn has_requests_in_flight(world: &TrellisWorld) -> bool {
-    let in_flight = world.extension::<InFlight>();
-    in_flight.is_some_and(|it| !it.0.is_empty())
 }
 
 /// A crash point that is set for a command shows that the command has reached `node`.

@@ -11,10 +11,9 @@ use super::{
 };
 use crate::{
     phrase::{
-        Count, Declaration, Effect, EffectClaim, NodesRef, Rise, Topic, ValueText, Within, phrase,
-        require,
+        Count, Declaration, Effect, EffectClaim, KindRef, NodesRef, Rise, Topic, ValueText, Within,
+        phrase, require,
     },
-    phrases::cluster::kinds::KindRef,
     world::{Marks, TrellisWorld, Verdict},
 };
 

@@ -43,6 +43,10 @@ struct Invariants {
 
 #[async_trait]
 impl Extension for Invariants {
+    fn has_lasting_work(&self) -> bool {
+        !self.guards.is_empty()
+    }
+
     /// Checks all claims once more, because the last step may have breached one, and records their evidence.
     async fn finish(&mut self, ending: &Ending) {
         std::mem::take(&mut self.end).cancel();
@@ -57,12 +61,6 @@ impl Extension for Invariants {
             }
         }
     }
-}
-
-/// Whether the scenario has any such claim.
-pub(crate) fn has_invariants(world: &TrellisWorld) -> bool {
-    let invariants = world.extension::<Invariants>();
-    invariants.is_some_and(|it| !it.guards.is_empty())
 }
 
 /// Sets how long later invariants tolerate nodes that do not respond.

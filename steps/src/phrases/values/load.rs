@@ -1,27 +1,15 @@
 //! Load: These steps send requests at a constant rate in the background, and check their latency and errors.
 
-mod restart;
-
-use std::{
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use quick_async_trait::async_trait;
 use serde_json::json;
-use tokio::sync::oneshot;
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::Response;
 use trellis_clock::timeout;
-use trellis_scenario::{Aim, Context, Latency, LoadOutcome, NoFailedRequest, Requests};
-use trellis_sessions::{Needs, StepError, StepResult, fail_in_background};
+use trellis_scenario::{Aim, Latency, LoadOutcome, NoFailedRequest, Requests};
+use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
-pub(crate) use self::restart::Senders;
 use super::{
     ValueState,
     last_answer::keep_answer,
@@ -30,15 +18,13 @@ use super::{
 use crate::{
     phrase::{
         Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText, Topic,
-        VALUE, ValueText, Within, phrase,
+        ValueText, Within, phrase,
     },
-    world::{Ending, Extension, TrellisWorld, Verdict},
+    world::{RunningSender, TrellisWorld, Verdict, current_load},
 };
 
 /// How long the first successful answer may take.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
-/// For the random decisions of transfers.
-const SEED: u64 = 0;
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
 pub(crate) const SENDING: Companion = Companion(&["I keep sending"]);
 
@@ -49,119 +35,6 @@ pub(crate) fn check_aim(nodes: &NodesRef) -> Result<(), String> {
         Some(_) => Ok(()),
         None => nodes.to_string().parse::<Aim>().map(drop),
     }
-}
-
-/// The workloads on one cluster, and their measurements.
-#[derive(Clone)]
-struct Load {
-    context: Arc<Context>,
-    running: TaskTracker,
-    /// Cancelled when a step has failed because of the load, so that the same failure is not awaited and reported again.
-    reported: CancellationToken,
-    senders: Arc<Mutex<Vec<RunningSender>>>,
-    /// How often a step has used it.
-    uses: Arc<AtomicUsize>,
-}
-
-/// The workload of one `I keep sending`.
-struct RunningSender {
-    requests: Requests,
-    stop: CancellationToken,
-    /// Its verdict, if a step has stopped it.
-    verdict: oneshot::Receiver<StepResult>,
-}
-
-#[async_trait]
-impl Extension for Load {
-    /// Stops the workloads. One whose requests mostly failed becomes an incident.
-    async fn finish(&mut self, ending: &Ending) {
-        if !ending.steps_passed {
-            // The scenario may have ended in the middle of a fault, and has failed anyway.
-            self.context.latencies().allow_lasting_failure();
-        }
-        self.context.stop.cancel();
-        self.running.close();
-        self.running.wait().await;
-    }
-
-    async fn release(self: Box<Self>) {
-        self.context.stop.cancel();
-    }
-}
-
-impl Load {
-    /// Runs a workload until the scenario ends. Its error fails the scenario.
-    fn spawn(&self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
-        let cluster = self.context.cluster.clone();
-        let reported = self.reported.clone();
-        let shown = name.clone();
-        let work = async move {
-            if let Some(Err(error)) = reported.run_until_cancelled(work).await {
-                fail_in_background(cluster.journal(), &error.within(shown));
-            }
-        };
-        let tasks = self.context.cluster.tasks();
-        tasks.spawn(name, self.running.track_future(work));
-    }
-
-    /// Sends `requests` until the scenario ends, or a step stops them.
-    fn send(&self, requests: Requests) {
-        let stop = self.context.stop.child_token();
-        let requests = requests.stopped_by(stop.clone());
-        let (sender, verdict) = oneshot::channel();
-        self.senders().push(RunningSender {
-            requests: requests.clone(),
-            stop: stop.clone(),
-            verdict,
-        });
-        let context = Arc::clone(&self.context);
-        self.spawn(requests.to_string(), async move {
-            let verdict = requests.run_in_background(&context).await;
-            if stop.is_cancelled() && !context.stop.is_cancelled() {
-                return sender.send(verdict).or_else(|unread| unread);
-            }
-            verdict
-        });
-    }
-
-    fn senders(&self) -> MutexGuard<'_, Vec<RunningSender>> {
-        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn report<T>(&self, result: StepResult<T>) -> StepResult<T> {
-        result.inspect_err(|_| self.reported.cancel())
-    }
-}
-
-fn current_load(world: &mut TrellisWorld) -> StepResult<Load> {
-    if let Ok(load) = world.session::<Load>(VALUE) {
-        load.uses.fetch_add(1, Ordering::Relaxed);
-        return Ok(load.clone());
-    }
-    begin_load(world)
-}
-
-fn begin_load(world: &mut TrellisWorld) -> StepResult<Load> {
-    let load = Load {
-        context: Arc::new(world.observations()?.context(SEED)),
-        running: TaskTracker::new(),
-        reported: CancellationToken::new(),
-        senders: Arc::default(),
-        uses: Arc::default(),
-    };
-    world.add_session(load.clone());
-    Ok(load)
-}
-
-/// Runs the workload that `start` makes until the scenario ends. Its error fails the scenario.
-pub(crate) fn run_in_background<W: Future<Output = StepResult> + Send + 'static>(
-    world: &mut TrellisWorld,
-    name: String,
-    start: impl FnOnce(Arc<Context>) -> W,
-) -> StepResult {
-    let load = current_load(world)?;
-    load.spawn(name, start(Arc::clone(&load.context)));
-    Ok(())
 }
 
 pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {

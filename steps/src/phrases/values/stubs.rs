@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use trellis_apps::{
-    AppFile, CountQuestion, NodeClient, Request, Sent, StubClient, StubCount, StubRule, Text,
-    Variables, data,
+    CountQuestion, NodeClient, Request, Sent, StubClient, StubCount, StubRule, Text, Variables,
+    data,
 };
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
@@ -27,7 +27,7 @@ use super::{
 use crate::{
     phrase::{
         Amount, Declaration, Denies, Effect, NodeRef, RequestText, StubRequests, Template, Topic,
-        Within, media_type_of, phrase, require,
+        Within, lacks_stub, media_type_of, phrase, require,
     },
     world::{TrellisWorld, Verdict},
 };
@@ -35,16 +35,6 @@ use crate::{
 const JSON: &str = "application/json";
 
 const PHRASE: Declaration = Topic::Values.phrase();
-
-/// Why the nodes of `file` cannot do these steps.
-pub(crate) fn lacks_stub(file: &AppFile) -> Option<String> {
-    (!file.is_stub()).then(|| {
-        format!(
-            "this step needs a stub, but the node runs {}; add one to the application file, as in needs.payments = \"stub\"",
-            file.name
-        )
-    })
-}
 
 fn check_status(status: i32) -> Result<(), String> {
     require(

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use trellis_scenario::Requests;
 use trellis_sessions::StepResult;
 
-use super::{Load, begin_load};
+use super::{BackgroundLoad, begin_load};
 use crate::{
     phrase::VALUE,
     world::{Ending, Extension as _, TrellisWorld},
@@ -22,7 +22,7 @@ pub(crate) struct Senders {
 impl Senders {
     /// Those that run now. `None` if the load also has other work, which may remember what it has done.
     pub(crate) fn of(world: &TrellisWorld) -> Option<Self> {
-        let Ok(load) = world.session::<Load>(VALUE) else {
+        let Ok(load) = world.session::<BackgroundLoad>(VALUE) else {
             return Some(Self::default());
         };
         let requests: Vec<_> = load
@@ -38,13 +38,13 @@ impl Senders {
 
     /// Whether a later step has looked at the load. The few requests of one check would give it another result.
     pub(crate) fn are_judged(&self, world: &TrellisWorld) -> bool {
-        let load = world.session::<Load>(VALUE);
+        let load = world.session::<BackgroundLoad>(VALUE);
         load.is_ok_and(|it| it.uses.load(Ordering::Relaxed) != self.uses)
     }
 
     /// Ends and judges them, as the end of a scenario does.
     pub(crate) async fn stop(world: &TrellisWorld, steps_passed: bool) {
-        if let Ok(load) = world.session::<Load>(VALUE) {
+        if let Ok(load) = world.session::<BackgroundLoad>(VALUE) {
             let ending = Ending {
                 cluster: load.context.cluster.clone(),
                 steps_passed,

@@ -4,7 +4,7 @@ use cucumber::gherkin::Step;
 use trellis_domain::NodeName;
 use trellis_network::NetworkFault;
 
-use crate::phrase::{NodeRef, table_of};
+use super::{NodeRef, table_of};
 
 /// The cell for all managed nodes that the table does not name.
 const OTHERS: &str = "the other nodes";
