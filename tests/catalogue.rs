@@ -76,7 +76,11 @@ fn exactly_the_asserting_steps_return_a_verdict() {
 #[test]
 fn editors_find_all_steps_and_parameter_types() {
     let settings = read(&root().join(".vscode/settings.json"));
-    for pattern in ["steps/src/**/*.rs", "features/**/*.feature"] {
+    for pattern in [
+        "src/harness/src/phrase/*.rs",
+        "steps/src/**/*.rs",
+        "features/**/*.feature",
+    ] {
         assert!(settings.contains(pattern), "{pattern} is not in {settings}");
     }
     for file in step_files() {
@@ -121,7 +125,7 @@ fn each_shipped_phrase_is_in_the_part_of_its_topic() {
         let phrases = module.steps.into_iter().flat_map(|step| step.expressions);
         titles.extend(phrases.map(|phrase| (phrase, part.map(|it| it.title))));
     }
-    let mut topics = trellis_steps::topics();
+    let mut topics = trellis_harness::topics();
     for (phrase, topic) in &topics {
         assert_eq!(titles[*phrase], Some(*topic), "{phrase}");
     }

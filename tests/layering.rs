@@ -125,12 +125,17 @@ fn a_library_with_examples_has_documentation_tests() {
 
 #[test]
 fn steps_do_not_sleep_or_poll() {
-    let folders = ["steps/src", "src/sessions/src/kv", "src/sessions/src/chain"];
+    let folders = [
+        "steps/src",
+        "src/harness/src",
+        "src/sessions/src/kv",
+        "src/sessions/src/chain",
+    ];
     // The harness prints progress, and a client of a history has time limits and pauses after errors. A queue cannot be observed without taking from it.
     // A node that limits the rate asks for a pause. A read that follows each poll of the observer would always find that limit used up.
     let has_timers = [
         "src/sessions/src/chain/resending.rs",
-        "steps/src/harness",
+        "src/harness/src/run",
         "src/sessions/src/kv/client.rs",
         "src/sessions/src/kv/models/queues/drain.rs",
         "src/sessions/src/kv/retry.rs",
@@ -168,6 +173,7 @@ fn steps_and_core_crates_name_no_provider_or_application() {
     ];
     let folders = [
         "steps/src",
+        "src/harness",
         "src/domain",
         "src/observation",
         "src/bootstrap/src",

@@ -11,8 +11,8 @@ use std::{
 };
 
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_harness::check::{AppFacts, Selection, SuiteFacts, check};
 use trellis_settings::Settings;
-use trellis_steps::check::{AppFacts, Selection, SuiteFacts, check};
 
 const FEATURES: usize = 50;
 const SCENARIOS_OF_EACH: usize = 20;

@@ -5,7 +5,7 @@ use std::{
     process::{Command, ExitCode},
 };
 
-use trellis_steps::Harness;
+use trellis_harness::Harness;
 
 fn main() -> ExitCode {
     if env::args_os().any(|argument| argument == "--config") {

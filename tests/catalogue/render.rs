@@ -1,4 +1,4 @@
-//! Renders the pages of steps. `steps/src/phrase/catalogue.rs` reads the section of each phrase back.
+//! Renders the pages of steps. `src/harness/src/phrase/catalogue.rs` reads the section of each phrase back.
 
 use std::collections::BTreeMap;
 

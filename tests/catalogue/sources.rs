@@ -38,10 +38,14 @@ pub(super) struct Module {
     pub(super) steps: Vec<StepFunction>,
 }
 
-/// The sources of the steps for users, by path. Those in `tests` are about Trellis itself.
+/// The sources of the steps for users and of their parameter types, by path. Those in `tests` are about Trellis itself.
 pub(super) fn step_files() -> Vec<PathBuf> {
     let mut files = Vec::new();
-    for folder in ["steps/src", "fixtures/projection-cluster/src/steps"] {
+    for folder in [
+        "src/harness/src/phrase",
+        "steps/src/phrases",
+        "fixtures/projection-cluster/src/steps",
+    ] {
         collect(&root().join(folder), "rs", &mut files);
     }
     files.sort();

@@ -52,7 +52,7 @@ fn the_listing_matches_the_code() {
 
 fn surface() -> BTreeSet<String> {
     let libraries = Libraries::of_workspace();
-    let phrases = trellis_steps::topics().into_iter();
+    let phrases = trellis_harness::topics().into_iter();
     let phrases = phrases.map(|(phrase, _)| phrase.to_owned()).collect();
     let sections = [
         ("api", api::lines(&libraries)),

@@ -8,6 +8,7 @@ const FOLDERS: &[&str] = &[
     "src/apps/src",
     "src/bootstrap/src",
     "src/chain/src",
+    "src/harness/src",
     "src/observation/src",
     "src/runtime/src",
     "src/scenario/src",
@@ -27,7 +28,7 @@ const REAL_TIME: &[&str] = &[
     "src/runtime/src/logs/",
     "src/runtime/src/run/single.rs",
     "src/runtime/src/timeline.rs",
-    "steps/src/harness/",
+    "src/harness/src/run/",
     // Load keeps a real rate, and measures the stalls of its own threads to the millisecond.
     "src/scenario/src/latency",
     "src/scenario/src/workloads/",

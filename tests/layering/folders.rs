@@ -48,10 +48,7 @@ const ORDERS: &[(&str, &[&str])] = &[
             "registry",
         ],
     ),
-    (
-        "steps/src",
-        &["phrase", "world", "phrases", "check", "harness"],
-    ),
+    ("src/harness/src", &["phrase", "world", "check", "run"]),
 ];
 
 /// The files that may import one further folder.
@@ -95,8 +92,8 @@ fn a_folder_imports_only_those_before_it() {
 
 #[test]
 fn only_the_folder_of_the_world_adds_methods_to_it() {
-    let files = rust_files(&["steps/src"]);
-    let outside = files.filter(|it| !it.with_extension("").starts_with("steps/src/world"));
+    let files = rust_files(&["src/harness/src"]);
+    let outside = files.filter(|it| !it.with_extension("").starts_with("src/harness/src/world"));
     let wrong = outside.filter(|file| read(file).contains("impl TrellisWorld"));
     let wrong: Vec<_> = wrong.collect();
     assert!(wrong.is_empty(), "write functions instead: {wrong:?}");

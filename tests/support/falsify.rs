@@ -11,7 +11,7 @@ use axum::{
 };
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinHandle};
-use trellis_steps::StepResult;
+use trellis_sessions::StepResult;
 
 /// The number of hexadecimal digits of a Bitcoin-family header.
 const HEADER_DIGITS: usize = 160;

@@ -65,7 +65,7 @@ pub(crate) fn problems(twins: &[Twin]) -> Vec<String> {
     let exceptions = SILENCE_CANNOT_MATTER.iter();
     let mut exceptions: Vec<&str> = exceptions.flat_map(|(_, it)| *it).copied().collect();
     let (mut problems, mut phrases) = (Vec::new(), 0);
-    for (file, expression, regex) in trellis_steps::assertions() {
+    for (file, expression, regex) in trellis_harness::assertions() {
         if !CATALOGUE.iter().any(|it| file.starts_with(it)) {
             continue;
         }

@@ -1,4 +1,4 @@
-//! The attribute `#[phrase]` of `trellis-steps`, whose `phrase/declaration.rs` explains how to use it.
+//! The attribute `#[phrase]` of `trellis-steps`, which `phrase/declaration.rs` of `trellis-harness` explains.
 //!
 //! It also does the work of the step attribute below it, which editors look for.
 //! Cucumber's attribute generates parsing code for each parameter, which would make `trellis-steps` take half as long again to compile.
@@ -107,7 +107,7 @@ fn registration(
     let call = call(function);
     Ok(quote! {
         ::cucumber::codegen::submit! {
-            crate::world::Shipped {
+            trellis_harness::world::Shipped {
                 expression: #expression,
                 patterns: #patterns,
                 location: #location,
@@ -134,7 +134,9 @@ fn patterns(function: &StepFunction) -> syn::Result<Tokens> {
     }
     let parameters = names.into_iter().zip(function.parameters());
     let own = parameters.filter(|(name, _)| !BUILT_IN.contains(name));
-    let own = own.map(|(name, PatType { ty, .. })| quote!(crate::phrase::pattern_of::<#ty>(#name)));
+    let own = own.map(
+        |(name, PatType { ty, .. })| quote!(trellis_harness::phrase::pattern_of::<#ty>(#name)),
+    );
     Ok(quote!(const { &[#(#own),*] }))
 }
 
@@ -171,7 +173,7 @@ fn declaration(
         let kind = &parameter.ty;
         statements.push(quote! {
             let #name: #kind = step.get(#position)?;
-            crate::phrase::Argument::state(&#name, meaning)?;
+            trellis_harness::phrase::Argument::state(&#name, meaning)?;
         });
     }
     let mut properties = Vec::new();
@@ -183,7 +185,7 @@ fn declaration(
                 let value = &assign.right;
                 statements.push(match &*assign.left.to_token_stream().to_string() {
                     "check" => quote!(#value?;),
-                    "effect" => quote!(crate::phrase::Effects::add_to(#value, meaning);),
+                    "effect" => quote!(trellis_harness::phrase::Effects::add_to(#value, meaning);),
                     _ => {
                         return Err(Error::new_spanned(
                             assign.left,

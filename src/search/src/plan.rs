@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, path::Path};
 
+use trellis_harness::phrase::{PlannedScenario, PlannedStep};
 use trellis_sessions::Trial;
-use trellis_steps::{PlannedScenario, PlannedStep};
 
 use crate::{
     Arguments, SearchError, Surroundings,

@@ -22,7 +22,7 @@ use std::{
 use readable::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::Recording;
-use trellis_steps::keeps_trials;
+use trellis_harness::keeps_trials;
 
 pub(crate) use self::{
     calls::{calls_of, offered_calls},

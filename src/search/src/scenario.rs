@@ -11,8 +11,8 @@ use std::{
 
 use readable::joined;
 use trellis_gherkin::{Pickle, PickleStep, StepType};
+use trellis_harness::phrase::{PlannedStep, RandomFaults, StepRole};
 use trellis_scenario::FaultKind;
-use trellis_steps::{PlannedStep, RandomFaults, StepRole};
 
 use crate::{Arguments, SearchError, Surroundings, plan::Plans};
 
@@ -427,8 +427,8 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
+    use trellis_harness::phrase::PlannedScenario;
     use trellis_scenario::Schedule;
-    use trellis_steps::PlannedScenario;
 
     use super::*;
 

@@ -5,13 +5,14 @@ use std::{collections::BTreeMap, path::Path};
 use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_domain::VerdictKind;
+use trellis_harness::{
+    FAILED_INNER_STEP, FAILED_START, FORGOTTEN_FAILURE, TRIAL_REPORT,
+    phrase::{HELPED_BY_PEERS, VICTIMS},
+};
 use trellis_report::{ClusterEvent, Event, EventReader, Fact, OperationRecord, Status};
 use trellis_runtime::{BLIND_SPOT, FileCalls, Listing, own_words};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::{LASTING_ERROR, LIKELY_LOSS, Reach};
-use trellis_steps::{
-    FAILED_INNER_STEP, FAILED_START, FORGOTTEN_FAILURE, HELPED_BY_PEERS, TRIAL_REPORT, VICTIMS,
-};
 
 use crate::{SearchError, scenario::Template};
 

@@ -3,11 +3,11 @@
 use std::{path::PathBuf, sync::Arc};
 
 use trellis_bootstrap::{AttachProvider, Deployer};
+use trellis_harness::Harness;
 use trellis_local::{LocalConfig, LocalDeployer};
 use trellis_manual::UpClusters;
 use trellis_settings::RunSettings;
 use trellis_static::StaticProvider;
-use trellis_steps::Harness;
 
 pub(crate) type MakeDeployer = fn(&RunSettings) -> Arc<dyn Deployer>;
 

@@ -76,8 +76,14 @@ pub use trellis_scenario::Observations;
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::RunSettings;
 pub use trellis_static::StaticProvider;
-pub use trellis_steps::{
-    Count, Evidence, Extension, Harness, NodeRef, Port, Program, StepError, StepResult, Subject,
-    SuiteApp, TrellisWorld, Verdict, Within, effects, expands,
+// The shipped phrases register themselves.
+use trellis_steps as _;
+
+pub use trellis_domain::Evidence;
+pub use trellis_harness::{
+    Harness, effects, expands,
+    phrase::{Count, NodeRef, Subject, Within},
+    world::{Extension, Port, SuiteApp, TrellisWorld, Verdict},
 };
+pub use trellis_sessions::{Program, StepError, StepResult};
 pub use trellis_systems::applications;

@@ -138,11 +138,13 @@ pub mod settings {
 
 /// The World, the parameters of steps, and the harness.
 pub mod steps {
-    pub use trellis_steps::{
-        Count, Effect, Ending, Evidence, Extension, Harness, Needs, NodeRef, Passed, Port, Program,
-        Recorded, StepArguments, StepError, StepResult, Subject, SuiteApp, TrellisWorld, Verdict,
-        Within, effects, expands, rows_of,
+    pub use trellis_domain::Evidence;
+    pub use trellis_harness::{
+        Harness, effects, expands,
+        phrase::{Count, Effect, NodeRef, Recorded, StepArguments, Subject, Within, rows_of},
+        world::{Ending, Extension, Passed, Port, SuiteApp, TrellisWorld, Verdict},
     };
+    pub use trellis_sessions::{Needs, Program, StepError, StepResult};
 }
 
 /// The applications that ship with Trellis.

@@ -16,9 +16,8 @@ mod transactions;
 mod wallets;
 mod workloads;
 
+use trellis_harness::world::{TrellisWorld, records};
 use trellis_sessions::{StepResult, chain::ChainSession};
-
-use crate::world::{TrellisWorld, records};
 
 pub(crate) use starting::await_online;
 

@@ -3,18 +3,18 @@
 
 pub(crate) mod kinds;
 
+use phrase_macro::phrase;
 use trellis_domain::{Evidence, NodeState, ReadinessPolicy};
-use trellis_runtime::Cluster;
-use trellis_sessions::{Probes, StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         Count, Declaration,
         Effect::{Capacity, Configures, Describes, Founds, Overrides, Uses},
-        NodeRef, Topic, Within, already_in_cluster, parsed, phrase, require,
+        NodeRef, Topic, Within, already_in_cluster, parsed, require,
     },
     world::{Draft, TrellisWorld, Verdict, describe_nodes},
 };
+use trellis_runtime::Cluster;
+use trellis_sessions::{Probes, StepError, StepResult};
 
 const PHRASE: Declaration = Topic::Cluster.phrase();
 

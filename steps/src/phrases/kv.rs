@@ -1,10 +1,10 @@
 //! Key-value steps: phrases about keys, leaders and voters, for every application with a [`ReplicatedKv`](trellis_sessions::kv::ReplicatedKv).
 
 use trellis_domain::NodeHandle;
+use trellis_harness::world::TrellisWorld;
 use trellis_sessions::{StepError, StepResult};
 
 use super::cluster::require_reachable;
-use crate::world::TrellisWorld;
 
 mod histories;
 mod isolation;

@@ -5,23 +5,24 @@ mod several;
 
 use std::{collections::BTreeMap, slice};
 
+use phrase_macro::phrase;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,
+};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
+        NodeRef, Reach, SnapshotEffect, Topic, Within, require,
+    },
+    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
 use trellis_runtime::{Cluster, OperationError};
 use trellis_sessions::{Needs, Probes, StepError, StepResult};
 
 pub(crate) use self::several::kill_nodes;
 use super::chain::await_online;
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
-        NodeRef, Reach, SnapshotEffect, Topic, Within, phrase, require,
-    },
-    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
-};
 
 /// The effects of a step that starts a new or a stopped node.
 pub(crate) fn starts(node: NodeRef) -> Vec<Effect> {

@@ -1,13 +1,14 @@
 //! Snapshots: These steps save the data of a node, and restore it later.
 
+use phrase_macro::phrase;
 use trellis_domain::{NodeName, Operation};
+use trellis_harness::{
+    phrase::{Declaration, Effect::Does, NodeRef, Reach, SnapshotEffect, Topic, Unknown},
+    world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
+};
 use trellis_sessions::StepResult;
 
 use super::lifecycle::{start_again, stop_one};
-use crate::{
-    phrase::{Declaration, Effect::Does, NodeRef, Reach, SnapshotEffect, Topic, Unknown, phrase},
-    world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
-};
 
 const PHRASE: Declaration = Topic::Lifecycle.phrase().reaches(Reach::Members);
 

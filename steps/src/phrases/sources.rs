@@ -4,28 +4,29 @@
 use std::str::FromStr;
 
 use cucumber::{Parameter, gherkin::Step};
+use phrase_macro::phrase;
 use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
 };
-use trellis_sessions::{Probes, StepError, StepResult};
-
-use super::lifecycle::expect_state;
-use crate::{
+use trellis_harness::{
     phrase::{
         Count, Declaration,
         Effect::{Adopts, Attaches, BootsBorrowed, Borrows, OptsIn},
-        NodeRef, Topic, Unknown, Within, external_nodes, external_rows, phrase, plain_argument,
-        table_of,
+        NodeRef, Topic, Unknown, Within, external_nodes, external_rows, table_of,
     },
+    plain_argument,
     world::{TrellisWorld, Verdict, describe_nodes},
 };
+use trellis_sessions::{Probes, StepError, StepResult};
+
+use super::lifecycle::expect_state;
 
 plain_argument!(OptIn);
 
 const PHRASE: Declaration = Topic::Sources.phrase();
 
-crate::phrase::parameter!(OptIn);
+trellis_harness::parameter!(OptIn);
 
 /// What steps may do to a borrowed node: `stopped and started`, `paused and resumed`, `reconfigured`, `saved and restored` or `asked for its log`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]

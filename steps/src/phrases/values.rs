@@ -5,10 +5,9 @@
 use std::time::Duration;
 
 use trellis_apps::Claim;
+use trellis_harness::world::{TrellisWorld, Verdict, names::ValueState};
 use trellis_scenario::NodeValues;
 use trellis_sessions::Needs;
-
-use crate::world::{TrellisWorld, Verdict, names::ValueState};
 
 mod answers;
 pub(crate) mod background;

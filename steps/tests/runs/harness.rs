@@ -21,10 +21,14 @@ use trellis_bootstrap::{
     NodeControl, NodePlan, PeerPlan, PortSpec, Probe, ProviderError, ReapError, ReapReport,
     SelfDescription,
 };
-use trellis_domain::{AppName, CapabilitySet, NodeHandle};
+use trellis_domain::{AppName, CapabilitySet, Evidence, NodeHandle};
+use trellis_harness::{
+    Harness,
+    world::{SuiteApp, TrellisWorld, Verdict},
+};
 use trellis_report::{Event, EventReader};
+use trellis_sessions::{StepError, StepResult};
 use trellis_settings::RunSettings;
-use trellis_steps::{Evidence, Harness, StepError, StepResult, SuiteApp, TrellisWorld, Verdict};
 
 use crate::{CLOCK_IS_LATE, FEATURES};
 

@@ -13,8 +13,9 @@ use std::{
 use tokio::time::{Instant, advance, sleep, timeout};
 use trellis_apps::{AppFile, FileApp};
 use trellis_domain::VerdictKind;
+use trellis_harness::{Harness, world::SuiteApp};
 use trellis_scenario::keep_load_on_this_thread;
-use trellis_steps::{Harness, StepError, StepResult, SuiteApp};
+use trellis_sessions::{StepError, StepResult};
 
 use crate::{
     backend::Backend,
@@ -213,7 +214,7 @@ fn hide_panics_of_steps() {
         let print = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
             let file = panic.location().map_or("", panic::Location::file);
-            if !file.starts_with("steps/src/phrases") && !file.starts_with("steps/src/harness") {
+            if !file.starts_with("steps/src/phrases") && !file.starts_with("src/harness/src/run") {
                 print(panic);
             }
         }));

@@ -7,7 +7,8 @@ use std::{
 
 use serde_json::json;
 use tokio::time::Instant;
-use trellis_steps::{StepResult, TrellisWorld};
+use trellis_harness::world::TrellisWorld;
+use trellis_sessions::StepResult;
 
 use crate::{
     play::{

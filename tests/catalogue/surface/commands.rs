@@ -11,7 +11,7 @@ const PROGRAMS: [(&str, &str); 5] = [
     ("trellis", "trellis::command::Arguments"),
     (
         "trellis test",
-        "trellis_steps::harness::options::HarnessOptions",
+        "trellis_harness::run::options::HarnessOptions",
     ),
     ("projection", "projection::command::Arguments"),
     (

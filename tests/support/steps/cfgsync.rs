@@ -7,10 +7,12 @@ use std::{net::IpAddr, time::Duration};
 use cucumber::{gherkin::Step, given, then, when};
 
 use programs::{CfgsyncPrograms, Disk, Mode};
-
-use trellis_steps::{
-    Effect, StepArguments, StepError, StepResult, TrellisWorld, Within, effects, rows_of,
+use trellis_harness::{
+    effects,
+    phrase::{Effect, StepArguments, Within, rows_of},
+    world::TrellisWorld,
 };
+use trellis_sessions::{StepError, StepResult};
 
 use super::child::needs_mounts;
 

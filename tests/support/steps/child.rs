@@ -16,8 +16,8 @@ use tokio::{
     sync::watch,
     time::timeout,
 };
-
-use trellis_steps::{Effect, Program, StepError, StepResult};
+use trellis_harness::phrase::Effect;
+use trellis_sessions::{Program, StepError, StepResult};
 
 /// The deadline for a child to end after its scenario.
 const END_WITHIN: Duration = Duration::from_secs(10);

@@ -9,10 +9,13 @@ use std::{collections::BTreeMap, fmt::Write as _, fs, path::Path, sync::LazyLock
 use cucumber::{given, then, when};
 use quick_async_trait::async_trait;
 use trellis_domain::{AttachSpec, ExternalNode, NodeName, Secret};
-use trellis_scenario::chain::ChainSession;
-use trellis_steps::{
-    Count, Effect, Extension, NodeRef, StepError, StepResult, TrellisWorld, effects, foreign_names,
+use trellis_harness::{
+    effects,
+    phrase::{Count, Effect, NodeRef, foreign_names},
+    world::{Extension, TrellisWorld},
 };
+use trellis_scenario::chain::ChainSession;
+use trellis_sessions::{StepError, StepResult};
 
 use self::cluster::{ForeignCluster, ForeignNode, height_step};
 use super::self_test;

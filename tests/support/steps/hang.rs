@@ -6,7 +6,8 @@ use cucumber::when;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 use trellis_domain::NodeHandle;
-use trellis_steps::{NodeRef, StepError, StepResult, TrellisWorld};
+use trellis_harness::{phrase::NodeRef, world::TrellisWorld};
+use trellis_sessions::{StepError, StepResult};
 
 /// The deadline for all threads of a process to stop.
 const FROZEN_WITHIN: Duration = Duration::from_secs(10);

@@ -2,7 +2,8 @@
 
 use cucumber::when;
 use rustix::process::{Signal, getpid, kill_process};
-use trellis_steps::{StepResult, TrellisWorld};
+use trellis_harness::world::TrellisWorld;
+use trellis_sessions::StepResult;
 
 /// Sends SIGINT to this process, and passes once the run is being stopped. Only for features of a child harness.
 #[when(expr = "this run is interrupted")]

@@ -3,7 +3,7 @@
 use std::{env, path::PathBuf, sync::OnceLock};
 
 use tokio::process::Command;
-use trellis_steps::{StepError, StepResult};
+use trellis_sessions::{StepError, StepResult};
 
 /// The programs for features about Trellis itself.
 #[derive(Debug)]

@@ -17,12 +17,13 @@ use quick_async_trait::async_trait;
 
 use child::{HarnessRun, files_below};
 use trellis_domain::Secret;
-use up_clusters::Supervisors;
-
-use trellis_steps::{
-    Effect, Extension, Needs, NodeRef, Program, StepArguments, StepError, StepResult, TrellisWorld,
-    Within, effects,
+use trellis_harness::{
+    effects,
+    phrase::{Effect, NodeRef, StepArguments, Within},
+    world::{Extension, TrellisWorld},
 };
+use trellis_sessions::{Needs, Program, StepError, StepResult};
+use up_clusters::Supervisors;
 
 use crate::machine;
 

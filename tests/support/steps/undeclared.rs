@@ -1,7 +1,8 @@
 //! A step that causes a fault without declaring it, as a user's step may.
 
 use cucumber::when;
-use trellis_steps::{StepResult, TrellisWorld};
+use trellis_harness::world::TrellisWorld;
+use trellis_sessions::StepResult;
 
 /// Kills all running nodes at once.
 #[when(expr = "a step in Rust kills all nodes")]

@@ -1,7 +1,7 @@
 //! The file calls that a run has shown, as the table keeps them.
 
+use trellis_harness::Offer;
 use trellis_runtime::Listing;
-use trellis_steps::Offer;
 
 use super::{Aim, crashes_of};
 use crate::{

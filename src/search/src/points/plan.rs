@@ -4,8 +4,8 @@ use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use trellis_bootstrap::{CrashPoint, FileCall, Recording};
+use trellis_harness::Script;
 use trellis_scenario::FaultKind;
-use trellis_steps::Script;
 
 use super::names::{Name, Names};
 use crate::{

@@ -10,7 +10,7 @@ use std::{
 };
 
 use trellis_bootstrap::FileCall;
-use trellis_steps::{Offer, Order};
+use trellis_harness::{Offer, Order};
 
 use self::tasks::{Member, Task};
 use super::{

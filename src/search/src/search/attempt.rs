@@ -2,8 +2,8 @@
 
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
+use trellis_harness::keeps_trials;
 use trellis_sessions::Trial as Phase;
-use trellis_steps::keeps_trials;
 
 use super::Planned;
 use crate::{

@@ -11,8 +11,8 @@ use tokio::{
     net::UnixStream,
 };
 use tokio_util::sync::CancellationToken;
+use trellis_harness::{Answer, Offer, Order, Script};
 use trellis_sessions::Trial;
-use trellis_steps::{Answer, Offer, Order, Script};
 
 use super::{Ended, Running, Temporary, Trials};
 use crate::{

@@ -2,8 +2,8 @@
 
 use clap::{Args, Command, CommandFactory as _, ValueHint};
 use clap_complete::Shell;
+use trellis_harness::Harness;
 use trellis_settings::suggest;
-use trellis_steps::Harness;
 
 use super::{
     console::{ignore_broken_pipe, print_unmasked},

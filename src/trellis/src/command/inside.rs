@@ -13,8 +13,8 @@ use std::{
 
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{ArtifactFile, NodeCommand, RunLedger};
+use trellis_harness::RemoteRun;
 use trellis_kubernetes::HarnessJob;
-use trellis_steps::RemoteRun;
 
 use super::{
     OUT, block_on,

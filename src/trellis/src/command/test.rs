@@ -3,7 +3,7 @@
 use std::{ffi::OsString, process::ExitCode};
 
 use clap::Args;
-use trellis_steps::Harness;
+use trellis_harness::Harness;
 
 use super::{OUT, StateArguments, Trellis};
 

@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
+use phrase_macro::phrase;
 use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{Recalls, Records},
+        NodeRef, Recorded, Topic, Within, require,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{ChainFeature, Witnesses, describe_reorg},
 };
 
 use super::records::{chain_records, recorded_block};
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{Recalls, Records},
-        NodeRef, Recorded, Topic, Within, phrase, require,
-    },
-    world::{TrellisWorld, Verdict},
-};
 
 /// How long a node may take to have a block that can be recorded.
 const RECORDED_WITHIN: Duration = Duration::from_secs(30);

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use phrase_macro::phrase;
 use trellis_clock::timeout;
 use trellis_domain::{Credential, Endpoint, Secret};
+use trellis_harness::{
+    phrase::{Declaration, Effect::UsesWallet, FAUCET, Topic},
+    world::{Extension, TrellisWorld},
+};
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, ChainFeature},
 };
 
 use super::wallets::Wallets;
-use crate::{
-    phrase::{Declaration, Effect::UsesWallet, FAUCET, Topic, phrase},
-    world::{Extension, TrellisWorld},
-};
 
 /// How long a request may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);

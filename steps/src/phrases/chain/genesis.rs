@@ -3,20 +3,20 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_domain::NodeName;
-use trellis_sessions::{
-    StepError, StepResult,
-    chain::{ChainApp, FeeSponsor, WalletResource},
-};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         ChainEffect::{self, Sets},
         ChainOption, Declaration,
         Effect::{Capacity, OverridesDeployment},
-        Topic, Within, cell, phrase, rows_of,
+        Topic, Within, cell, rows_of,
     },
     world::TrellisWorld,
+};
+use trellis_sessions::{
+    StepError, StepResult,
+    chain::{ChainApp, FeeSponsor, WalletResource},
 };
 
 const RESOURCES: [&str; 3] = ["account_index", "token_count", "token_amount"];

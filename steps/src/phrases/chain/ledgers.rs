@@ -1,21 +1,22 @@
 //! Ledgers: These steps keep transactions coming during faults, and check that [no final transaction is lost](../how-to/ledgers.md).
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
+use trellis_harness::{
+    phrase::{
+        Count, Declaration,
+        Effect::{CountsTransactions, NamesTransactions},
+        NodesRef, RequestText, Topic, ValueText, Within, require,
+    },
+    world::{TrellisWorld, Verdict, run_in_background},
+};
 use trellis_scenario::Transfers;
 use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 
 use super::wallets::Wallets;
-use crate::{
-    phrase::{
-        Count, Declaration,
-        Effect::{CountsTransactions, NamesTransactions},
-        NodesRef, RequestText, Topic, ValueText, Within, phrase, require,
-    },
-    phrases::values::{
-        load::{LOAD, SENDING, Sending, check_aim, checked_rate},
-        outgoing::body,
-    },
-    world::{TrellisWorld, Verdict, run_in_background},
+use crate::phrases::values::{
+    load::{LOAD, SENDING, Sending, check_aim, checked_rate},
+    outgoing::body,
 };
 
 const FINAL_TRANSACTIONS: &[ChainFeature] = &[ChainFeature::Transactions, ChainFeature::Finality];

@@ -4,8 +4,13 @@ mod command;
 
 use std::{env, path::PathBuf, time::Duration};
 
+use phrase_macro::phrase;
 use trellis_chain::Wallet;
 use trellis_clock::{Instant, timeout};
+use trellis_harness::{
+    phrase::{Declaration, Effect, SnapshotEffect, Topic, Within},
+    world::{Extension, TrellisWorld},
+};
 use trellis_scenario::CommandFile;
 use trellis_sessions::{Program, StepError, StepResult, fail_with_all};
 
@@ -13,10 +18,6 @@ use self::command::Command;
 use super::{
     wallets::{await_wallet, log_wallets},
     workloads::perform,
-};
-use crate::{
-    phrase::{Declaration, Effect, SnapshotEffect, Topic, Within, phrase},
-    world::{Extension, TrellisWorld},
 };
 
 /// The variable with the path of the file.

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, NO_BLOCK, NodeView};
 use trellis_domain::Operation;
-use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature, until_admitted};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{Does, UsesWallet},
-        NodeRef, Topic, phrase,
+        NodeRef, Topic,
     },
     world::TrellisWorld,
 };
+use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature, until_admitted};
 
 /// How long a node may take to show the blocks that it has agreed to mine.
 const SHOWN_WITHIN: Duration = Duration::from_secs(10);

@@ -3,24 +3,25 @@
 
 use std::{fmt::Write as _, time::Duration};
 
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, Head, Mode, NodeView};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{Recalls, Records},
+        NodeRef, Recorded, Topic, Within,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{BlockStall, ChainFeature, ChainSession, Witnesses, describe_chain, describe_peers},
 };
 
 use super::records::{chain_records, recorded_height};
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{Recalls, Records},
-        NodeRef, Recorded, Topic, Within, phrase,
-    },
-    phrases::values::invariants::INVARIANT,
-    world::{TrellisWorld, Verdict},
-};
+use crate::phrases::values::invariants::INVARIANT;
 
 const PHRASE: Declaration = Topic::Chains.phrase();
 

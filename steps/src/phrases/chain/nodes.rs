@@ -3,8 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{self, Does, DoesToAll},
+        NodeRef, SnapshotEffect, Topic, Unknown, cell, does_to_each, rows_of,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_report::ClusterEvent;
 use trellis_sessions::{
     StepError, StepResult,
@@ -16,15 +25,7 @@ use super::{
     starting::{await_online, start_connected, start_in_background, start_timed},
     transactions::node_names,
 };
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{self, Does, DoesToAll},
-        NodeRef, SnapshotEffect, Topic, Unknown, cell, does_to_each, phrase, rows_of,
-    },
-    phrases::lifecycle::start_nodes,
-    world::{TrellisWorld, Verdict},
-};
+use crate::phrases::lifecycle::start_nodes;
 
 const WALLETS: [&str; 4] = ["node_name", "account_index", "wallet_name", "connected_to"];
 

@@ -6,15 +6,16 @@ mod synced;
 use std::sync::Arc;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_chain::sync::SYNCED_WITHIN;
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
+use trellis_harness::{
+    phrase::{ChainEffect, Count, Declaration, Topic, Within, peer_name, rows_of},
+    world::{Extension, TrellisWorld},
+};
 use trellis_sessions::{StepError, StepResult, chain::has_same_place};
 
 use self::rough::RoughPeers;
-use crate::{
-    phrase::{ChainEffect, Count, Declaration, Topic, Within, peer_name, phrase, rows_of},
-    world::{Extension, TrellisWorld},
-};
 
 const PEERS: [&str; 3] = ["public_cryptarchia_endpoint", "username", "password"];
 const TWO_CHAINS: &str = "the scenario already has a public chain; use either one local public chain or a list of public peers";

@@ -7,14 +7,14 @@ use tokio_util::task::AbortOnDropHandle;
 use trellis_chain::Mode;
 use trellis_clock::{Deadline, Instant, timeout};
 use trellis_domain::{Evidence, NodeName};
+use trellis_harness::{
+    phrase::NodeRef,
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession};
 
 use super::{network::await_mode, records::chain_records};
-use crate::{
-    phrase::NodeRef,
-    phrases::lifecycle::start_nodes,
-    world::{TrellisWorld, Verdict},
-};
+use crate::phrases::lifecycle::start_nodes;
 
 /// Starts a node and waits until it is ready, and until it is online if the scenario requires that.
 pub(super) async fn start_connected(

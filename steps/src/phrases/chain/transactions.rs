@@ -6,8 +6,17 @@ mod inclusion;
 mod named;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{Does, Recalls, Records, UsesWallet},
+        NodeRef, Recorded, Topic, cell, does_to_each, rows_of,
+    },
+    world::TrellisWorld,
+};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{
@@ -23,14 +32,6 @@ use self::{
 use super::{
     records::recorded_transaction,
     wallets::{Wallets, wallet},
-};
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{Does, Recalls, Records, UsesWallet},
-        NodeRef, Recorded, Topic, cell, does_to_each, phrase, rows_of,
-    },
-    world::TrellisWorld,
 };
 
 /// How many bytes a KiB has.

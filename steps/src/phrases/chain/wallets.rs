@@ -7,8 +7,14 @@
 
 use std::{fmt, slice, str::FromStr, time::Duration};
 
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
 use trellis_clock::Instant;
+use trellis_harness::{
+    phrase::{Amount, Declaration, Effect::UsesWallet, Topic, Within},
+    plain_argument,
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, PaymentStall, WalletView},
@@ -16,10 +22,6 @@ use trellis_sessions::{
 use trellis_settings::Dialect;
 
 use super::faucet::FaucetEndpoint;
-use crate::{
-    phrase::{Amount, Declaration, Effect::UsesWallet, Topic, Within, phrase, plain_argument},
-    world::{TrellisWorld, Verdict},
-};
 
 /// How long the balance of the sponsor may be unknown; the phrase has no deadline that a user could shorten.
 const SPONSOR_UNKNOWN_MAX: Duration = Duration::from_secs(10);

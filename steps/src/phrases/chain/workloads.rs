@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
+use phrase_macro::phrase;
 use trellis_clock::timeout;
+use trellis_harness::{
+    phrase::{Declaration, Topic},
+    world::TrellisWorld,
+};
 use trellis_sessions::{
     Absent, StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},
@@ -11,10 +16,6 @@ use trellis_sessions::{
 use super::{
     transactions::pay_on,
     wallets::{Wallets, settled},
-};
-use crate::{
-    phrase::{Declaration, Topic, phrase},
-    world::TrellisWorld,
 };
 
 /// The deadline of phrases without a timeout.

@@ -3,20 +3,21 @@
 
 use std::slice;
 
+use phrase_macro::phrase;
 use trellis_domain::{KindName, NodeName, Operation};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{Does, DoesToAll, Founds},
-        KindEffect, KindList, KindRef, NodeRef, Reach, Topic, phrase,
-    },
-    phrases::{
-        chain::await_online,
-        lifecycle::{start_nodes, starts},
+        KindEffect, KindList, KindRef, NodeRef, Reach, Topic,
     },
     world::{Draft, TrellisWorld, member_nodes},
+};
+use trellis_sessions::{StepError, StepResult};
+
+use crate::phrases::{
+    chain::await_online,
+    lifecycle::{start_nodes, starts},
 };
 
 const PHRASE: Declaration = Topic::Cluster.phrase();

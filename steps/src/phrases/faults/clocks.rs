@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
+use phrase_macro::phrase;
 use trellis_domain::{NodeName, Operation};
-use trellis_runtime::{CallFault, Fault as _};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
-    phrase::{Companion, Declaration, Effect::Does, NodeRef, Position, Topic, Within, phrase},
+use trellis_harness::{
+    phrase::{Companion, Declaration, Effect::Does, NodeRef, Position, Topic, Within},
     world::TrellisWorld,
 };
+use trellis_runtime::{CallFault, Fault as _};
+use trellis_sessions::{StepError, StepResult};
 
 /// About 45 years, so that no clock shows a time before 1970.
 const OFFSET_MAX: Duration = Duration::from_hours(400_000);

@@ -4,11 +4,22 @@
 use std::{str::FromStr, sync::LazyLock, time::Duration};
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
 use regex::Regex;
 use trellis_apps::{LogSearch, Quantifier};
 use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation, VerdictKind};
+use trellis_harness::{
+    parameter,
+    phrase::{
+        Companion, Declaration,
+        Effect::{self, Does, DoesToAll},
+        NodeRef, Position, Template, Topic, Within, require, unescape,
+    },
+    plain_argument,
+    world::{TrellisWorld, member_nodes},
+};
 use trellis_runtime::{AimedFault, Crash, Fault as _};
 use trellis_sessions::{
     Needs, StepError, StepResult,
@@ -19,16 +30,7 @@ use super::{
     power::{Outcome, SYNC_FAULT, delay},
     victims::name_victims,
 };
-use crate::{
-    phrase::{
-        Companion, Declaration,
-        Effect::{self, Does, DoesToAll},
-        NodeRef, Position, Template, Topic, Within, parameter, phrase, plain_argument, require,
-        unescape,
-    },
-    phrases::{lifecycle::check_log_text, values::background::confirm_commands_to},
-    world::{TrellisWorld, member_nodes},
-};
+use crate::phrases::{lifecycle::check_log_text, values::background::confirm_commands_to};
 
 const ARMING: Companion = Companion(&[".. will be killed before ..", ".. will lose power .."]);
 

@@ -1,17 +1,17 @@
 //! Declared faults: These steps inject [your own faults](../how-to/members-and-own-faults.md#your-own-faults), such as a compaction or a shard move, which the application file declares as `[faults.NAME]`.
 
+use phrase_macro::phrase;
 use trellis_domain::Operation;
-use trellis_runtime::{DeclaredFault, Fault as _};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{Does, Heals, Injects},
-        NodeRef, Topic, phrase,
+        NodeRef, Topic,
     },
     world::TrellisWorld,
 };
+use trellis_runtime::{DeclaredFault, Fault as _};
+use trellis_sessions::{StepError, StepResult};
 
 const PHRASE: Declaration = Topic::Faults.phrase();
 

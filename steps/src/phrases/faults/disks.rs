@@ -2,18 +2,18 @@
 //! In a scenario with such a step, each node keeps its data on a disk in memory, which only the node and snapshots can see.
 //! Before Linux 6.6, a node cannot use `O_DIRECT` on that disk.
 
+use phrase_macro::phrase;
 use trellis_domain::Operation;
-use trellis_runtime::{Fault as _, FullDisk};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
     phrase::{
         Companion, Count, Declaration,
         Effect::{Does, Ends},
-        NodeRef, Position, Topic, phrase,
+        NodeRef, Position, Topic,
     },
     world::TrellisWorld,
 };
+use trellis_runtime::{Fault as _, FullDisk};
+use trellis_sessions::{StepError, StepResult};
 
 /// The largest disk. Filling it takes that much memory.
 const MEBIBYTES_MAX: u32 = 4_096;

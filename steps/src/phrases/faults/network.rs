@@ -10,20 +10,21 @@ mod ports;
 use std::time::Duration;
 
 use cucumber::{Parameter, gherkin::Step};
+use phrase_macro::phrase;
 use trellis_domain::Operation;
-use trellis_network::{Impairment, Loss, NetworkFault, Rate};
-use trellis_runtime::Fault as _;
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
+    parameter,
     phrase::{
         Companion, Declaration,
         Effect::{self, Does, Ends, Isolates, Partitions},
-        Groups, NodeRef, Percent, Position, Reach, Topic, Within, does_to_each, parameter, phrase,
-        plain_argument,
+        Groups, NodeRef, Percent, Position, Reach, Topic, Within, does_to_each,
     },
+    plain_argument,
     world::{TrellisWorld, managed_nodes},
 };
+use trellis_network::{Impairment, Loss, NetworkFault, Rate};
+use trellis_runtime::Fault as _;
+use trellis_sessions::{StepError, StepResult};
 
 parameter!(RateText);
 

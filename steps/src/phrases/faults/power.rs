@@ -4,19 +4,21 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
 use trellis_bootstrap::{FaultSupport, Loss};
 use trellis_domain::{NodeName, Operation};
-use trellis_runtime::{CallFault, Fault as _};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
+use trellis_harness::{
+    parameter,
     phrase::{
         Companion, Declaration,
         Effect::{Does, DoesToAll, Ends},
-        NodeRef, Position, Topic, Within, parameter, phrase, plain_argument,
+        NodeRef, Position, Topic, Within,
     },
+    plain_argument,
     world::{TrellisWorld, member_nodes},
 };
+use trellis_runtime::{CallFault, Fault as _};
+use trellis_sessions::{StepError, StepResult};
 
 const DELAY_MAX: Duration = Duration::from_mins(10);
 

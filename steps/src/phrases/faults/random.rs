@@ -4,17 +4,16 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
 use trellis_domain::NodeName;
-use trellis_scenario::{FaultKind, Schedule, Scope};
-use trellis_sessions::{StepError, StepResult};
-
-use crate::{
-    phrase::{
-        Declaration, Effect, NodeRef, RandomFaults, Topic, Within, parameter, phrase,
-        plain_argument,
-    },
+use trellis_harness::{
+    parameter,
+    phrase::{Declaration, Effect, NodeRef, RandomFaults, Topic, Within},
+    plain_argument,
     world::TrellisWorld,
 };
+use trellis_scenario::{FaultKind, Schedule, Scope};
+use trellis_sessions::{StepError, StepResult};
 
 parameter!(FaultKinds, NodeNames);
 

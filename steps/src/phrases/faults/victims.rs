@@ -3,8 +3,17 @@
 
 use std::{collections::BTreeMap, pin::pin};
 
+use phrase_macro::phrase;
 use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
+use trellis_harness::{
+    phrase::{
+        Companion, Declaration,
+        Effect::{ChoosesVictim, DoesToAll},
+        HELPED_BY_PEERS, NodeRef, Position, Topic, VICTIMS,
+    },
+    world::{TrellisWorld, Victim, member_nodes},
+};
 use trellis_report::Fact;
 use trellis_runtime::Excuses;
 use trellis_sessions::{
@@ -12,15 +21,7 @@ use trellis_sessions::{
     kv::{KvFeature, KvSession},
 };
 
-use crate::{
-    phrase::{
-        Companion, Declaration,
-        Effect::{ChoosesVictim, DoesToAll},
-        HELPED_BY_PEERS, NodeRef, Position, Topic, VICTIMS, phrase,
-    },
-    phrases::lifecycle::{kill_nodes, start_again},
-    world::{TrellisWorld, Victim, member_nodes},
-};
+use crate::phrases::lifecycle::{kill_nodes, start_again};
 
 /// The writes that set a bare majority apart from the other nodes.
 const WRITES: usize = 3;

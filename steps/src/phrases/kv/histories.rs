@@ -3,17 +3,16 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
+use trellis_harness::{
+    parameter,
+    phrase::{Companion, Count, Declaration, Position, StepRole, Topic, Within, require},
+    plain_argument,
+    world::{Extension, TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     StepResult,
     kv::{Anomaly, ClientKind, KvFeature, KvSession},
-};
-
-use crate::{
-    phrase::{
-        Companion, Count, Declaration, Position, StepRole, Topic, Within, parameter, phrase,
-        plain_argument, require,
-    },
-    world::{Extension, TrellisWorld, Verdict},
 };
 
 /// How long the clients may need to complete their evidence.
@@ -192,7 +191,7 @@ async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use crate::phrase::compile;
+    use trellis_harness::phrase::compile;
 
     #[test]
     fn an_anomaly_of_three_words_can_be_named() {

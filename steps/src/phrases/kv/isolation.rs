@@ -3,6 +3,13 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
+use trellis_harness::{
+    parameter,
+    phrase::{Companion, Count, Declaration, Position, StepRole, Topic},
+    plain_argument,
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     StepResult,
     kv::KvSession,
@@ -10,12 +17,6 @@ use trellis_sessions::{
 };
 
 use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};
-use crate::{
-    phrase::{
-        Companion, Count, Declaration, Position, StepRole, Topic, parameter, phrase, plain_argument,
-    },
-    world::{TrellisWorld, Verdict},
-};
 
 parameter!(IsolationName);
 

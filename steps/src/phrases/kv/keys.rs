@@ -4,26 +4,26 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use phrase_macro::phrase;
 use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_harness::{
+    phrase::{
+        Absence, Count, Declaration, Denies, Effect, NodeRef, StepRole, Template, Topic, Within,
+    },
+    world::{
+        TrellisWorld, Verdict,
+        names::{fill, filled},
+    },
+};
 use trellis_sessions::{
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},
 };
 
 use super::histories::JUDGEMENT;
-use crate::{
-    phrase::{
-        Absence, Count, Declaration, Denies, Effect, NodeRef, StepRole, Template, Topic, Within,
-        phrase,
-    },
-    phrases::{cluster::require_reachable, values::load::LOAD},
-    world::{
-        TrellisWorld, Verdict,
-        names::{fill, filled},
-    },
-};
+use crate::phrases::{cluster::require_reachable, values::load::LOAD};
 
 /// How long a write may take to be acknowledged unless a phrase has a time; much longer than an election.
 const WRITE_WITHIN: Duration = Duration::from_secs(30);

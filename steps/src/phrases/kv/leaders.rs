@@ -3,17 +3,18 @@
 
 use std::sync::OnceLock;
 
+use phrase_macro::phrase;
 use trellis_domain::NodeName;
+use trellis_harness::{
+    phrase::{Count, Declaration, NodeRef, Topic, Within, require},
+    world::{FOUND_WITHIN, TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     kv::{KvFeature, MemberView, ReplicaView},
 };
 
-use crate::{
-    phrase::{Count, Declaration, NodeRef, Topic, Within, phrase, require},
-    phrases::cluster::require_reachable,
-    world::{FOUND_WITHIN, TrellisWorld, Verdict},
-};
+use crate::phrases::cluster::require_reachable;
 
 const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Leader]);
 

@@ -1,5 +1,10 @@
 //! Messages: These steps test message brokers, which have [logs with offsets](../how-to/logs.md) or [queues](../how-to/queues.md).
 
+use phrase_macro::phrase;
+use trellis_harness::{
+    phrase::{Companion, Count, Declaration, Position, StepRole, Topic},
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     StepResult,
     kv::KvSession,
@@ -7,10 +12,6 @@ use trellis_sessions::{
 };
 
 use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};
-use crate::{
-    phrase::{Companion, Count, Declaration, Position, StepRole, Topic, phrase},
-    world::{TrellisWorld, Verdict},
-};
 
 const LOGS: Companion = Companion(&["{count} clients keep sending to and polling"]);
 const MESSAGES: Companion = Companion(&[

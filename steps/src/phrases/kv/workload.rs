@@ -2,16 +2,17 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
+use phrase_macro::phrase;
 use trellis_apps::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
+use trellis_harness::{
+    phrase::{Count, Declaration, StepRole, Topic, Within, require},
+    world::TrellisWorld,
+};
 use trellis_report::Fact;
 use trellis_sessions::{Overwrites, Reach, StepError, StepResult, Trial, kv::KvFeature};
 
-use crate::{
-    phrase::{Count, Declaration, StepRole, Topic, Within, phrase, require},
-    phrases::values::load::LOAD,
-    world::TrellisWorld,
-};
+use crate::phrases::values::load::LOAD;
 
 const KIB: usize = 1024;
 const KIB_MAX: usize = 1024;

@@ -3,18 +3,18 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
+use phrase_macro::phrase;
 use trellis_domain::{NameError, NodeName, NodeState, Operation};
+use trellis_harness::{
+    parameter,
+    phrase::{Declaration, Effect::DoesToAll, NodeRef, SnapshotEffect, Topic, does_to_each},
+    plain_argument,
+    world::{TrellisWorld, managed_nodes},
+};
 use trellis_runtime::Cluster;
 use trellis_sessions::{StepError, StepResult};
 
 use super::stop_nodes;
-use crate::{
-    phrase::{
-        Declaration, Effect::DoesToAll, NodeRef, SnapshotEffect, Topic, does_to_each, parameter,
-        phrase, plain_argument,
-    },
-    world::{TrellisWorld, managed_nodes},
-};
 
 parameter!(NodeList);
 

@@ -1,6 +1,7 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use readable::is_received;
 use serde_json::Value;
 use trellis_apps::{
@@ -8,6 +9,10 @@ use trellis_apps::{
     parse_json, shown,
 };
 use trellis_domain::{Evidence, VerdictKind};
+use trellis_harness::{
+    phrase::{ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, require},
+    world::{TrellisWorld, Verdict, names::condition_of},
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -16,12 +21,6 @@ use super::{
     last_answer::{
         answer_for_absence, known_value, last_answer, read_rest, unread_answer, value_in_answer,
     },
-};
-use crate::{
-    phrase::{
-        ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, phrase, require,
-    },
-    world::{TrellisWorld, Verdict, names::condition_of},
 };
 
 /// The number of characters of a condition in a message.

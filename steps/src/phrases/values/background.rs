@@ -7,11 +7,20 @@ use std::{
 };
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_apps::{Call, RequestError, Response, Variables};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_harness::{
+    phrase::{
+        Companion, Declaration, Effect, NodeRef,
+        Position::{Earlier, Later},
+        RequestText, Topic, Within,
+    },
+    world::{Ending, Extension, TrellisWorld, Verdict},
+};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
@@ -20,14 +29,6 @@ use super::{
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::{body, request_of},
     requests::{ANSWER_WITHIN, accept},
-};
-use crate::{
-    phrase::{
-        Companion, Declaration, Effect, NodeRef,
-        Position::{Earlier, Later},
-        RequestText, Topic, Within, phrase,
-    },
-    world::{Ending, Extension, TrellisWorld, Verdict},
 };
 
 const BEGIN: Companion = Companion(&["I begin sending"]);

@@ -6,7 +6,12 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_apps::{Claim, Request};
+use trellis_harness::{
+    phrase::{CommandText, ConditionText, Declaration, Effect, NodeRef, NodesRef, Topic, Within},
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::StepResult;
 
 use super::{
@@ -15,12 +20,6 @@ use super::{
     exchanges::fetch,
     last_answer::keep_answer,
     waits::{await_response, await_status, skips_answer},
-};
-use crate::{
-    phrase::{
-        CommandText, ConditionText, Declaration, Effect, NodeRef, NodesRef, Topic, Within, phrase,
-    },
-    world::{TrellisWorld, Verdict},
 };
 
 /// How long a command may take.

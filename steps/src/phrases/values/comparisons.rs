@@ -1,20 +1,21 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
+use phrase_macro::phrase;
 use trellis_apps::{Claim, Comparison, Mark, Quantifier};
 use trellis_clock::{Instant, sleep_until};
+use trellis_harness::{
+    phrase::{
+        Count, Declaration, Effect, EffectClaim, KindRef, NodesRef, Rise, Topic, ValueText, Within,
+        require,
+    },
+    world::{Marks, TrellisWorld, Verdict},
+};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState, await_claim,
     effects::{check_wait, takes_time},
-};
-use crate::{
-    phrase::{
-        Count, Declaration, Effect, EffectClaim, KindRef, NodesRef, Rise, Topic, ValueText, Within,
-        phrase, require,
-    },
-    world::{Marks, TrellisWorld, Verdict},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();

@@ -2,8 +2,7 @@
 
 use cucumber::gherkin::Step;
 use trellis_apps::{Quantifier, Section, is_name};
-
-use crate::phrase::{
+use trellis_harness::phrase::{
     ConditionText, Effect, NodesRef, Recorded, Template, Within, parsed, require, table_of,
 };
 

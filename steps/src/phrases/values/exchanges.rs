@@ -12,12 +12,12 @@ use trellis_apps::{
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
+use trellis_harness::world::{Extension, TrellisWorld};
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{ValueState, stubs::faults::as_rule_of_step};
-use crate::world::{Extension, TrellisWorld};
 
 /// The number of recorded exchanges of an attempt, the last ones.
 const EXCHANGES_MAX: usize = 200;

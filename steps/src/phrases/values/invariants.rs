@@ -8,21 +8,22 @@
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
+use phrase_macro::phrase;
 use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
 use trellis_domain::VerdictKind;
+use trellis_harness::{
+    phrase::{
+        Companion, ConditionText, Declaration, NodeRef, NodesRef, Position, RoleRef, Topic,
+        ValueText, Within, require,
+    },
+    world::{Ending, Extension, Passed, TrellisWorld, Verdict},
+};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{comparisons, watched::claim_with_role};
-use crate::{
-    phrase::{
-        Companion, ConditionText, Declaration, NodeRef, NodesRef, Position, RoleRef, Topic,
-        ValueText, Within, phrase, require,
-    },
-    world::{Ending, Extension, Passed, TrellisWorld, Verdict},
-};
 
 /// The length of one wait for another holder of a role.
 const TAKEOVER_WITHIN: Duration = Duration::from_hours(1);

@@ -6,11 +6,11 @@ use quick_async_trait::async_trait;
 use serde_json::Value;
 use trellis_apps::{Ending as Rest, Part, Response, Section, ValueRef};
 use trellis_domain::VerdictKind;
+use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
 use super::exchanges::conceal_planned_secrets;
-use crate::world::{Ending, Extension, TrellisWorld};
 
 /// The last response or output of a command.
 #[derive(Default)]

@@ -3,9 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use serde_json::json;
 use trellis_apps::Response;
 use trellis_clock::timeout;
+use trellis_harness::{
+    phrase::{
+        Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText, Topic,
+        ValueText, Within,
+    },
+    world::{RunningSender, TrellisWorld, Verdict, current_load},
+};
 use trellis_scenario::{Aim, Latency, LoadOutcome, NoFailedRequest, Requests};
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_settings::Limit;
@@ -14,13 +22,6 @@ use super::{
     ValueState,
     last_answer::keep_answer,
     outgoing::{body, request_of},
-};
-use crate::{
-    phrase::{
-        Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText, Topic,
-        ValueText, Within, phrase,
-    },
-    world::{RunningSender, TrellisWorld, Verdict, current_load},
 };
 
 /// How long the first successful answer may take.

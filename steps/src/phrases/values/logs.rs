@@ -3,26 +3,27 @@
 
 use std::{fmt::Write as _, future::pending, io, path::Path};
 
+use phrase_macro::phrase;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
 use trellis_apps::{LogMarks, LogSearch, Quantifier, matching_lines};
 use trellis_bootstrap::{log_file, named_logs, naming_advice, unnamed_logs, unread_reason};
 use trellis_clock::timeout;
 use trellis_domain::{Evidence, NodeName, NodeState, VerdictKind};
+use trellis_harness::{
+    phrase::{
+        Amount, Declaration, Denies, Effect, EffectClaim, NodeRef, NodesRef, SearchedText, Topic,
+        Within, require,
+    },
+    world::{Marks, TrellisWorld, Verdict},
+};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{
     ValueState,
     effects::{check_wait, takes_time},
 };
-use crate::{
-    phrase::{
-        Amount, Declaration, Denies, Effect, EffectClaim, NodeRef, NodesRef, SearchedText, Topic,
-        Within, phrase, require,
-    },
-    phrases::lifecycle::check_log_text,
-    world::{Marks, TrellisWorld, Verdict},
-};
+use crate::phrases::lifecycle::check_log_text;
 
 /// The most nodes whose line a failure quotes.
 const QUOTED_MAX: usize = 5;

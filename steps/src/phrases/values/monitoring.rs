@@ -1,11 +1,11 @@
 //! Monitoring: These steps check the metrics that [a Prometheus server](../how-to/monitoring.md) has collected.
 
-use trellis_scenario::Query;
-
-use crate::{
-    phrase::{Declaration, Effect::QueriesMetrics, Percent, Topic, phrase, unescape},
+use phrase_macro::phrase;
+use trellis_harness::{
+    phrase::{Declaration, Effect::QueriesMetrics, Percent, Topic, unescape},
     world::{TrellisWorld, Verdict},
 };
+use trellis_scenario::Query;
 
 const PHRASE: Declaration = Topic::Values.phrase();
 

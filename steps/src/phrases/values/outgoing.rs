@@ -3,13 +3,13 @@
 use cucumber::gherkin::Step;
 use readable::{conceal_named, is_received};
 use trellis_apps::{AppFile, Field, Request, data};
-use trellis_sessions::{StepError, StepResult};
-
-use super::{ValueState, effects::input};
-use crate::{
+use trellis_harness::{
     phrase::{RequestText, Template, Upload, media_type_of, rows_of},
     world::{TrellisWorld, arguments::split_at_env},
 };
+use trellis_sessions::{StepError, StepResult};
+
+use super::{ValueState, effects::input};
 
 /// The request that a phrase refers to, with the doc string or the table of the step `body`.
 pub(super) fn request_of(

@@ -1,8 +1,13 @@
 //! Recorded answers: These steps save a value of the last response for later steps.
 
+use phrase_macro::phrase;
 use readable::{conceal_after, conceal_named};
 use serde_json::Value;
 use trellis_apps::{Section, parse_json, untyped, written_number};
+use trellis_harness::{
+    phrase::{Declaration, Effect, Topic, ValueText},
+    world::TrellisWorld,
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -11,10 +16,6 @@ use super::{
     effects::records,
     exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
     last_answer::{unread_answer, value_in_answer},
-};
-use crate::{
-    phrase::{Declaration, Effect, Topic, ValueText, phrase},
-    world::TrellisWorld,
 };
 
 const PHRASE: Declaration = Topic::Values.phrase().passive();

@@ -4,8 +4,13 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use readable::joined;
 use trellis_apps::{Response, Variables, is_authorization};
+use trellis_harness::{
+    phrase::{Declaration, Effect, NodeRef, RequestText, Template, Topic, rows_of},
+    world::TrellisWorld,
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -14,10 +19,6 @@ use super::{
     exchanges::fetch,
     last_answer::{keep_answer, require_reading_of_error},
     outgoing::{body, cell_template, request_of},
-};
-use crate::{
-    phrase::{Declaration, Effect, NodeRef, RequestText, Template, Topic, phrase, rows_of},
-    world::TrellisWorld,
 };
 
 /// How long a node may take to answer a request.

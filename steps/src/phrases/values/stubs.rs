@@ -8,12 +8,20 @@ pub(super) mod faults;
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_apps::{
     CountQuestion, NodeClient, Request, Sent, StubClient, StubCount, StubRule, Text, Variables,
     data,
 };
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
+use trellis_harness::{
+    phrase::{
+        Amount, Declaration, Denies, Effect, NodeRef, RequestText, StubRequests, Template, Topic,
+        Within, lacks_stub, media_type_of, require,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{StepError, StepResult};
 
 use self::faults::SET_RULE;
@@ -23,13 +31,6 @@ use super::{
     exchanges::{fetch, keep_sent, unanswered},
     last_answer::keep_answer,
     requests::ANSWER_WITHIN,
-};
-use crate::{
-    phrase::{
-        Amount, Declaration, Denies, Effect, NodeRef, RequestText, StubRequests, Template, Topic,
-        Within, lacks_stub, media_type_of, phrase, require,
-    },
-    world::{TrellisWorld, Verdict},
 };
 
 const JSON: &str = "application/json";

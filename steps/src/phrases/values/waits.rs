@@ -3,7 +3,12 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_apps::{Claim, Expectation, Quantifier, Request, Response, Section, Variables};
+use trellis_harness::{
+    phrase::{ConditionText, Declaration, Effect, NodesRef, RequestText, Topic, Within},
+    world::{TrellisWorld, Verdict, names::condition_of},
+};
 use trellis_scenario::NodeValues;
 
 use super::{
@@ -12,10 +17,6 @@ use super::{
     exchanges::keep_polled,
     last_answer::{forget_answer, keep_answer, keep_rest, require_reading_before_absence},
     outgoing::{body, request_of},
-};
-use crate::{
-    phrase::{ConditionText, Declaration, Effect, NodesRef, RequestText, Topic, Within, phrase},
-    world::{TrellisWorld, Verdict, names::condition_of},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();

@@ -1,20 +1,20 @@
 //! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_apps::{Claim, Condition, Quantifier};
+use trellis_harness::{
+    phrase::{
+        ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
+    },
+    world::{LEADER, TrellisWorld, Verdict, names::condition_of},
+};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     ValueState, await_claim,
     effects::{conditions, records},
-};
-use crate::{
-    phrase::{
-        ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
-        phrase,
-    },
-    world::{LEADER, TrellisWorld, Verdict, names::condition_of},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();

@@ -12,8 +12,8 @@ use quick_async_trait::async_trait;
 use regex::Regex;
 use serde_json::Value;
 use tokio::process::Command;
-
-use trellis_steps::{Extension, StepError, StepResult};
+use trellis_harness::world::Extension;
+use trellis_sessions::{StepError, StepResult};
 
 use crate::steps::{
     child::{ChildProcess, on_another_disk},

@@ -3,8 +3,9 @@
 use std::{io::ErrorKind, net::TcpStream};
 
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeHandle, NodeName, NodeState};
+use trellis_harness::world::TrellisWorld;
 use trellis_scenario::keep_mining;
-use trellis_steps::{StepError, StepResult, TrellisWorld};
+use trellis_sessions::{StepError, StepResult};
 
 use super::secret;
 use crate::{chain_faucet, falsify::FalsifyingProxy};

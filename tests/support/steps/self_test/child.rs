@@ -16,8 +16,7 @@ use tokio::{
 };
 use trellis_bootstrap::known_runs;
 use trellis_domain::Secret;
-
-use trellis_steps::{StepError, StepResult};
+use trellis_sessions::{StepError, StepResult};
 
 use crate::steps::hang::pid_of;
 use crate::{

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, process::Stdio, time::Duration};
 
 use cucumber::given;
 use tokio::process::Command;
-
-use trellis_steps::{Count, Needs, StepError, StepResult, TrellisWorld};
+use trellis_harness::{phrase::Count, world::TrellisWorld};
+use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{SelfTest, self_test_folder};
 use crate::steps::{child::ChildProcess, programs::Programs};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use trellis_bootstrap::Loss;
-use trellis_steps::Offer;
+use trellis_harness::Offer;
 
 use super::{Action, Actions, Crash, Crashes, Kind, Name, Queue, kind_of};
 use crate::table::Phase;

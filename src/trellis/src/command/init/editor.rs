@@ -7,7 +7,7 @@ use jsonc_parser::{
     ParseOptions,
     cst::{CstInputValue, CstNode, CstRootNode},
 };
-use trellis_steps::EDITOR_FILE;
+use trellis_harness::EDITOR_FILE;
 
 use crate::command::{
     Trellis,

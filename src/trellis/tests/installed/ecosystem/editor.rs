@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 
 use serde_json::json;
 use test_support::trellis_command::TrellisCommand;
-use trellis_steps::{TrellisWorld, editor_glue};
+use trellis_harness::{editor_glue, world::TrellisWorld};
 
 use super::{has_cucumber, repository, script};
 use crate::trellis;

@@ -3,8 +3,8 @@
 use std::{fmt::Display, str::FromStr, time::Duration};
 
 use trellis_domain::NodeName;
+use trellis_harness::phrase::Amount;
 
-use crate::phrase::Amount;
 use crate::phrases::chain::{
     wallets::{OutputState, Wallets},
     workloads::Cycle,

@@ -3,9 +3,8 @@
 use cucumber::gherkin::Step;
 use rough_proxy::RoughProxy;
 use trellis_domain::{Endpoint, NodeHandle, NodeInventory, NodeName};
+use trellis_harness::phrase::roughness_of;
 use trellis_sessions::{StepError, StepResult};
-
-use crate::phrase::roughness_of;
 
 /// The nodes of a local public chain, of which the rough ones have the addresses of their proxies.
 #[derive(Debug)]

@@ -2,17 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
+use phrase_macro::phrase;
 use tokio::sync::watch;
 use trellis_chain::sync::{self, Conclusion, LocalState, SYNCED_WITHIN, SyncProgress};
 use trellis_domain::{Evidence, VerdictKind};
+use trellis_harness::{
+    phrase::Within,
+    world::{Passed, TrellisWorld, Verdict},
+};
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession};
 
 use super::{PHRASE, Proxies};
-use crate::{
-    phrase::{Within, phrase},
-    phrases::{chain::chain_for_invariant, values::invariants::INVARIANT},
-    world::{Passed, TrellisWorld, Verdict},
-};
+use crate::phrases::{chain::chain_for_invariant, values::invariants::INVARIANT};
 
 const NOT_ASKED: &str = "no node was queried yet";
 

@@ -2,25 +2,26 @@
 
 use std::{slice, time::Duration};
 
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
 use trellis_domain::{Evidence, NodeName, Operation};
+use trellis_harness::{
+    phrase::{
+        Companion, Declaration,
+        Effect::{Does, Recalls, Records, UsesWallet},
+        NodeRef, Position, Recorded, Topic, Within, require,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     Absent, Needs, StepError, StepResult,
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
 
 use super::{build_on, record, submit_to};
-use crate::{
-    phrase::{
-        Companion, Declaration,
-        Effect::{Does, Recalls, Records, UsesWallet},
-        NodeRef, Position, Recorded, Topic, Within, phrase, require,
-    },
-    phrases::chain::{
-        records::{named_transaction, recorded_transaction, require_evidence},
-        wallets::wallet,
-    },
-    world::{TrellisWorld, Verdict},
+use crate::phrases::chain::{
+    records::{named_transaction, recorded_transaction, require_evidence},
+    wallets::wallet,
 };
 
 const SELF_TRANSFER: Companion = Companion(&[

@@ -4,9 +4,18 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{self, Does, Records, UsesWallet},
+        NodeRef, Recorded, Topic, cell, require, rows_of,
+    },
+    world::{TrellisWorld, records::known_by_id},
+};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{ChainFeature, Payload, WalletView, funding_wallet},
@@ -15,15 +24,7 @@ use trellis_sessions::{
 use trellis_settings::Dialect;
 
 use super::{build, record, submit};
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{self, Does, Records, UsesWallet},
-        NodeRef, Recorded, Topic, cell, phrase, require, rows_of,
-    },
-    phrases::chain::wallets::{Wallets, wallet},
-    world::{TrellisWorld, records::known_by_id},
-};
+use crate::phrases::chain::wallets::{Wallets, wallet};
 
 const TRANSFERS: [&str; 5] = [
     "amount",

@@ -3,8 +3,17 @@
 use std::collections::BTreeSet;
 
 use cucumber::gherkin::Step;
+use phrase_macro::phrase;
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_harness::{
+    phrase::{
+        Declaration,
+        Effect::{Mentions, ReadsAnswer, Recalls, RecallsPrefix, Records},
+        NodeRef, Recorded, Topic, ValueText, Within,
+    },
+    world::{TrellisWorld, Verdict},
+};
 use trellis_sessions::{
     Absent, Sought, StepError, StepResult,
     chain::{ChainFeature, Witnesses},
@@ -12,20 +21,12 @@ use trellis_sessions::{
 };
 
 use super::node_names;
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{Mentions, ReadsAnswer, Recalls, RecallsPrefix, Records},
-        NodeRef, Recorded, Topic, ValueText, Within, phrase,
+use crate::phrases::{
+    chain::{
+        chain_for_invariant,
+        records::{chain_records, recorded_transaction, require_evidence},
     },
-    phrases::{
-        chain::{
-            chain_for_invariant,
-            records::{chain_records, recorded_transaction, require_evidence},
-        },
-        values::{invariants::INVARIANT, required_value},
-    },
-    world::{TrellisWorld, Verdict},
+    values::{invariants::INVARIANT, required_value},
 };
 
 const PHRASE: Declaration = Topic::Chains.phrase();

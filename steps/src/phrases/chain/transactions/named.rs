@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use trellis_chain::SourceError;
 use trellis_domain::NodeName;
+use trellis_harness::world::{TrellisWorld, records::named_transaction};
 use trellis_sessions::{
     Reception, StepResult,
     chain::{BuiltTransaction, WalletView},
@@ -11,8 +12,7 @@ use trellis_sessions::{
 };
 
 use super::fees::is_refusal;
-pub(super) use crate::world::records::record_transaction as record;
-use crate::world::{TrellisWorld, records::named_transaction};
+pub(super) use trellis_harness::world::records::record_transaction as record;
 
 /// Submits the transaction `alias` to `node`, and keeps the answer.
 pub(super) async fn submit_to(

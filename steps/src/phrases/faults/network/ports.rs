@@ -3,19 +3,22 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::{Parameter, gherkin::Step};
+use phrase_macro::phrase;
 use trellis_domain::{EndpointName, NameError, Operation};
+use trellis_harness::{
+    parameter,
+    phrase::{
+        Declaration,
+        Effect::{Does, Isolates, OnPort, Partitions},
+        NodeRef, Percent, Reach, Topic, Within,
+    },
+    plain_argument,
+    world::TrellisWorld,
+};
 use trellis_network::{Impairment, NetworkFault};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{CUT, FAULT, RateText, cuts, delay, disturb, loss, partition_of, partitions};
-use crate::{
-    phrase::{
-        Declaration,
-        Effect::{Does, Isolates, OnPort, Partitions},
-        NodeRef, Percent, Reach, Topic, Within, parameter, phrase, plain_argument,
-    },
-    world::TrellisWorld,
-};
 
 parameter!(PortName);
 

@@ -5,10 +5,9 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use quick_async_trait::async_trait;
 use trellis_apps::{NodeClient, Request, STEP_HEADER, StubClient, UnmetRule, data};
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_scenario::NodeValues;
 use trellis_sessions::StepResult;
-
-use crate::world::{Ending, Extension, TrellisWorld};
 
 /// The request that sets a rule.
 pub(super) const SET_RULE: &str = "PUT /_stub/responses";

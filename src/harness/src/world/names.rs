@@ -1,0 +1,234 @@
+//! Variables: recorded values in steps, tables and bodies, written `{{ name }}`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use readable::joined;
+use serde_json::Value;
+use trellis_apps::{
+    Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, json_with_values,
+    with_fitting_digits, with_resolved_link,
+};
+use trellis_sessions::{StepError, StepResult};
+
+use super::{Extension, TrellisWorld};
+use crate::phrase::{ConditionText, ValueText};
+
+/// The arguments of an own phrase are recorded under names that begin like this.
+pub(crate) const ARGUMENT_PREFIX: &str = "_argument_";
+
+/// The state of the phrases about requests and values, for the whole scenario.
+#[derive(Default)]
+pub struct ValueState {
+    /// The headers of requests from now on.
+    pub headers: BTreeMap<String, String>,
+    /// Set once requests keep cookies.
+    pub cookies: Option<Arc<CookieJar>>,
+    /// Recorded values, by name.
+    pub recorded: BTreeMap<String, Value>,
+    /// The request that each value of a response came from, in case it is a relative link.
+    bases: BTreeMap<String, String>,
+    /// The names among those that only a transaction has.
+    transactions: BTreeSet<String>,
+}
+
+impl Extension for ValueState {}
+
+/// `text` with the recorded values that it names.
+pub fn fill(world: &TrellisWorld, text: &str) -> StepResult<String> {
+    let empty = ValueState::default();
+    let state = world.extension::<ValueState>().unwrap_or(&empty);
+    state.fill(&text.into())
+}
+
+/// The same, but if that fails, the text stays as it is.
+pub fn filled(world: &TrellisWorld, text: &str) -> String {
+    fill(world, text).unwrap_or_else(|_| text.to_owned())
+}
+
+/// The condition of a step, with its recorded values.
+pub fn condition_of(world: &mut TrellisWorld, written: &ConditionText) -> StepResult<Condition> {
+    let text = world
+        .extension_mut::<ValueState>()
+        .with_placeholders(written, false)?;
+    Condition::with_values(&text).map_err(StepError::mistake)
+}
+
+impl ValueState {
+    /// Records `value` under `name`, in place of an earlier one.
+    pub fn record(&mut self, name: String, value: Value) {
+        self.transactions.remove(&name);
+        self.bases.remove(&name);
+        self.recorded.insert(name, value);
+    }
+
+    /// Records a value of the response to a request for `target`.
+    pub fn record_from(&mut self, name: String, value: Value, target: Option<&str>) {
+        self.record(name.clone(), value);
+        self.bases.extend(target.map(|it| (name, it.to_owned())));
+    }
+
+    /// The template for a request, whose path may be a recorded link.
+    pub fn request(&self, text: &Text) -> StepResult<String> {
+        let template = self.template(text)?;
+        let name = text.tags().first().and_then(|tag| tag.names.first());
+        let base = name.and_then(|name| self.bases.get(name));
+        let resolved = base.and_then(|base| with_resolved_link(&template, base));
+        Ok(resolved.unwrap_or(template))
+    }
+
+    /// Records the id of a transaction, unless a step has recorded a value of its own under that name.
+    pub(crate) fn record_id(&mut self, name: String, id: String) {
+        if !self.recorded.contains_key(&name) || self.transactions.contains(&name) {
+            self.transactions.insert(name.clone());
+            self.recorded.insert(name, id.into());
+        }
+    }
+
+    /// Fills recorded values into a plain text.
+    ///
+    /// # Errors
+    /// An unknown name.
+    pub fn fill(&self, text: &Text) -> StepResult<String> {
+        Ok(data::fill_text(&self.with_placeholders(text, false)?))
+    }
+
+    /// The same for JSON.
+    pub fn fill_json(&self, text: &Text) -> StepResult<String> {
+        Ok(data::fill_json(&self.with_placeholders(text, false)?))
+    }
+
+    /// The same for a method and a path, in which a value is percent-encoded.
+    pub fn fill_request(&self, text: &Text) -> StepResult<String> {
+        let request = self.with_placeholders(text, false)?;
+        let (method, path) = request.split_once(' ').unwrap_or_default();
+        let path =
+            data::fill_path(path).map_err(|it| StepError::mistake(format!("{it} is no path")))?;
+        Ok(format!("{method} {path}"))
+    }
+
+    /// The same for a reference to a value.
+    pub fn value(&self, written: &ValueText) -> StepResult<ValueRef> {
+        let text = with_fitting_digits(&self.with_placeholders(written, false)?);
+        data::fill_condition(&text)
+            .parse()
+            .map_err(StepError::mistake)
+    }
+
+    /// The same for a regular expression, in which a value matches only itself.
+    pub fn fill_pattern(&self, text: &Text) -> StepResult<String> {
+        self.fill(text)?;
+        let literal = |tag: &str| regex::escape(&self.fill(&tag.into()).unwrap_or_default());
+        Ok(text.replaced(|_, written| literal(written)))
+    }
+
+    /// The same for JSON that a response is compared with.
+    pub fn expected_json(&self, text: &Text) -> StepResult<Value> {
+        json_with_values(&self.with_placeholders(text, false)?).map_err(|problem| {
+            StepError::mistake(problem).within("the text below the step is not JSON")
+        })
+    }
+
+    /// The template for a request, a header, a body or a command. The values are inserted when it is sent.
+    pub fn template(&self, text: &Text) -> StepResult<String> {
+        Ok(data::without_comments(&self.with_placeholders(text, true)?))
+    }
+
+    /// Refuses an unknown name. The check has not seen the steps that a step in Rust runs.
+    pub fn require<'a>(&self, names: impl IntoIterator<Item = &'a String>) -> StepResult {
+        let Some(name) = names
+            .into_iter()
+            .find(|it| !self.recorded.contains_key(*it))
+        else {
+            return Ok(());
+        };
+        let known = known_names(self.recorded.keys());
+        Err(StepError::mistake(format!(
+            "unknown recorded value {name:?}; known: {known}"
+        )))
+    }
+
+    /// `text` with a placeholder for each recorded value.
+    pub fn with_placeholders(&self, text: &Text, is_template: bool) -> StepResult<String> {
+        let tags = text.tags().iter();
+        let needed =
+            tags.filter(|it| !is_template || it.form == Form::Name && it.content != SEQUENCE);
+        self.require(needed.flat_map(|it| &it.names))?;
+        let filled = text.with_placeholders(&self.recorded, is_template);
+        filled.map_err(StepError::mistake)
+    }
+}
+
+/// The names that an error offers in place of an unknown one.
+pub(crate) fn known_names(names: impl IntoIterator<Item: ToString>) -> String {
+    let names = names.into_iter().map(|it| it.to_string());
+    let names = names.filter(|it| !it.starts_with(ARGUMENT_PREFIX));
+    let listed = Some(joined(names, ", ")).filter(|it| !it.is_empty());
+    listed.unwrap_or_else(|| "none".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_string_at_the_end_of_a_text_gets_no_quotes() {
+        let mut state = ValueState::default();
+        state.recorded.insert("token".to_owned(), json!("abc"));
+        assert_eq!(
+            state.fill(&"Bearer {{ token }}".into()).unwrap(),
+            "Bearer abc"
+        );
+    }
+
+    #[test]
+    fn a_value_comes_before_a_transaction_of_its_name() {
+        let mut state = ValueState::default();
+        state.record("a".to_owned(), json!("value"));
+        for id in ["first", "second"] {
+            state.record_id("a".to_owned(), id.to_owned());
+            state.record_id("b".to_owned(), id.to_owned());
+        }
+        assert_eq!(
+            state.fill(&"{{ a }} {{ b }}".into()).unwrap(),
+            "value second"
+        );
+    }
+
+    #[test]
+    fn a_raw_block_is_left_to_the_engine_only_in_a_template() {
+        let state = ValueState::default();
+        let text = Text::from("{% raw %}{{ a }}{% endraw %}");
+        assert_eq!(state.fill(&text).unwrap(), "{{ a }}");
+        assert_eq!(state.template(&text).unwrap(), text.as_str());
+    }
+
+    #[test]
+    fn a_value_keeps_its_type_when_it_stands_alone() {
+        let recorded = [("id", json!("3")), ("count", json!(3))];
+        let recorded = recorded
+            .map(|(name, value)| (name.to_owned(), value))
+            .into();
+        let state = ValueState {
+            recorded,
+            ..ValueState::default()
+        };
+        for (text, expected) in [
+            ("/a = {{ id }}", "/a = \"3\""),
+            ("/a = {{count}}", "/a = 3"),
+            ("/a = v{{ id }}", "/a = \"v3\""),
+            ("/{{ id }}/b = 1", "/3/b = 1"),
+            ("/a = \"{{ node.name }}\"", "/a = \"{{ node.name }}\""),
+        ] {
+            let filled = state.with_placeholders(&text.into(), false).unwrap();
+            let condition = Condition::with_values(&filled).unwrap();
+            assert_eq!(condition.to_string(), expected);
+        }
+        let error = state.fill(&"{{ ip }}".into()).unwrap_err().to_string();
+        assert!(error.contains("known: count, id"), "{error}");
+    }
+}
