@@ -10,6 +10,7 @@ const FOLDERS: &[&str] = &[
     "src/chain/src",
     "src/harness/src",
     "src/observation/src",
+    "src/requests/src",
     "src/runtime/src",
     "src/scenario/src",
     "src/sessions/src",

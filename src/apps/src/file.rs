@@ -38,28 +38,22 @@ use trellis_bootstrap::{FileMode, InitStage, LogAlarms, PortSpec, Shutdown};
 use trellis_domain::{AppName, KindName, NodeName};
 use trellis_settings::{TomlError, process_variable, read_text};
 
-use crate::{
-    data::{
-        filter::Filter,
-        template::{self, Variables},
-        value::ValueRef,
-    },
-    file::{
-        administration::{FaultRequests, Membership},
-        chain::ChainTable,
-        chain_driver::ChainDriverTable,
-        keys::KeyAccess,
-        phrases::WrittenPhrase,
-        ready::Ready,
-        replica::ReplicaField,
-        tls::TlsSource,
-    },
-    request::{Request, error_filter::ErrorFilter},
+pub(crate) use self::check::ports::ports_of;
+use crate::file::{
+    administration::{FaultRequests, Membership},
+    chain::ChainTable,
+    chain_driver::ChainDriverTable,
+    keys::KeyAccess,
+    phrases::WrittenPhrase,
+    ready::Ready,
+    replica::ReplicaField,
+    tls::TlsSource,
 };
 
 use check::Checker;
 use raw::RawFile;
 use source::Source;
+use trellis_requests::{ErrorFilter, Filter, Request, ValueRef, Variables, template};
 use vocabulary::Vocabulary;
 
 const SECRET_OUTPUT_REFUSED: &str =

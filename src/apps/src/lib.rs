@@ -1,27 +1,16 @@
 //! Applications that a TOML file describes, and the values that features watch on their nodes.
 //!
 //! A file defines how a node runs, when it is ready, and which values are watched; [`FileApp`] is its [`Application`](trellis_bootstrap::Application).
-//! A [`Claim`] combines [`Condition`]s with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on the answers of the running nodes.
+//! A [`Claim`] combines conditions with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on the answers of the running nodes.
 //!
-//! A folder imports only those before it: `data`, `request`, `file`, `node`, `watch`.
-//! Suggested order of reading: [`AppFile`], [`FileApp`], [`Request`], [`Claim`], [`Watcher`].
+//! A folder imports only those before it: `file`, `node`, `watch`.
+//! Suggested order of reading: [`AppFile`], [`FileApp`], [`Claim`], [`Watcher`].
 //! The phrases are in `trellis-steps`. This crate does not manage clusters.
 
-pub mod data;
 mod file;
 mod node;
-mod request;
 mod watch;
 
-pub use data::{
-    difference::{OtherFields, first_difference, json_with_values},
-    json::{json_text, parse_json, shown, written_number},
-    placeholders::{digits::with_fitting_digits, with_resolved_link},
-    recorded::{Form, Tag, Text, is_name},
-    template::{SEQUENCE, Variables, check_functions},
-    text::fields_of,
-    value::{ValueRef, is_same, is_same_in_any_order, literal, untyped},
-};
 pub use file::{
     AppFile, BindingKey,
     chain::ChainTable,
@@ -55,16 +44,6 @@ pub use node::{
     stub::{
         CountQuestion, RequestsQuestion, STEP_HEADER, StubClient, StubCount, StubRule, UnmetRule,
     },
-};
-pub use request::{
-    Request,
-    answer::{Answer, response_in},
-    condition::Condition,
-    cookies::CookieJar,
-    credentials::{conceal_credential, credentials_in, is_authorization},
-    error::RequestError,
-    payload::{Field, is_json_type},
-    stub_request::{StubRequest, form_decoded, form_fields},
 };
 pub use watch::{
     Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,

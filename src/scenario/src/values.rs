@@ -9,11 +9,12 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use quick_async_trait::async_trait;
 use trellis_apps::{
-    AppFile, Awaited, Claim, Condition, FileApp, Guard, NodeClient, Quantifier, Variables,
-    WatchHost, Watcher, nodes_variable,
+    AppFile, Awaited, Claim, FileApp, Guard, NodeClient, Quantifier, WatchHost, Watcher,
+    nodes_variable,
 };
 use trellis_clock::timeout;
 use trellis_domain::{Impact, KindName, NodeName, Operation};
+use trellis_requests::{Condition, Variables};
 use trellis_runtime::{Cluster, OperationHook};
 
 use crate::{StepError, StepResult};

@@ -23,9 +23,10 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::{Request, body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use tokio::{net::TcpListener, sync::watch};
-use trellis_apps::{AppFile, FileApp, StubRequest};
+use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::DynError;
 use trellis_clock::sleep;
+use trellis_requests::StubRequest;
 use trellis_sessions::ScenarioApp;
 
 use self::{

@@ -5,10 +5,8 @@
 
 /// Applications that a file describes.
 pub mod apps {
-    pub use trellis_apps::{
-        Answer, AppFile, ChainClient, ChainTable, FileApp, NodeClient, Request, RequestError,
-        Variables,
-    };
+    pub use trellis_apps::{AppFile, ChainClient, ChainTable, FileApp, NodeClient};
+    pub use trellis_requests::{Answer, Request, RequestError, Variables};
 }
 
 /// The ports that applications and backends implement.

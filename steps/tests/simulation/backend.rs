@@ -14,7 +14,7 @@ use quick_async_trait::async_trait;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::json;
 use tokio::{sync::Notify, time::sleep};
-use trellis_apps::{RequestError, Transport};
+use trellis_apps::Transport;
 use trellis_bootstrap::{
     AbandonedRun, ArtifactFile, ClusterRequest, Deployer, ExitReport, FaultSupport, Instance,
     LogTail, NodeCommand, NodeControl, NodeOperations, NodePort, Placement, PortSpec,
@@ -22,6 +22,7 @@ use trellis_bootstrap::{
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, OwnedNode, Permit};
 use trellis_network::{Counters, LinkCounters, NetworkControl, NetworkError, NetworkState};
+use trellis_requests::RequestError;
 
 use crate::system::{Process, Request, System};
 

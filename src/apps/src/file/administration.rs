@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use trellis_requests::Request;
 use trellis_settings::suggest;
 
 use super::AppFile;
-use crate::request::Request;
 
 /// A fault that requests cause.
 #[derive(Debug, Clone)]

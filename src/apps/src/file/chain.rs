@@ -2,7 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::{file::AppFile, request::Request};
+use trellis_requests::Request;
+
+use crate::file::AppFile;
 
 /// The keys of a block.
 pub(crate) const BLOCK_KEYS: [&str; 5] = ["parent", "height", "slot", "time", "transactions"];

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::request::Request;
+use trellis_requests::Request;
 
 /// The entry of `values` that gets the genesis block of a driver.
 pub const GENESIS_VALUE: &str = "genesis";

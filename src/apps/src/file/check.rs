@@ -9,7 +9,7 @@ mod kinds;
 mod literals;
 mod logs;
 mod needs;
-mod ports;
+pub(super) mod ports;
 mod provision;
 mod replication;
 mod requests;
@@ -29,6 +29,7 @@ use std::{
 use regex::Regex;
 use trellis_bootstrap::{ArtifactFile, FileMode, LogAlarms, PortSpec, Transport};
 use trellis_domain::{AppName, KindName};
+use trellis_requests::{Variables, escape::check_operators, template};
 use trellis_settings::TomlError;
 
 use super::{
@@ -39,14 +40,10 @@ use super::{
     source::Source,
     vocabulary::{Scope, Vocabulary},
 };
-use crate::{
-    data::escape::check_operators,
-    data::template::{self, Variables},
-    file::{
-        placement::{locate, render_words},
-        tls::TlsSource,
-        variables::{self, NODE_MEMBERS},
-    },
+use crate::file::{
+    placement::{locate, render_words},
+    tls::TlsSource,
+    variables::{self, NODE_MEMBERS},
 };
 
 /// Validates one file.

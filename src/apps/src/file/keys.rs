@@ -6,8 +6,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use trellis_consistency::{ClientKind, ListAction};
+use trellis_requests::Request;
 
-use crate::{file::AppFile, request::Request};
+use crate::file::AppFile;
 
 /// The default time from the start of a driver or a console to its first answer.
 pub(crate) const START_WITHIN: Duration = Duration::from_secs(30);

@@ -3,13 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use trellis_domain::{KindName, NodeName};
+use trellis_requests::{Condition, Request, Variables, template};
 use trellis_settings::suggest;
 
 use super::AppFile;
-use crate::{
-    data::template::{self, Variables},
-    request::{Request, condition::Condition},
-};
 
 impl AppFile {
     /// The names of its kinds.

@@ -8,13 +8,10 @@ use std::{
 };
 
 use trellis_bootstrap::Transport;
+use trellis_requests::{METRICS, Request, ValueRef, data, template};
 use trellis_settings::suggest;
 
 use super::{AppFile, SECRET_OUTPUT_REFUSED, vocabulary::Scope};
-use crate::{
-    data::{self, template, value::ValueRef},
-    request::{METRICS, Request},
-};
 
 pub(super) fn read_body(path: &Path) -> Result<Vec<u8>, String> {
     check_body(path)?;

@@ -9,13 +9,9 @@ use std::{
 
 use toml::Value;
 use trellis_bootstrap::find_program;
+use trellis_requests::{Text, Variables, escape, template};
 
 use super::AppFile;
-use crate::data::{
-    escape,
-    recorded::Text,
-    template::{self, Variables},
-};
 
 /// The keys whose files a node reads at its start.
 const OF_START: [&str; 6] = ["program", "args", "env", "files", "values", "nodes"];

@@ -3,11 +3,7 @@
 use std::path::Path;
 
 use trellis_bootstrap::DynError;
-
-use crate::data::{
-    escape::{self, Escape},
-    template::{self, Variables},
-};
+use trellis_requests::{Escape, Variables, escape, template};
 
 /// The folder of a node that a file is in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

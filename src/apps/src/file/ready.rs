@@ -1,6 +1,6 @@
 //! The entries of `ready`.
 
-use crate::request::Request;
+use trellis_requests::Request;
 
 /// One entry of `ready`.
 #[derive(Debug, Clone)]

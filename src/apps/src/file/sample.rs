@@ -12,14 +12,12 @@ use regex::Regex;
 use toml::Table;
 use trellis_bootstrap::{NodePlan, NodePort, PortSpec};
 use trellis_domain::KindName;
+use trellis_requests::Variables;
 
 use super::raw::RawFile;
-use crate::{
-    data::template::Variables,
-    file::{
-        tls,
-        variables::{self, Traits},
-    },
+use crate::file::{
+    tls,
+    variables::{self, Traits},
 };
 
 /// The folders of a sample node.

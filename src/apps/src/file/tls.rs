@@ -36,7 +36,7 @@ pub(crate) struct Identity {
 impl Identity {
     /// Conceals `key`, since a node may log it.
     pub(crate) fn new(cert: String, key: String) -> Self {
-        crate::data::text::conceal_keys(&key);
+        trellis_requests::conceal_keys(&key);
         Self { cert, key }
     }
 }

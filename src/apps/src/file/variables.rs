@@ -5,8 +5,9 @@ use std::path::Path;
 use minijinja::Value;
 use trellis_bootstrap::{Address, NodePlan, PeerPlan, shared_folder};
 use trellis_domain::{Endpoint, HostPort, KindName, NodeHandle};
+use trellis_requests::Variables;
 
-use crate::{data::template::Variables, file::tls};
+use crate::file::tls;
 
 /// The members of a port.
 pub(crate) const PORT_MEMBERS: [&str; 7] = [

@@ -1,9 +1,9 @@
 //! The variables that templates can use, and suggestions for unknown ones.
 
+use trellis_requests::ROOTS;
 use trellis_settings::suggest;
 
 use super::raw::RawFile;
-use crate::data::template::ROOTS;
 use crate::file::{
     SETUP, tls,
     variables::{HIDABLE_MEMBERS, NODE_MEMBERS, PORT_MEMBERS},

@@ -26,14 +26,10 @@ use trellis_bootstrap::{
 use trellis_domain::{
     AppName, Capability, CapabilitySet, KindName, NetworkIdentity, NodeHandle, NodeName, PeerId,
 };
+use trellis_requests::{ValueRef, Variables, json::json_text, template::rendered};
 use trellis_settings::TomlError;
 
 use crate::{
-    data::{
-        json::json_text,
-        template::{Variables, rendered},
-        value::ValueRef,
-    },
     file::{AppFile, Content, placement::Folder, variables},
     node::{
         client::{NodeClient, Transport},

@@ -19,15 +19,12 @@ use thiserror::Error;
 use tokio::sync::Semaphore;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::VerdictKind;
+use trellis_requests::{Received, Request, RequestError, Variables, is_page, json, shortened};
 
 pub use self::values::ChainBlock;
 use crate::{
-    data::{json, template::Variables, text::shortened},
-    file::chain::ChainTable,
-    file::chain::Steady,
+    file::chain::{ChainTable, Steady},
     node::client::{NodeClient, Purpose},
-    request::guess::signs::is_page,
-    request::{Request, answer::Received, error::RequestError},
 };
 
 /// The default time limit of a request.

@@ -26,28 +26,19 @@ use reqwest::Client;
 use trellis_clock::timeout;
 use trellis_domain::{Credential, NodeHandle};
 
-pub(super) use crate::request::guess::Purpose;
 pub use exchange::Transport;
 use exchange::{Resend, Route};
 pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread};
+pub(super) use trellis_requests::Purpose;
+use trellis_requests::{
+    Answer, Escape, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling, ValueRef,
+    Variables, data, escape, is_outcome, template,
+};
 
 use crate::{
-    data::{
-        self,
-        escape::{self, Escape},
-        template::{self, SEQUENCE, Variables},
-        value::ValueRef,
-    },
     file::{AppFile, LEADER, tls::TlsSource},
     node::{cluster::ClusterState, keys::KeyConnection},
-    request::{
-        Request, RequestKind,
-        answer::{Answer, Received},
-        error::RequestError,
-        guess::signs::is_outcome,
-        spelling::Spelling,
-    },
 };
 
 /// A request or command whose templates are rendered for one node.

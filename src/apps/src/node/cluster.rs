@@ -14,10 +14,10 @@ use opaque::Opaque;
 use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
 use trellis_clock::Instant;
 use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
+use trellis_requests::{Guess, ValueReader, Variables};
 
 use super::application::administration::Look;
 use crate::{
-    data::template::Variables,
     file::{
         AppFile, SETUP, tls,
         variables::{self, Traits},
@@ -27,7 +27,6 @@ use crate::{
         keys::{missing::MissingKeys, padding::Padding},
         tls::ClusterTls,
     },
-    request::{guess::Guess, reader::ValueReader},
 };
 
 /// The state of one cluster. The handles of its nodes link to it.

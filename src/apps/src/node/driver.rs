@@ -11,6 +11,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use serde_json::{Value, json};
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
+use trellis_requests::{Escape, Received, Request, RequestError, Variables, escape, template};
 
 pub(super) use self::process::Launch;
 pub(crate) use self::{
@@ -18,13 +19,8 @@ pub(crate) use self::{
     process::{First, MARK, Printed, Reply},
 };
 use crate::{
-    data::{
-        escape::{self, Escape},
-        template::{self, Variables},
-    },
     file::keys::{DriverCommand, KeyAccess},
     node::{client::NodeClient, cluster::ClusterState, keys::KeyError},
-    request::{Request, answer::Received, error::RequestError},
 };
 
 /// Gives later operations in the cluster of `node` new drivers, since the old ones may remember data that is gone.

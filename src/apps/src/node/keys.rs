@@ -21,6 +21,7 @@ use serde_json::Value;
 use thiserror::Error;
 use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
+use trellis_requests::{RequestError, is_only_error, shortened};
 
 pub(super) use self::call::probe;
 use self::{
@@ -29,13 +30,11 @@ use self::{
     requests::Outcome,
 };
 use crate::{
-    data::text::shortened,
     file::keys::{DriverCommand, KeyAccess},
     node::{
         client::NodeClient,
         driver::{Drivers, Reply},
     },
-    request::{error::RequestError, guess::signs::is_only_error},
 };
 
 /// Longer than stores usually try to commit a write, so that their own error arrives.

@@ -1,7 +1,9 @@
 //! Which nodes a request is meant for, in an application whose kinds have different ports.
 
+use trellis_requests::Request;
+
 use super::client::NodeClient;
-use crate::{file::AppFile, request::Request};
+use crate::file::{AppFile, ports_of};
 
 impl AppFile {
     /// The names of its ports and of those of its kinds.
@@ -33,7 +35,7 @@ impl NodeClient {
         };
         match request.for_kind(self.node().kind.as_ref()) {
             Ok(own) => own.port().is_some_and(is_of_other_kinds),
-            Err(_) => request.ports().iter().any(|it| is_of_other_kinds(it)),
+            Err(_) => ports_of(request).iter().any(|it| is_of_other_kinds(it)),
         }
     }
 }

@@ -8,15 +8,14 @@ use trellis_clock::timeout;
 use trellis_domain::Endpoint;
 use trellis_network::connect_past_relay;
 use trellis_os::sockets;
+use trellis_requests::{Condition, Variables, template};
 
 use crate::{
-    data::template::{self, Variables},
     file::ready::Ready,
     node::{
         client::{NodeClient, Purpose},
         log_scan,
     },
-    request::condition::Condition,
 };
 
 /// How long a probe may take, unless the file sets another limit.

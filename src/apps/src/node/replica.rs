@@ -10,18 +10,14 @@ use std::{
 use futures::future::join_all;
 use serde_json::Value;
 use trellis_domain::KindName;
+use trellis_requests::{
+    Answer, Request, RequestError, ValueRef, Variables, as_text, is_shown, json, unordered,
+};
 
 use self::implied::is_telling;
 use crate::{
-    data::{
-        json,
-        template::Variables,
-        text::{as_text, unordered},
-        value::ValueRef,
-    },
     file::{LEADER, kinds::leader_condition, replica::ReplicaField},
     node::client::NodeClient,
-    request::{Request, answer::Answer, error::RequestError, reader::is_shown},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);

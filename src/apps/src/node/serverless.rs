@@ -22,16 +22,15 @@ use tokio::{
 use trellis_bootstrap::{DynError, NodeCommand, NodePlan, SERVERLESS};
 use trellis_clock::timeout;
 use trellis_os::SocketPath;
+use trellis_requests::{Received, RequestError, Variables};
 
 use crate::{
-    data::template::Variables,
     file::{AppFile, keys::KeyAccess},
     node::{
         client::NodeClient,
         driver::{self, Reply},
         keys::probe,
     },
-    request::{answer::Received, error::RequestError},
 };
 
 const SOCKET: &str = "clients.sock";

@@ -5,18 +5,14 @@ use std::time::Duration;
 use trellis_bootstrap::{FailedCheck, PortAccess, Probe};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
+use trellis_requests::{Answer, Request, Variables, as_text, conceal_keys, shortened};
 
 use crate::{
-    data::{
-        template::Variables,
-        text::{as_text, conceal_keys, shortened},
-    },
     file::{AppFile, ready::Ready, results_in},
     node::{
         client::{NodeClient, Purpose},
         cluster::ClusterState,
     },
-    request::{Request, answer::Answer},
 };
 
 /// The time limit of an entry of `after_start`, like that of a probe, and of `release`.

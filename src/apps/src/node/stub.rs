@@ -6,6 +6,9 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use trellis_clock::timeout;
+use trellis_requests::{
+    BYTES_MAX, HTTP, Received, RequestError, StubRequest, conceal_credential, header_object, json,
+};
 
 use super::client::{
     NodeClient,
@@ -13,16 +16,6 @@ use super::client::{
         Response,
         collected::{Gap, Items},
         credentials_of,
-    },
-};
-use crate::{
-    data::{json, text::BYTES_MAX},
-    request::{
-        HTTP,
-        answer::Received,
-        credentials::conceal_credential,
-        error::RequestError,
-        stub_request::{StubRequest, header_object},
     },
 };
 

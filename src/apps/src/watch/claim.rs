@@ -13,6 +13,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_requests::{Condition, Request, ValueRef, Variables};
 
 use self::rises::Rises;
 pub(crate) use self::{
@@ -20,10 +21,8 @@ pub(crate) use self::{
     reported::Reported,
 };
 use crate::{
-    data::{template::Variables, value::ValueRef},
     file::{AppFile, kinds::leader_condition},
     node::client::NodeClient,
-    request::{Request, condition::Condition},
     watch::{
         expectation::Expectation,
         quantifier::Quantifier,

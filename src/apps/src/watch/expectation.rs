@@ -14,20 +14,16 @@ use std::{
 
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_requests::{
+    Answer, Condition, Request, RequestError, is_outcome, is_set, json, shortened,
+};
 
 use self::streams::Followed;
 use super::{Problem, quantifier::Quantifier, view::Reading};
-use crate::{
-    data::{json, text::shortened},
-    node::client::{
-        NodeClient,
-        call::Call,
-        response::{Response, Section},
-    },
-    request::{
-        Request, answer::Answer, condition::Condition, error::RequestError, error_filter::is_set,
-        guess::signs::is_outcome,
-    },
+use crate::node::client::{
+    NodeClient,
+    call::Call,
+    response::{Response, Section},
 };
 
 /// The number of characters of a value or a body in a message.

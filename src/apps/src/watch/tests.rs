@@ -15,9 +15,10 @@ use futures::{
 use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{task::JoinHandle, time::sleep};
 use trellis_domain::{Endpoint, NodeInventory, NodeName, NodeSighting, NodeState, Origin};
+use trellis_requests::Request;
 
 use super::*;
-use crate::{request::Request, watch::claim::tests::name};
+use crate::watch::claim::tests::name;
 
 const MINUTE: Duration = Duration::from_mins(1);
 /// In place of a status: no answer.
@@ -97,7 +98,7 @@ fn app(statuses: &[fn(usize) -> u16], requests: Arc<[AtomicUsize]>) -> FileApp {
 /// `nodes` answer with status 200.
 fn answer(nodes: &str) -> Claim {
     let request = Request::parse("GET /").unwrap();
-    let variables = crate::data::template::Variables::new();
+    let variables = trellis_requests::template::Variables::new();
     Claim::answers(nodes.parse().unwrap(), request, variables, Some(200), 1)
 }
 

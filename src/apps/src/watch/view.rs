@@ -5,16 +5,11 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 use readable::joined;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_requests::{
+    Answer, Request, ValueRef, Variables, cannot_have, is_shown, json, shortened,
+};
 
 use super::{Problem, expectation::Expectation};
-use crate::{
-    data::{json, template::Variables, text::shortened, value::ValueRef},
-    request::{
-        Request,
-        answer::Answer,
-        reader::{cannot_have, is_shown},
-    },
-};
 
 /// How long a node may take to answer a poll, unless its file sets another limit.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);

@@ -1,6 +1,7 @@
 //! The values and requests that phrases use.
 
-use trellis_apps::{AppFile, Request, ValueRef};
+use trellis_apps::AppFile;
+use trellis_requests::{Request, ValueRef};
 
 /// A value or request of a phrase, which the check looks up in the application file.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::{str::FromStr, sync::LazyLock};
 
 use cucumber::Parameter;
 use regex::Regex;
-use trellis_apps::StubRequest;
+use trellis_requests::StubRequest;
 
 use super::{Argument, ConditionText, Meaning, RequestText, parsed, require};
 use crate::parameter;

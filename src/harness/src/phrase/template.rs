@@ -1,6 +1,6 @@
 //! The texts of a step that insert recorded values, and the names that earlier steps must have recorded.
 
-use trellis_apps::{Form, SEQUENCE, Tag, Text, check_functions};
+use trellis_requests::{Form, SEQUENCE, Tag, Text, template::check_functions};
 
 use super::invisible_in;
 

@@ -5,8 +5,9 @@
 use std::{convert::Infallible, fmt, ops::Deref, str::FromStr, sync::OnceLock};
 
 use cucumber::Parameter;
-use trellis_apps::{Condition, Quantifier, Text, ValueRef};
+use trellis_apps::Quantifier;
 use trellis_domain::KindName;
+use trellis_requests::{Condition, Text, ValueRef};
 
 use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, unescape};
 use crate::parameter;
@@ -153,7 +154,7 @@ impl Argument for RequestText {
 impl Argument for CommandText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
         meaning.read(Template::of_request(self.0.clone()));
-        for credential in trellis_apps::credentials_in(self.as_str()) {
+        for credential in trellis_requests::credentials_in(self.as_str()) {
             Effect::Authorizes(credential.to_owned()).add_to(meaning);
         }
         Effect::Reads(Reads::Command(self.to_string())).add_to(meaning);

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use regex::Regex;
 use serde_json::Value;
-use trellis_apps::{Tag, Text, untyped};
+use trellis_requests::{Tag, Text, untyped};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{TrellisWorld, names::ValueState, records::recorded_transaction};

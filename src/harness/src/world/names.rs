@@ -7,7 +7,7 @@ use std::{
 
 use readable::joined;
 use serde_json::Value;
-use trellis_apps::{
+use trellis_requests::{
     Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, json_with_values,
     with_fitting_digits, with_resolved_link,
 };

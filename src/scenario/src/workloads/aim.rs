@@ -6,8 +6,9 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use trellis_apps::{NodeClient, Quantifier, Request};
+use trellis_apps::{NodeClient, Quantifier};
 use trellis_domain::{KindName, NodeName};
+use trellis_requests::Request;
 
 use crate::NodeValues;
 

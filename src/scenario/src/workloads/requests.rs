@@ -12,9 +12,10 @@ use futures::{FutureExt as _, future::select_ok};
 use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{AppFile, NodeClient, RepeatedRequest, Request, ValueRef, check_functions};
+use trellis_apps::{AppFile, NodeClient, RepeatedRequest};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_report::Fact;
+use trellis_requests::{Request, ValueRef, template::check_functions};
 use trellis_runtime::{Excuses, Symptom};
 use trellis_settings::Limit;
 
@@ -418,7 +419,7 @@ async fn assist(
 
 impl fmt::Display for Requests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let request = trellis_apps::data::fill_text(&self.request);
+        let request = trellis_requests::data::fill_text(&self.request);
         write!(f, "{} times {request} a second", self.per_second)?;
         if let Some(nodes) = &self.to {
             write!(f, " to {nodes}")?;

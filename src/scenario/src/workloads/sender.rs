@@ -16,8 +16,9 @@ use tokio_util::{
     sync::CancellationToken,
     task::{TaskTracker, task_tracker::TaskTrackerToken},
 };
-use trellis_apps::{RepeatedRequest, RequestError};
+use trellis_apps::RepeatedRequest;
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_requests::RequestError;
 
 use super::{
     delivery::Delivery,

@@ -46,7 +46,7 @@ pub fn transaction_in(value: &Value) -> Result<(TxId, &str), String> {
             "is not a transaction id: {}\n\
              expected a string of one word; select it with a pointer such as /hash, \
              or with a filter such as `.number | tostring`, `tostring | scan(\"[0-9a-fA-F]{{64}}\")` or `.hash | @base64d | tohex`",
-            trellis_apps::shown(value)
+            trellis_requests::json::shown(value)
         )),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{error::Error, iter};
 
-use trellis_apps::{ChainDriverError, RequestError, Unmet};
+use trellis_apps::{ChainDriverError, Unmet};
 use trellis_bootstrap::{BootstrapError, LedgerError, PatchError, ProviderError};
 use trellis_chain::{ChainView, IdError, SourceError, SourceErrorKind};
 use trellis_clock::Stalled;
@@ -11,6 +11,7 @@ use trellis_domain::{
     VerdictKind::{self, Environment, Inconclusive, Mistake},
 };
 use trellis_observation::WaitError;
+use trellis_requests::RequestError;
 use trellis_runtime::{OperationError, RunError};
 use trellis_settings::{CellError, CredentialError, LimitError, LookupError, TomlError};
 

@@ -5,10 +5,10 @@
 use std::{env, fmt::Display, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_apps::response_in;
 use trellis_clock::Instant;
 use trellis_consistency::{Operation, Outcome};
 use trellis_report::Fact;
+use trellis_requests::response_in;
 use trellis_runtime::FaultKind;
 
 use super::{KvSession, locked, store::Store};

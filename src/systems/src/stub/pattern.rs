@@ -4,7 +4,7 @@ use std::{fmt::Write as _, str::FromStr};
 
 use percent_encoding::percent_decode_str;
 use regex::bytes::Regex;
-use trellis_apps::{form_decoded, form_fields};
+use trellis_requests::{form_decoded, form_fields};
 
 pub(super) struct Pattern {
     method: String,

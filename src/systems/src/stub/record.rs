@@ -6,7 +6,8 @@ use std::{io, path::Path, sync::Arc};
 
 use hyper::{Request, body::Incoming};
 use serde::{Deserialize, Serialize};
-use trellis_apps::{StubRequest, StubRule, UnmetRule};
+use trellis_apps::{StubRule, UnmetRule};
+use trellis_requests::StubRequest;
 
 use super::{
     log::{Log, Span},

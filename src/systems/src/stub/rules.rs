@@ -13,8 +13,9 @@ use hyper::{
     HeaderMap, StatusCode,
     header::{CONTENT_TYPE, HeaderName, HeaderValue},
 };
-use trellis_apps::{Condition, StubRequest, StubRule, UnmetRule};
+use trellis_apps::{StubRule, UnmetRule};
 use trellis_bootstrap::DynError;
+use trellis_requests::{Condition, StubRequest};
 
 use super::{Response, pattern::Pattern};
 

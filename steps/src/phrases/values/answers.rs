@@ -4,14 +4,15 @@ use cucumber::gherkin::Step;
 use phrase_macro::phrase;
 use readable::is_received;
 use serde_json::Value;
-use trellis_apps::{
-    OtherFields, Section, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
-    parse_json, shown,
-};
+use trellis_apps::Section;
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_harness::{
     phrase::{ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, require},
     world::{TrellisWorld, Verdict, names::condition_of},
+};
+use trellis_requests::{
+    OtherFields, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
+    json::{parse_json, shown},
 };
 use trellis_sessions::{StepError, StepResult};
 

@@ -10,7 +10,7 @@ use cucumber::gherkin::Step;
 use phrase_macro::phrase;
 use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
-use trellis_apps::{Call, RequestError, Response, Variables};
+use trellis_apps::{Call, Response};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_harness::{
@@ -21,6 +21,7 @@ use trellis_harness::{
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
+use trellis_requests::{RequestError, Variables};
 use trellis_sessions::{Needs, StepError, StepResult};
 
 use super::{

@@ -4,9 +4,10 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use quick_async_trait::async_trait;
 use serde_json::Value;
-use trellis_apps::{Ending as Rest, Part, Response, Section, ValueRef};
+use trellis_apps::{Ending as Rest, Part, Response, Section};
 use trellis_domain::VerdictKind;
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
+use trellis_requests::ValueRef;
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 

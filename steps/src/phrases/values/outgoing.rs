@@ -2,11 +2,12 @@
 
 use cucumber::gherkin::Step;
 use readable::{conceal_named, is_received};
-use trellis_apps::{AppFile, Field, Request, data};
+use trellis_apps::AppFile;
 use trellis_harness::{
     phrase::{RequestText, Template, Upload, media_type_of, rows_of},
     world::{TrellisWorld, arguments::split_at_env},
 };
+use trellis_requests::{Field, Request, data};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{ValueState, effects::input};

@@ -3,10 +3,14 @@
 use phrase_macro::phrase;
 use readable::{conceal_after, conceal_named};
 use serde_json::Value;
-use trellis_apps::{Section, parse_json, untyped, written_number};
+use trellis_apps::Section;
 use trellis_harness::{
     phrase::{Declaration, Effect, Topic, ValueText},
     world::TrellisWorld,
+};
+use trellis_requests::{
+    json::{parse_json, written_number},
+    untyped,
 };
 use trellis_sessions::{StepError, StepResult};
 

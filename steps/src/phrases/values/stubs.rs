@@ -9,10 +9,7 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use phrase_macro::phrase;
-use trellis_apps::{
-    CountQuestion, NodeClient, Request, Sent, StubClient, StubCount, StubRule, Text, Variables,
-    data,
-};
+use trellis_apps::{CountQuestion, NodeClient, Sent, StubClient, StubCount, StubRule};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
 use trellis_harness::{
@@ -22,6 +19,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_requests::{Request, Text, Variables, data};
 use trellis_sessions::{StepError, StepResult};
 
 use self::faults::SET_RULE;
@@ -140,7 +138,7 @@ async fn add_rule(
     let state = world.extension_mut::<ValueState>();
     let media_type = step.and_then(media_type_of).unwrap_or(JSON.to_owned());
     let body = Text::from(step.and_then(|it| it.docstring.as_deref()).unwrap_or("{}"));
-    let body = if trellis_apps::is_json_type(&media_type) {
+    let body = if trellis_requests::is_json_type(&media_type) {
         state.fill_json(&body)?
     } else {
         state.fill(&body)?

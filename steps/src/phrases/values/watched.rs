@@ -2,13 +2,14 @@
 
 use cucumber::gherkin::Step;
 use phrase_macro::phrase;
-use trellis_apps::{Claim, Condition, Quantifier};
+use trellis_apps::{Claim, Quantifier};
 use trellis_harness::{
     phrase::{
         ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
     },
     world::{LEADER, TrellisWorld, Verdict, names::condition_of},
 };
+use trellis_requests::Condition;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 

@@ -2,15 +2,13 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
+use trellis_requests::{Request, template};
+
 use super::{Checked, Checker};
-use crate::{
-    data::template,
-    file::{
-        administration::{FaultRequests, Membership},
-        raw::{RawFile, RawRequest, Spanned},
-        sample::Outline,
-    },
-    request::Request,
+use crate::file::{
+    administration::{FaultRequests, Membership},
+    raw::{RawFile, RawRequest, Spanned},
+    sample::Outline,
 };
 
 /// The default of `within`.

@@ -1,15 +1,12 @@
 //! Validates the table `[chain]`.
 
+use trellis_requests::{Request, template};
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
-use crate::{
-    data::template,
-    file::{
-        chain::{BLOCK_KEYS, ChainTable, Finalized, Steady},
-        raw::{RawFile, RawFinalized, RawRequest, RawSteady, Spanned},
-    },
-    request::Request,
+use crate::file::{
+    chain::{BLOCK_KEYS, ChainTable, Finalized, Steady},
+    raw::{RawFile, RawFinalized, RawRequest, RawSteady, Spanned},
 };
 
 const BLOCK_EXAMPLE: &str =

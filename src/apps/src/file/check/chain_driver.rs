@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
+use trellis_requests::{Request, RequestKind, template};
+
 use super::{Checked, Checker};
-use crate::{
-    data::template,
-    file::{
-        chain_driver::{ChainDriverTable, GENESIS_VALUE},
-        keys::START_WITHIN,
-        raw::{RawChainDriver, RawFile, RawRequest, Spanned, Text},
-    },
-    request::{Request, RequestKind},
+use crate::file::{
+    chain_driver::{ChainDriverTable, GENESIS_VALUE},
+    keys::START_WITHIN,
+    raw::{RawChainDriver, RawFile, RawRequest, Spanned, Text},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);

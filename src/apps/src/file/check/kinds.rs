@@ -4,20 +4,18 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use toml::Table;
 use trellis_domain::KindName;
+use trellis_requests::conceal_keys;
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
-use crate::{
-    data::text::conceal_keys,
-    file::{
-        AppFile,
-        inheritance::{Heir, dropped_checks},
-        phrases::WrittenPhrase,
-        raw::{RawFile, Spanned},
-        sample::{Neighbours, Outline, output_fields},
-        tls::TlsSource,
-        written::Written,
-    },
+use crate::file::{
+    AppFile,
+    inheritance::{Heir, dropped_checks},
+    phrases::WrittenPhrase,
+    raw::{RawFile, Spanned},
+    sample::{Neighbours, Outline, output_fields},
+    tls::TlsSource,
+    written::Written,
 };
 
 /// The keys that concern the whole cluster.

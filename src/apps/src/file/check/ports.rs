@@ -1,11 +1,9 @@
 //! Kinds that lack a port of their file, such as a worker beside a web service.
 
+use trellis_requests::{Request, template};
+
 use super::Checker;
-use crate::{
-    data::template,
-    file::raw::{RawBody, RawFile, RawRequest, Spanned},
-    request::Request,
-};
+use crate::file::raw::{RawBody, RawFile, RawRequest, Spanned};
 
 impl RawFile {
     /// Removes from a kind what it has inherited from `file` and cannot use for want of a port. Its `own` entries stay, so that the check refuses them.
@@ -47,16 +45,14 @@ impl RawRequest {
             } => Request::parse(request).map(|parsed| parsed.with_body(body)),
             Self::Short(request) | Self::Long { request, .. } => Request::parse(request),
         };
-        request.map_or_default(|it| it.ports())
+        request.map_or_default(|it| ports_of(&it))
     }
 }
 
-impl Request {
-    /// The port that it is sent to, and the members of `node` in its templates, which may be ports.
-    pub(crate) fn ports(&self) -> Vec<String> {
-        let named = self.templates().into_iter().flat_map(ports_in);
-        named.chain(self.port().map(str::to_owned)).collect()
-    }
+/// The port that `request` is sent to, and the members of `node` in its templates, which may be ports.
+pub(crate) fn ports_of(request: &Request) -> Vec<String> {
+    let named = request.templates().into_iter().flat_map(ports_in);
+    named.chain(request.port().map(str::to_owned)).collect()
 }
 
 impl Checker<'_> {

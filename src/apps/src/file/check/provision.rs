@@ -3,22 +3,19 @@
 use std::{fs, ops::Range, path::PathBuf, time::Duration};
 
 use trellis_bootstrap::Shutdown;
+use trellis_requests::{Filter, Request, RequestKind};
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
-use crate::{
-    data::filter::Filter,
-    file::{
-        InitCommand, SETUP, SetupRequest,
-        placement::render_words,
-        program_path,
-        raw::{RawFile, RawInit, RawMigration, RawRequest, RawSetup, Spanned, Text},
-        sample::{Neighbours, Outline},
-        tls::{self, Identity, TlsSource},
-        variables,
-        vocabulary::Scope,
-    },
-    request::{Request, RequestKind},
+use crate::file::{
+    InitCommand, SETUP, SetupRequest,
+    placement::render_words,
+    program_path,
+    raw::{RawFile, RawInit, RawMigration, RawRequest, RawSetup, Spanned, Text},
+    sample::{Neighbours, Outline},
+    tls::{self, Identity, TlsSource},
+    variables,
+    vocabulary::Scope,
 };
 
 /// The default of `stop.within`.

@@ -4,16 +4,13 @@ use std::{collections::BTreeMap, ops::Range};
 
 use minijinja::value::Serde;
 use trellis_consistency::{CLIENT_KINDS, ListAction};
+use trellis_requests::{Request, ValueRef, template};
 
 use super::{Checked, Checker};
-use crate::{
-    data::{template, value::ValueRef},
-    file::{
-        keys::{DriverCommand, KeyAccess, KeyRequests, START_WITHIN, Sign, Signs, ops_json},
-        raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
-        replica::ReplicaField,
-    },
-    request::Request,
+use crate::file::{
+    keys::{DriverCommand, KeyAccess, KeyRequests, START_WITHIN, Sign, Signs, ops_json},
+    raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
+    replica::ReplicaField,
 };
 
 impl Checker<'_> {

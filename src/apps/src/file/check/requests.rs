@@ -6,23 +6,21 @@ use std::{
     time::Duration,
 };
 
+use trellis_requests::{
+    Condition, ErrorFilter, Escape, Request, RequestKind, SEQUENCE, ValueRef, recorded, rpc,
+    split_filter,
+};
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
-use crate::{
-    data::{escape::Escape, recorded, template::SEQUENCE, value::ValueRef},
-    file::{
-        AppFile,
-        kinds::leader_condition,
-        lookup::read_body,
-        raw::{RawBody, RawFile, RawRequest, Spanned, Text},
-        ready::Ready,
-        results_in,
-        vocabulary::Scope,
-    },
-    request::{
-        Request, RequestKind, condition::Condition, error_filter::ErrorFilter, rpc, split_filter,
-    },
+use crate::file::{
+    AppFile,
+    kinds::leader_condition,
+    lookup::read_body,
+    raw::{RawBody, RawFile, RawRequest, Spanned, Text},
+    ready::Ready,
+    results_in,
+    vocabulary::Scope,
 };
 
 /// The values of `watch_every`. With a longer interval, an invariant would miss too much.

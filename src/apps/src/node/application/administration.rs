@@ -5,14 +5,12 @@ use std::time::Duration;
 use trellis_bootstrap::{AdminRequest, DynError};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
+use trellis_requests::{Request, RequestError, TextForm, Variables};
 
 use super::FileApp;
 use crate::{
-    data::template::Variables,
-    data::text::TextForm,
     file::{AppFile, replica::ReplicaField},
     node::{client::NodeClient, cluster::node_variable},
-    request::{Request, error::RequestError},
 };
 
 /// The pause before a request is repeated.

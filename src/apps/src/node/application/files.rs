@@ -1,9 +1,9 @@
 //! Renders the files and the command of a node.
 
 use trellis_bootstrap::{ArtifactFile, DynError, FileMode, NodeCommand, NodePlan};
+use trellis_requests::{Variables, template::rendered};
 
 use crate::{
-    data::template::{Variables, rendered},
     file::{
         AppFile, Argument, Content,
         placement::{Folder, locate, render_words},
@@ -41,7 +41,7 @@ impl AppFile {
                 .windows(PRIVATE_KEY.len())
                 .any(|it| it == PRIVATE_KEY);
             if has_key {
-                crate::data::text::conceal_keys(&String::from_utf8_lossy(&file.content));
+                trellis_requests::conceal_keys(&String::from_utf8_lossy(&file.content));
             }
             // Only files that others can read are kept with a run.
             Ok(Some(if is_secret || has_key {

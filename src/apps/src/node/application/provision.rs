@@ -9,20 +9,16 @@ use trellis_bootstrap::{
     NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_requests::{
+    TextForm, Variables, as_text, conceal_keys, escape, json, template::rendered,
+};
 
 use super::FileApp;
-use crate::{
-    data::{
-        escape, json,
-        template::{Variables, rendered},
-        text::{TextForm, as_text, conceal_keys},
-    },
-    file::{
-        AppFile, InitCommand,
-        placement::{Folder, render_words},
-        program_path,
-        ready::Ready,
-    },
+use crate::file::{
+    AppFile, InitCommand,
+    placement::{Folder, render_words},
+    program_path,
+    ready::Ready,
 };
 
 /// The time limit of a filter.

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use thiserror::Error;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
+use trellis_requests::{Variables, shortened};
 
 use super::SHOWN_CHARS_MAX;
 use crate::{
-    data::{template::Variables, text::shortened},
     file::chain_driver::ChainDriverTable,
     node::{
         application::FileApp,

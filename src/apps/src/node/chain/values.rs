@@ -3,9 +3,10 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::Value;
+use trellis_requests::json;
 
 use super::{Asked, ChainError, transfers::ChainTransfer};
-use crate::{data::json, file::chain::BLOCK_KEYS};
+use crate::file::chain::BLOCK_KEYS;
 
 /// The result of `chain.block`.
 #[derive(Debug, Clone, PartialEq, Eq)]

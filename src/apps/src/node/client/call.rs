@@ -8,18 +8,12 @@ use futures::{FutureExt as _, future::BoxFuture};
 use node_http::{Connections, Departure, Event, EventStream, Listener};
 use tokio::sync::watch;
 use trellis_clock::timeout;
+use trellis_requests::{
+    DONE_WITHIN, Extent, Received, Request, RequestError, Variables, conceal_cookies,
+    events::last_beyond,
+};
 
 use super::{NodeClient, Rendered, Resend, Route, response::Response, shown::Sent};
-use crate::{
-    data::{template::Variables, worker::DONE_WITHIN},
-    request::{
-        Request,
-        answer::{Extent, Received},
-        cookies::conceal_cookies,
-        error::RequestError,
-        events::last_beyond,
-    },
-};
 
 /// The time limit of a request whose caller has the real one.
 const UNLIMITED: Duration = Duration::from_hours(24);

@@ -10,13 +10,10 @@ use tokio::{
     process::{Child, Command},
 };
 use trellis_os::Tether;
+use trellis_requests::{BYTES_MAX, Received, data, escape};
 
 use super::{NodeClient, RequestError};
-use crate::{
-    data::{self, escape, text::BYTES_MAX},
-    file::{AppFile, program_path},
-    request::answer::Received,
-};
+use crate::file::{AppFile, program_path};
 
 impl NodeClient {
     /// As [`AppFile::process`], for a program that reaches the nodes without a proxy.

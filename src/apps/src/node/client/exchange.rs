@@ -8,20 +8,13 @@ use node_http::{
 };
 use readable::conceal_all_of;
 use reqwest::{StatusCode, header::HeaderMap};
+use trellis_requests::{BYTES_MAX, Received, Request, conceal_quoted, cookies_in};
 use url::Position;
 
 use super::{
     NodeClient, RequestError,
     http::failed,
     redirect::{self, REDIRECTS_MAX},
-};
-use crate::{
-    data::text::BYTES_MAX,
-    request::{
-        Request,
-        answer::Received,
-        cookies::{conceal_quoted, cookies_in},
-    },
 };
 
 /// How a request travels.

@@ -5,16 +5,10 @@ use reqwest::{
     header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
+use trellis_requests::{Escape, FORM, HTTP, JSON, METRICS, Request, RequestKind, data};
 use url::{Url, form_urlencoded};
 
 use super::{NodeClient, RequestError};
-use crate::{
-    data::{self, escape::Escape},
-    request::{
-        HTTP, METRICS, Request, RequestKind,
-        payload::{FORM, JSON},
-    },
-};
 
 impl NodeClient {
     /// `request` for this node, with each of its templates passed through `render`.

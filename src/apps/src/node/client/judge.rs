@@ -4,19 +4,12 @@
 
 use std::{sync::MutexGuard, time::Duration};
 
-use super::{NodeClient, RequestError};
-use crate::{
-    data::json,
-    request::{
-        Request, RequestKind,
-        answer::{Answer, Received},
-        guess::{
-            Guess, Purpose,
-            signs::{Fields, Sign, is_empty, is_only_error},
-        },
-        rpc,
-    },
+use trellis_requests::{
+    Answer, Fields, Guess, Purpose, Received, Request, RequestKind, Sign, is_empty, is_only_error,
+    json, rpc,
 };
+
+use super::{NodeClient, RequestError};
 
 impl NodeClient {
     /// Whether `answer` is unknown only because of a false flag, which may mean that there was nothing to do.

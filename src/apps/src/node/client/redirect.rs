@@ -7,14 +7,11 @@ use reqwest::{
     header::{HOST, HeaderMap, LOCATION},
 };
 use trellis_domain::{HostPort, NodeHandle};
+use trellis_requests::{Received, Request, Variables};
 use url::Url;
 
 use super::{NodeClient, Rendered, RequestError, Resend};
-use crate::{
-    data::template::Variables,
-    node::keys::answerers,
-    request::{Request, answer::Received},
-};
+use crate::node::keys::answerers;
 
 /// The number of redirects of one request, within a node or between nodes. Two nodes may take each other for the leader.
 pub(super) const REDIRECTS_MAX: usize = 10;

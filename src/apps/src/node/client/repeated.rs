@@ -9,19 +9,14 @@ use node_http::Connections;
 use readable::without_values;
 use serde_json::Value;
 use trellis_clock::timeout;
+use trellis_requests::{
+    Answer, Received, Request, ValueRef, Variables, cookie_values, json::json_text, quotes,
+};
 
 use super::{
     NodeClient, Purpose, Rendered, RequestError, Resend, Route,
     response::Response,
     varying::{Varying, is_varying},
-};
-use crate::{
-    data::{json::json_text, template::Variables, value::ValueRef},
-    request::{
-        Request,
-        answer::{Answer, Received},
-        cookies::{cookie_values, quotes},
-    },
 };
 
 /// A request whose templates are rendered once, unless they use `sequence`. Make a new one when the inventory changes.

@@ -9,6 +9,11 @@ use futures::future::BoxFuture;
 use readable::{is_received, joined, without_values};
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::{Map, Value};
+use trellis_requests::{
+    Answer, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Received, Request,
+    RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of, has_text,
+    header_object, is_set, json, quotes,
+};
 
 use self::{
     collected::{Collected, Gap},
@@ -17,26 +22,6 @@ use self::{
 use super::{
     NodeClient, Purpose, misspelling,
     shown::{Sent, header_lines},
-};
-use crate::{
-    data::{
-        filter::Filter,
-        json,
-        text::{TextForm, fields_of, has_text},
-        value::ValueRef,
-        worker::DONE_WITHIN,
-    },
-    request::{
-        Request,
-        answer::{Answer, Extent, Received},
-        condition::{Condition, Incomparable},
-        cookies::{cookie_values, cookies_in, quotes},
-        error::RequestError,
-        error_filter::is_set,
-        events,
-        guess::signs::Fields,
-        stub_request::header_object,
-    },
 };
 
 /// Parts of the names of headers that carry credentials.

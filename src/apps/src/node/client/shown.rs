@@ -3,17 +3,12 @@
 use std::cell::RefCell;
 
 use reqwest::header::{HeaderMap, LOCATION};
+use trellis_requests::{
+    Escape, HTTP, Request, RequestKind, Variables, conceal_credential, credentials_in, data,
+    escape, is_authorization,
+};
 
 use super::{NodeClient, Rendered, RequestError, escaping};
-use crate::{
-    data::{
-        self,
-        escape::{self, Escape},
-        template::Variables,
-    },
-    request::credentials::{conceal_credential, credentials_in, is_authorization},
-    request::{HTTP, Request, RequestKind},
-};
 
 /// The beginnings of the headers whose values reports show. Any other header may hold a token.
 const PLAIN_HEADERS: [&str; 18] = [

@@ -19,9 +19,10 @@ use tokio::{
     net::TcpListener,
 };
 use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
+use trellis_requests::ValueRef;
 
 use super::*;
-use crate::{data::value::ValueRef, node::application::FileApp};
+use crate::node::application::FileApp;
 
 const WITHIN: Duration = Duration::from_secs(30);
 const FILE: &str = "image = 'i'\nports = { http = 80, metrics = 81 }";

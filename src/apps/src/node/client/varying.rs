@@ -7,15 +7,12 @@ use std::{
 };
 
 use minijinja::{Environment, Value};
+use trellis_requests::{
+    Escape, Request, SEQUENCE, Variables,
+    template::{changing, limits::is_shallow},
+};
 
 use super::{NodeClient, Rendered, RequestError};
-use crate::{
-    data::{
-        escape::Escape,
-        template::{SEQUENCE, Variables, changing, limits::is_shallow},
-    },
-    request::Request,
-};
 
 /// Load takes numbers in runs of a random length up to this. Taken in turn, each node or workload would get only some values of `sequence % 100`.
 const RUN_MAX: u64 = 8;

@@ -10,13 +10,10 @@ use tokio::{
 };
 use trellis_clock::{Instant, timeout};
 use trellis_os::Tether;
+use trellis_requests::{BYTES_MAX, escape, shortened};
 
 use super::errors::ErrorOutput;
 use crate::{
-    data::{
-        escape,
-        text::{BYTES_MAX, shortened},
-    },
     file::AppFile,
     node::{client::NodeClient, keys::KeyError},
 };

@@ -3,13 +3,10 @@
 use minijinja::value::Serde;
 use serde_json::{Value, json};
 use trellis_consistency::{ClientKind, ListAction, Offset};
+use trellis_requests::{OPERANDS, Request, Variables};
 
 use super::{KeyError, PROBE, PROBE_KEY, PROBE_LOG, classify::Operation};
-use crate::{
-    data::{escape::OPERANDS, template::Variables},
-    file::keys::{DriverCommand, KeyRequests, ops_json},
-    request::Request,
-};
+use crate::file::keys::{DriverCommand, KeyRequests, ops_json};
 
 /// An operation with its operands.
 #[derive(Clone, Copy)]

@@ -1,12 +1,11 @@
 //! What the answer to an operation on a key counts as. Every operation decides that here, with requests and with drivers.
 
 use serde_json::Value;
+use trellis_requests::{Answer, as_text, json};
 
 use crate::{
-    data::{json, text::as_text},
     file::keys::{Sign, Signs},
     node::driver::Reply,
-    request::answer::Answer,
 };
 
 const NOT_FOUND: i32 = 404;

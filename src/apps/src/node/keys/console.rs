@@ -7,13 +7,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
+use trellis_requests::{Escape, Variables, template};
 
 use super::{Call, KeyError, PATIENT_WITHIN};
 use crate::{
-    data::{
-        escape::Escape,
-        template::{self, Variables},
-    },
     file::keys::{Console, KeyAccess, START_WITHIN, Signs},
     node::{
         client::NodeClient,

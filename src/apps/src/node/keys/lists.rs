@@ -2,12 +2,10 @@
 
 use serde_json::Value;
 use trellis_consistency::{ListAction, Offset};
+use trellis_requests::{as_text, json};
 
 use super::{Call, KeyError, SHOWN_CHARS_MAX};
-use crate::{
-    data::{json, text::as_text},
-    node::client::NodeClient,
-};
+use crate::node::client::NodeClient;
 
 impl NodeClient {
     /// Runs one transaction. Returns a list for each of `ops`, which is empty for an append.

@@ -10,9 +10,10 @@ use serde_json::Value;
 use trellis_clock::timeout;
 use trellis_consistency::ClientKind;
 use trellis_domain::NodeName;
+use trellis_requests::{json, wording};
 
 use super::{Call, KeyError, Outcome, answerers};
-use crate::{data::json, file::keys::KeyRequests, node::client::NodeClient, request::wording};
+use crate::{file::keys::KeyRequests, node::client::NodeClient};
 
 const NEVER_WRITTEN: &str = "trellis-never-written";
 /// It is written if no other key is known to have a value.

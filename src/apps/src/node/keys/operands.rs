@@ -3,18 +3,10 @@
 use std::sync::{LazyLock, PoisonError};
 
 use regex::Regex;
+use trellis_requests::{Escape, Request, RequestKind, Variables, data, template};
 
 use super::{Call, KeyConnection, PROBE_KEY};
-use crate::{
-    data::{
-        self,
-        escape::Escape,
-        template::{self, Variables},
-    },
-    file::keys::KeyAccess,
-    node::client::NodeClient,
-    request::{Request, RequestKind},
-};
+use crate::{file::keys::KeyAccess, node::client::NodeClient};
 
 /// As many as the longest transaction of the preflight has.
 const STATEMENTS_KEPT: usize = 6;

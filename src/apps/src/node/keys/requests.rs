@@ -3,6 +3,10 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 use trellis_clock::Instant;
+use trellis_requests::{
+    Answer, Fields, Received, Request, RequestError, Sign, Variables, is_error_line, keys_in,
+    wording,
+};
 
 use super::{
     ANSWER_WITHIN, Call, KeyConnection, KeyError,
@@ -10,16 +14,8 @@ use super::{
     missing::{Message, is_nothing},
 };
 use crate::{
-    data::{filter::keys_in, template::Variables},
     file::keys::KeyRequests,
     node::client::{NodeClient, Purpose, Unfollowed},
-    request::{
-        Request,
-        answer::{Answer, Received},
-        error::RequestError,
-        guess::signs::{Fields, Sign, is_error_line},
-        wording,
-    },
 };
 
 /// The statuses with which HTTP asks a client to try again later.

@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use trellis_domain::{KindName, NodeName};
+use trellis_requests::{Answer, RequestError};
 
 use super::ReplicaState;
-use crate::{
-    file::replica::ReplicaField,
-    request::{answer::Answer, error::RequestError},
-};
+use crate::file::replica::ReplicaField;
 
 /// What the polls of one cluster have shown about the implied keys.
 #[derive(Debug, Default)]

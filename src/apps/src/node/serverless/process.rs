@@ -22,12 +22,10 @@ use tokio::{
 use trellis_bootstrap::SERVERLESS;
 use trellis_clock::timeout;
 use trellis_os::SocketPath;
+use trellis_requests::BYTES_MAX;
 
 use super::{Ended, Order, Program, SOCKET, Start};
-use crate::{
-    data::text::BYTES_MAX,
-    node::{client::command::output_of, driver::Reply},
-};
+use crate::node::{client::command::output_of, driver::Reply};
 
 #[expect(
     unsafe_code,

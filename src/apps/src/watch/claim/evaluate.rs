@@ -5,13 +5,13 @@
 use bigdecimal::BigDecimal;
 use serde_json::Value;
 use trellis_domain::NodeName;
+use trellis_requests::{
+    Condition, Incomparable, ValueRef, decimal, is_comparable, is_same, kind, unordered,
+};
 
 use super::{Claim, Comparison, Kind};
 use crate::{
-    data::text::unordered,
-    data::value::{ValueRef, decimal, is_comparable, is_same, kind},
     file::kinds::leader_condition,
-    request::condition::{Condition, Incomparable},
     watch::{
         quantifier::{Quantifier, Tally},
         view::{NodeAnswers, Reading, ValuesView},

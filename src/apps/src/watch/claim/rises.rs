@@ -8,15 +8,13 @@ use std::collections::BTreeMap;
 use bigdecimal::BigDecimal;
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
+use trellis_requests::decimal;
 
 use super::{Claim, Comparison, Finding, Kind};
-use crate::{
-    data::value::decimal,
-    watch::{
-        marks::{AT_REST_FOR, Mark},
-        quantifier::Quantifier,
-        view::NodeAnswers,
-    },
+use crate::watch::{
+    marks::{AT_REST_FOR, Mark},
+    quantifier::Quantifier,
+    view::NodeAnswers,
 };
 
 /// The rises of all nodes.

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use serde_json::json;
 use trellis_clock::Instant;
+use trellis_requests::{Answer, json};
 
 use super::*;
-use crate::{data::json, request::answer::Answer, watch::view::Sample};
+use crate::watch::view::Sample;
 
 impl Claim {
     /// Whether the claim holds in `view`; `None` if that is unknown.

@@ -3,16 +3,15 @@
 use node_http::BodyError;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_requests::{Answer, Request, shortened};
 
 use super::{Expectation, Outcome, SHOWN_CHARS_MAX, lock, problem};
 use crate::{
-    data::text::shortened,
     node::client::{
         NodeClient,
         call::{Call, Ending},
         response::{Response, Section, searched_in_body},
     },
-    request::{Request, answer::Answer},
     watch::{
         Problem,
         view::{ANSWER_WITHIN, Reading},
@@ -144,10 +143,8 @@ mod tests {
     use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 
     use super::*;
-    use crate::{
-        data::template::Variables, file::AppFile, node::application::FileApp,
-        watch::quantifier::Quantifier,
-    };
+    use crate::{file::AppFile, node::application::FileApp, watch::quantifier::Quantifier};
+    use trellis_requests::Variables;
 
     fn client_of(listener: &TcpListener) -> NodeClient {
         let listed_in = "test".to_owned();

@@ -4,7 +4,11 @@ use std::{mem, sync::LazyLock};
 
 use cucumber::gherkin::Step;
 use regex::{Captures, Regex};
-use trellis_apps::{Form, SEQUENCE, Tag, Text, parse_json, untyped, written_number};
+use trellis_requests::{
+    Form, SEQUENCE, Tag, Text,
+    json::{parse_json, written_number},
+    untyped,
+};
 use trellis_settings::{CellError, resolve_cell};
 
 use super::columns::Row;

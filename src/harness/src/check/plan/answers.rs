@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{Form, Text, conceal_credential};
+use trellis_requests::{Form, Text, conceal_credential};
 
 use super::Planner;
 use crate::{

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
-use trellis_apps::Text;
 use trellis_domain::NodeName;
+use trellis_requests::Text;
 use trellis_sessions::chain::{AccountRef, ChainFeature, NamedWallet, WalletRegistry};
 
 use super::Planner;

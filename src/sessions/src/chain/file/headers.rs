@@ -8,11 +8,12 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{ChainClient, ChainError, ChainTransfer, RequestError};
+use trellis_apps::{ChainClient, ChainError, ChainTransfer};
 use trellis_chain::{
     Block, BlockId, IdError, Output, Refusal, SourceError, SourceErrorKind, Transaction, TxId,
 };
 use trellis_clock::Instant;
+use trellis_requests::RequestError;
 
 /// The number of headers that are kept, besides those above the final block.
 const KEPT: usize = 512;

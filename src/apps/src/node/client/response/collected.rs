@@ -9,13 +9,10 @@ use futures::{
     future::{BoxFuture, Shared},
 };
 use serde_json::Value;
+use trellis_requests::{BYTES_MAX, Received, Request, RequestError, ValueRef, json};
 
 use super::{Part, Response};
-use crate::{
-    data::{json, text::BYTES_MAX, value::ValueRef},
-    node::client::NodeClient,
-    request::{Request, answer::Received, error::RequestError},
-};
+use crate::node::client::NodeClient;
 
 /// A list beside the fields of an answer.
 pub(super) struct Collected {

@@ -1,0 +1,183 @@
+//! Texts that nodes and commands print: their limit, their values, and their form in messages.
+
+use std::{collections::HashMap, sync::LazyLock};
+
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::data::json::{self, JsonError};
+
+/// The size limit of an answer.
+pub const BYTES_MAX: usize = 16 << 20;
+
+/// The value of a text that is not JSON.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub enum TextForm {
+    /// The text as it is.
+    String,
+    /// The trimmed text, or its lines such as `role:master` for a filter that needs fields.
+    Table,
+}
+
+/// The first `chars_max` characters of `text`, with a mark if there are more.
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Whether `part` is in `text`. JSON may spell a string with escapes, such as `caf\u00e9`.
+pub fn has_text(text: &str, part: &str) -> bool {
+    let is_decoded_part = || serde_json::from_str(text).is_ok_and(|it| has_in_string(&it, part));
+    text.contains(part) || text.contains('\\') && is_decoded_part()
+}
+
+/// Whether `part` is in any string or key of `json`.
+fn has_in_string(json: &Value, part: &str) -> bool {
+    match json {
+        Value::String(text) => text.contains(part),
+        Value::Array(items) => items.iter().any(|item| has_in_string(item, part)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(key, value)| key.contains(part) || has_in_string(value, part)),
+        _ => false,
+    }
+}
+
+/// The fields of a text whose lines are like `role:master`. The value of a repeated one is unknown.
+pub fn fields_of(value: &Value) -> Option<Value> {
+    let mut table = table_of(value.as_str()?).ok()??;
+    for name in table.repeated {
+        table.fields[name] = json::missing();
+    }
+    Some(table.fields)
+}
+
+/// Nodes may print the same fields in different orders, so such lines are compared as a table.
+pub fn unordered(value: Value) -> Value {
+    let lines = value.as_str().filter(|text| text.contains('\n'));
+    let table = lines.and_then(|text| parse_text(text).ok());
+    table.filter(Value::is_object).unwrap_or(value)
+}
+
+/// The table of `text` if that has all of its lines, or else the trimmed text.
+pub(crate) fn parse_text(text: &str) -> Result<Value, String> {
+    let table = table_of(text)?.filter(|it| it.repeated.is_empty());
+    Ok(table.map_or_else(|| text.trim().into(), |it| it.fields))
+}
+
+/// Lines such as `role:master`.
+pub(crate) struct Table<'a> {
+    /// Those whose name occurs once.
+    pub(crate) fields: Value,
+    /// The other names.
+    pub(crate) repeated: Vec<&'a str>,
+}
+
+pub(crate) fn table_of(text: &str) -> Result<Option<Table<'_>>, String> {
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut pairs = Vec::new();
+    for line in lines {
+        let is_metrics = line.starts_with("# TYPE ") || line.starts_with("# HELP ");
+        if line.starts_with('#') && !is_metrics {
+            continue;
+        }
+        match pair(line) {
+            None => return Ok(None),
+            Some(_) if pairs.len() == json::VALUES_MAX => return Err(json::too_many_values()),
+            Some(pair) => pairs.push(pair),
+        }
+    }
+    match pairs[..] {
+        [] => return Ok(None),
+        // An address, a time or a URL.
+        [(key, value)] if !key.contains(char::is_alphabetic) || value.starts_with("//") => {
+            return Ok(None);
+        }
+        _ => {}
+    }
+    let mut counts = HashMap::<&str, usize>::new();
+    for (key, _) in &pairs {
+        *counts.entry(key).or_default() += 1;
+    }
+    counts.retain(|_, count| *count > 1);
+    pairs.retain(|(key, _)| !counts.contains_key(key));
+    let repeated = counts.into_keys().collect();
+    // The limits apply to the values of all lines together.
+    let values = pairs.iter().map(|(key, value)| match json::read(value) {
+        Err(JsonError::Syntax(_)) => format!("{}:{}", Value::from(*key), Value::from(*value)),
+        Err(JsonError::Unreadable(_)) if !value.starts_with(['[', '{']) => {
+            format!("{}:{}", Value::from(*key), Value::from(*value))
+        }
+        _ => format!("{}:{value}", Value::from(*key)),
+    });
+    let fields = json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))?;
+    Ok(Some(Table { fields, repeated }))
+}
+
+fn pair(line: &str) -> Option<(&str, &str)> {
+    let (key, value) = line.split_once([':', '=', '\t'])?;
+    let is_key = |c: char| c.is_alphanumeric() || "_.- ".contains(c);
+    (!key.is_empty() && key.chars().all(is_key)).then(|| (key.trim(), value.trim()))
+}
+
+/// A string without its quotes, other values as JSON, and nothing for `null`.
+pub fn as_text(value: Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other if json::is_missing(&other) => None,
+        other => Some(json::json_text(&other)),
+    }
+}
+
+/// Keeps the private keys in `text` out of all messages. Call it where a key is made, read or received.
+pub fn conceal_keys(text: &str) {
+    static KEY: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)").expect("the expression is valid")
+    });
+    // Each answer passes here, and a search for groups is much slower.
+    if !KEY.is_match(text) {
+        return;
+    }
+    for key in KEY.captures_iter(text) {
+        // The line breaks may be those of a JSON string.
+        let lines = key[1].split("\\n").flat_map(str::split_whitespace);
+        lines
+            .filter(|line| line.len() >= 8)
+            .for_each(readable::conceal);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn lines_with_a_repeated_name_are_no_table() {
+        let keys = json!("cart:7\nuser:1\nuser:3");
+        assert_eq!(unordered(keys.clone()), keys);
+        let fields = json!({"cart": 7, "user": json::missing()});
+        assert_eq!(fields_of(&keys), Some(fields));
+    }
+
+    #[test]
+    fn only_lines_of_pairs_are_fields() {
+        let info = "# Replication\r\nrole:master\r\nconnected_slaves:2\r\nid:00ff\r\nos:A 'B'\r\nrev:12e4567\r\n";
+        let expected = json!({"role": "master", "connected_slaves": 2, "id": "00ff", "os": "A 'B'", "rev": "12e4567"});
+        assert_eq!(parse_text(info), Ok(expected));
+        for text in [
+            "PONG",
+            "a: 1\nand so on",
+            "10.0.0.1:8300",
+            "http://node/",
+            "# TYPE job:rate gauge\njob:rate 5",
+        ] {
+            assert_eq!(parse_text(&format!("{text}\n")), Ok(json!(text)));
+        }
+    }
+}

@@ -1,0 +1,425 @@
+//! References to a part of an answer, and comparisons of JSON values.
+
+use std::{collections::BTreeMap, fmt, str::FromStr};
+
+use bigdecimal::BigDecimal;
+use serde_json::Value;
+
+use crate::data::{
+    decode_reference,
+    filter::Filter,
+    json::{self, JsonError},
+    metrics,
+    text::fields_of,
+};
+
+/// Characters that suggest quotes, a placeholder, a list or a pattern.
+const NOT_IN_WORDS: &str = "\"'`‘’“”<>[]{}()|&,;*\\";
+/// Characters without a width that come with pasted text: the soft hyphen, spaces, marks of direction and the byte order mark.
+const INVISIBLE: [char; 6] = [
+    '\u{ad}', '\u{200b}', '\u{200e}', '\u{200f}', '\u{2060}', '\u{feff}',
+];
+
+/// A value of a node, as features write it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ValueRef {
+    /// `status/leader`: a JSON Pointer into the answer of a `watch`, by default the first one.
+    Watched {
+        /// The name of the watch.
+        watch: Option<String>,
+        /// The JSON Pointer; empty for the whole answer. Or a jq filter in backticks, which the application file adds to the request.
+        pointer: String,
+    },
+    /// `metric name{label="x"}`: the sum of the matching series.
+    Metric {
+        /// The name of the metric.
+        name: String,
+        /// The labels that a series must have.
+        labels: BTreeMap<String, String>,
+    },
+}
+
+impl ValueRef {
+    /// The jq filter that it has in place of a pointer.
+    pub fn filter(&self) -> Option<&str> {
+        match self {
+            Self::Watched { pointer, .. } => pointer.strip_circumfix('`', '`'),
+            Self::Metric { .. } => None,
+        }
+    }
+
+    /// Whether it names the field `name` of an answer.
+    pub fn reads(&self, name: &str) -> bool {
+        match self.filter() {
+            Some(code) => Filter::new(code).is_ok_and(|it| it.reads(name)),
+            None => self.pointer().and_then(|it| it.split('/').nth(1)) == Some(name),
+        }
+    }
+
+    /// Its place in the result of its request, which has applied any filter. A metric has none.
+    pub fn pointer(&self) -> Option<&str> {
+        match self {
+            _ if self.filter().is_some() => Some(""),
+            Self::Watched { pointer, .. } => Some(pointer),
+            Self::Metric { .. } => None,
+        }
+    }
+
+    /// Finds the value in an answer: JSON, lines such as `role:master`, or the text of metrics.
+    pub fn find(&self, answer: &Value) -> Option<Value> {
+        match self {
+            Self::Watched { .. } => {
+                let pointer = self.pointer()?;
+                let whole = (pointer == "/").then_some(answer);
+                let Some(found) = answer.pointer(pointer).or(whole) else {
+                    return fields_of(answer)?.pointer(pointer).cloned();
+                };
+                (!json::is_missing(found)).then(|| found.clone())
+            }
+            Self::Metric { name, labels } => metrics::sum(answer.as_str()?, name, labels),
+        }
+    }
+}
+
+impl FromStr for ValueRef {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(metric) = text.strip_prefix("metric ") {
+            let (name, labels) = metric.split_once('{').unwrap_or((metric, "}"));
+            let labels = metrics::parse_labels(labels);
+            return match labels {
+                Some((labels, "")) if !name.is_empty() => Ok(Self::Metric {
+                    name: name.to_owned(),
+                    labels: labels
+                        .into_iter()
+                        .map(|(name, value)| (name, decode_reference(&value)))
+                        .collect(),
+                }),
+                _ => Err(format!(
+                    "{metric:?} is not a metric such as requests_total{{method=\"GET\"}}"
+                )),
+            };
+        }
+        if let Some((watch, rest)) = split_at_filter(text) {
+            let code = rest.strip_suffix('`');
+            Filter::new(code.ok_or_else(|| format!("the filter in {text:?} has no closing backtick; in a table, write each | as \\|"))?)?;
+            return Ok(Self::Watched {
+                watch: (!watch.is_empty()).then(|| watch.to_owned()),
+                pointer: format!("`{rest}"),
+            });
+        }
+        let slash = text.find('/').unwrap_or(text.len());
+        let (watch, pointer) = text.split_at(slash);
+        if text.is_empty() || text.contains(char::is_whitespace) {
+            return Err(format!("{text:?} is not a value such as status/leader"));
+        }
+        Ok(Self::Watched {
+            watch: (!watch.is_empty()).then(|| watch.to_owned()),
+            pointer: decode_reference(pointer),
+        })
+    }
+}
+
+/// The name before the opening backtick of a filter, and the text after that backtick.
+pub(super) fn split_at_filter(text: &str) -> Option<(&str, &str)> {
+    text.split_once('`')
+        .filter(|(name, _)| !name.contains(['/', ' ']))
+}
+
+impl fmt::Display for ValueRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Watched { watch, pointer } => {
+                write!(f, "{}{pointer}", watch.as_deref().unwrap_or_default())
+            }
+            Self::Metric { name, labels } => {
+                write!(f, "metric {name}")?;
+                let labels: Vec<String> = labels
+                    .iter()
+                    .map(|(name, value)| format!("{name}={value:?}"))
+                    .collect();
+                if labels.is_empty() {
+                    return Ok(());
+                }
+                write!(f, "{{{}}}", labels.join(","))
+            }
+        }
+    }
+}
+
+/// A number that can be ordered.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Number {
+    NegativeInfinity,
+    Finite(BigDecimal),
+    Infinity,
+}
+
+/// What [`decimal`] accepts, or an infinity; `None` for NaN.
+pub(crate) fn number(value: &Value) -> Option<Number> {
+    match json::number_text(value) {
+        Some(json::INFINITY) => Some(Number::Infinity),
+        Some(json::NEGATIVE_INFINITY) => Some(Number::NegativeInfinity),
+        _ => decimal(value).map(Number::Finite),
+    }
+}
+
+/// A finite number, or a string of digits, as an exact decimal: some systems write large numbers as text.
+pub fn decimal(value: &Value) -> Option<BigDecimal> {
+    match value {
+        Value::Number(number) => number.to_string().parse().ok(),
+        Value::String(text) => {
+            let digits = text.trim_prefix('-');
+            let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
+                && digits.ends_with(|c: char| c.is_ascii_digit())
+                && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
+            is_number.then(|| json::decimal(text))?
+        }
+        other => json::decimal(json::number_text(other)?),
+    }
+}
+
+/// The value of a cell, a header or a cookie. These have no types, so digits fit both a number and a string.
+pub fn untyped(text: String) -> Value {
+    let value = Value::from(text);
+    let digits = value.as_str().filter(|_| decimal(&value).is_some());
+    digits.map(json::digits).unwrap_or(value)
+}
+
+/// Whether `value` can be compared: NaN and the incomplete result of a filter do not even equal themselves.
+pub fn is_comparable(value: &Value) -> bool {
+    json::number_text(value) != Some(json::NAN) && !json::has_missing(value)
+}
+
+/// The type of a value, for messages.
+pub fn kind(value: &Value) -> &'static str {
+    match (value, json::number_text(value)) {
+        (_, Some(json::NAN)) => "NaN",
+        (Value::Number(_), _) | (_, Some(_)) => "a number",
+        (Value::Null, _) => "null",
+        (Value::Bool(_), _) => "a boolean",
+        (Value::String(_), _) => "a string",
+        _ if json::has_missing(value) => "an incomplete value",
+        (Value::Array(_), _) => "a list",
+        (Value::Object(_), _) => "a table",
+    }
+}
+
+fn is_number(value: &Value) -> bool {
+    value.is_number() || json::number_text(value).is_some()
+}
+
+/// Whether two JSON values are the same; `1` and `1.0` are, `1` and `"1"` are not.
+///
+/// NaN is the same as nothing, and so is a part of a filter's result that the node did not report.
+pub fn is_same(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::Number(one), Value::Number(other)) if one == other => true,
+        (Value::String(text), digits) | (digits, Value::String(text))
+            if json::digits_text(digits).is_some() =>
+        {
+            json::digits_text(digits) == Some(text)
+        }
+        _ if is_number(one) && is_number(other) => {
+            number(one).is_some_and(|one| Some(one) == number(other))
+        }
+        _ if json::is_missing(one) => false,
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() == other.len()
+                && one
+                    .iter()
+                    .zip(other)
+                    .all(|(one, other)| is_same(one, other))
+        }
+        (Value::Object(one), Value::Object(other)) => {
+            let has = |(key, value)| other.get(key).is_some_and(|found| is_same(value, found));
+            one.len() == other.len() && one.iter().all(has)
+        }
+        _ => one == other,
+    }
+}
+
+/// The same, for lists in any order.
+pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        _ if is_number(one) || json::is_missing(one) => is_same(one, other),
+        (Value::Array(one), Value::Array(other)) => {
+            let mut left: Vec<&Value> = other.iter().collect();
+            let mut take = |value| {
+                let index = left
+                    .iter()
+                    .position(|found| is_same_in_any_order(value, found));
+                index.map(|index| left.swap_remove(index)).is_some()
+            };
+            one.len() == other.len() && one.iter().all(&mut take)
+        }
+        (Value::Object(one), Value::Object(other)) => {
+            let has = |(key, value)| {
+                let found = other.get(key);
+                found.is_some_and(|found| is_same_in_any_order(value, found))
+            };
+            one.len() == other.len() && one.iter().all(has)
+        }
+        _ => is_same(one, other),
+    }
+}
+
+/// A literal in a feature: JSON, or one plain word, which is a string.
+///
+/// # Errors
+/// Anything else. Taken as a string, a mistake such as `a or b` would differ from every value.
+pub(crate) fn literal(text: &str) -> Result<Value, String> {
+    let is_syntax = |c: char| c.is_whitespace() || NOT_IN_WORDS.contains(c);
+    let is_invisible = |c: char| c.is_control() || INVISIBLE.contains(&c);
+    match json::read(text) {
+        Ok(value) => Ok(value),
+        Err(JsonError::Unreadable(problem)) => Err(problem),
+        Err(JsonError::Syntax(error)) if text.starts_with(['"', '[', '{']) => {
+            Err(format!("{text} is not valid JSON: {error}"))
+        }
+        Err(_) if text.contains(is_invisible) => Err(format!(
+            "{text:?} has an invisible character, so it is not one plain word; type it again"
+        )),
+        Err(_) if text.is_empty() || text.contains(is_syntax) => Err(format!(
+            "{text} is neither JSON nor one plain word; to compare with this text, write {}",
+            Value::from(text)
+        )),
+        Err(_) => Ok(Value::from(text)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn value_references_round_trip_through_text() {
+        for text in [
+            "status/leader",
+            "/leader",
+            "peers",
+            "metric up",
+            "metric requests{method=\"GET\"}",
+        ] {
+            assert_eq!(text.parse::<ValueRef>().unwrap().to_string(), text);
+        }
+        for text in ["", "a b", "metric up{a", "metric {a=\"b\"}"] {
+            assert!(text.parse::<ValueRef>().is_err(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn only_strings_of_digits_are_numbers() {
+        for (value, is_number) in [
+            (json!("18446744073709551616"), true),
+            (json!("-1.5"), true),
+            (json!("1e5"), false),
+            (json!("1."), false),
+            (json!(""), false),
+            (json!("-"), false),
+            (json!(true), false),
+        ] {
+            assert_eq!(decimal(&value).is_some(), is_number, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_bare_literal_is_one_plain_word() {
+        for word in [
+            "leader",
+            "v1.2+3",
+            "127.0.0.1:80",
+            "a/b",
+            "YQ==",
+            "Zürich",
+            "007",
+        ] {
+            assert_eq!(literal(word), Ok(json!(word)));
+        }
+        for mistake in [
+            "up or down",
+            "'up'",
+            "“up”",
+            "<state>",
+            "up|down",
+            "up,down",
+            "up*",
+            "up\u{200b}",
+            "\u{1b}up",
+            "",
+        ] {
+            let error = literal(mistake).unwrap_err();
+            assert!(error.contains("one plain word"), "{error}");
+        }
+        assert_eq!(literal("\"up or down\""), Ok(json!("up or down")));
+    }
+
+    #[test]
+    fn numbers_are_compared_with_all_their_digits() {
+        let value = |text: &str| literal(text).unwrap();
+        for (low, high) in [
+            ("18446744073709551616", "18446744073709551617"),
+            ("-9223372036854775810", "-9223372036854775809"),
+            ("0.1", "0.10000000000000000001"),
+            ("1e400", "1e401"),
+        ] {
+            assert!(number(&value(low)).unwrap() < number(&value(high)).unwrap());
+            assert!(!is_same(&value(low), &value(high)), "{low}");
+            assert!(is_same(&value(low), &value(low)), "{low}");
+            assert_eq!(kind(&value(high)), "a number");
+        }
+        assert!(is_same(&value("1e20"), &value("100000000000000000000")));
+        let digits = "18446744073709551617";
+        assert!(!is_same(&value(digits), &json!(digits)));
+    }
+
+    #[test]
+    fn infinity_is_a_number_and_nan_is_not() {
+        let metric = |value: &str| {
+            let name: ValueRef = "metric m".parse().unwrap();
+            name.find(&json!(format!("m {value}"))).unwrap()
+        };
+        let ordered = ["-Inf", "-1e300", "1e300", "+Inf"].map(|it| number(&metric(it)).unwrap());
+        assert!(ordered.is_sorted_by(|low, high| low < high));
+        assert_eq!(kind(&metric("+Inf")), "a number");
+        let nan = metric("NaN");
+        assert_eq!((number(&nan), kind(&nan)), (None, "NaN"));
+        assert!(!is_same(&nan, &nan) && !is_same_in_any_order(&nan, &nan));
+    }
+
+    #[test]
+    fn a_missing_part_of_a_filter_result_is_not_a_value() {
+        let result = json!({"a": 1, "b": json::missing()});
+        let find = |text: &str| text.parse::<ValueRef>().unwrap().find(&result);
+        assert_eq!((find("w/a"), find("w/b")), (Some(json!(1)), None));
+        assert_eq!(kind(&find("w").unwrap()), "an incomplete value");
+        assert!(!is_same(&result, &result));
+    }
+
+    #[test]
+    fn a_slash_is_the_whole_answer() {
+        let whole: ValueRef = "/".parse().unwrap();
+        assert_eq!(whole.find(&json!("PONG")), Some(json!("PONG")));
+        assert_eq!(whole.find(&json!({"": 1})), Some(json!(1)));
+    }
+
+    #[test]
+    fn lists_are_compared_with_or_without_order() {
+        let (one, other) = (json!([1, {"a": [2, 3]}]), json!([{"a": [3, 2]}, 1.0]));
+        assert!(is_same_in_any_order(&one, &other) && !is_same(&one, &other));
+        assert!(!is_same_in_any_order(&json!([1, 1, 2]), &json!([1, 2, 2])));
+        assert!(!is_same(&json!(3), &json!("3")));
+    }
+
+    proptest! {
+        #[test]
+        fn numbers_and_their_texts_are_one_decimal(number in any::<i64>()) {
+            let text = Value::from(number.to_string());
+            prop_assert_eq!(decimal(&Value::from(number)), decimal(&text));
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! What a request and its response are, and the languages in which users write about them.
+//!
+//! `data` has templates, jq filters and JSON with exact numbers. `request` has a [`Request`], its [`Answer`], and a [`Condition`] on that.
+//! This crate sends nothing and knows no application.
+
+pub mod data;
+mod request;
+
+pub use data::{
+    difference::{OtherFields, first_difference, json_with_values},
+    escape::{self, Escape, OPERANDS},
+    filter::{Filter, keys_in},
+    json,
+    placeholders::{digits::with_fitting_digits, with_resolved_link},
+    recorded::{self, Form, Tag, Text},
+    template::{self, ROOTS, SEQUENCE, Variables},
+    text::{BYTES_MAX, TextForm, as_text, conceal_keys, fields_of, has_text, shortened, unordered},
+    value::{ValueRef, decimal, is_comparable, is_same, is_same_in_any_order, kind, untyped},
+    worker::DONE_WITHIN,
+};
+pub use request::{
+    HTTP, METRICS, Request, RequestKind,
+    answer::{Answer, Extent, Received, response_in},
+    condition::{Condition, Incomparable},
+    cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
+    credentials::{conceal_credential, credentials_in, is_authorization},
+    error::RequestError,
+    error_filter::{ErrorFilter, is_set},
+    events,
+    guess::{
+        Guess, Purpose,
+        signs::{Fields, Sign, is_empty, is_error_line, is_only_error, is_outcome, is_page},
+    },
+    payload::{FORM, Field, JSON, is_json_type},
+    reader::{NoAnswer, ValueReader, cannot_have, is_shown},
+    rpc,
+    spelling::Spelling,
+    split_filter,
+    stub_request::{StubRequest, form_decoded, form_fields, header_object},
+    wording,
+};

@@ -1,0 +1,442 @@
+//! Conditions on a value, such as `status/leader = "n1"`.
+
+#[cfg(test)]
+mod placeholder_tests;
+
+use std::{cmp::Ordering, fmt, str::FromStr};
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::error_filter::is_set;
+use crate::data::{
+    self,
+    json::{self, json_text, number_text},
+    placeholders::digits::{with_fitting_digits, without_quotes_for_digits},
+    text::fields_of,
+    value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
+};
+
+/// A value and the test that it must pass.
+#[derive(Debug, Clone)]
+pub struct Condition {
+    /// The value.
+    pub value: ValueRef,
+    test: Test,
+    text: String,
+}
+
+#[derive(Debug, Clone)]
+enum Test {
+    Exists,
+    /// A filter alone. Its result always exists, even if it is `false`.
+    IsSet,
+    Equals(Value),
+    Differs(Value),
+    /// The accepted results of comparing the value with the literal.
+    Ordered(&'static [Ordering], Value),
+    /// Also as the text to look for in a string or among keys, where `1.10` is not `1.1`.
+    Contains(Value, String),
+    Matches(Regex),
+}
+
+/// The operators, for error messages.
+const OPERATORS: &str = "=, !=, <, <=, >, >=, containing, matching";
+
+/// A value that a condition can neither accept nor reject.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Incomparable {
+    found: &'static str,
+    expected: &'static str,
+}
+
+impl Incomparable {
+    /// `found`, where the condition needs what is `expected`.
+    pub fn new(found: &Value, expected: &'static str) -> Self {
+        let found = kind(found);
+        Self { found, expected }
+    }
+}
+
+impl fmt::Display for Incomparable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { found, expected } = self;
+        write!(
+            f,
+            "the value is {found}, and the comparison needs {expected}"
+        )
+    }
+}
+
+impl Condition {
+    /// Whether `found` is known to pass the test. A missing value and one of another type fail every test, even `!=`.
+    pub fn holds(&self, found: Option<&Value>) -> bool {
+        self.test(found) == Ok(true)
+    }
+
+    /// Why the test says nothing about `found`, if it has the wrong type or is NaN.
+    pub fn mismatch(&self, found: Option<&Value>) -> Option<String> {
+        self.test(found).err().map(|why| why.to_string())
+    }
+
+    /// What a message adds if `found` does not meet it.
+    pub fn advice_for(&self, found: Option<&Value>) -> &'static str {
+        match (&self.test, found) {
+            (Test::Contains(_, text), Some(object @ Value::Object(_)))
+                if json_text(object).contains(text) =>
+            {
+                "\nin an object, `containing` looks for a whole key; to search the text, write `the answer contains`"
+            }
+            _ => "",
+        }
+    }
+
+    /// Whether it holds for all values but one.
+    pub fn denies(&self) -> bool {
+        matches!(self.test, Test::Differs(_))
+    }
+
+    /// The condition in `text`, with the values for which its placeholders stand.
+    ///
+    /// # Errors
+    /// An invalid condition.
+    pub fn with_values(text: &str) -> Result<Self, String> {
+        let mut condition: Self = data::fill_condition(&with_fitting_digits(text)).parse()?;
+        condition.text = data::fill_condition(&without_quotes_for_digits(text));
+        // No written literal is both a number and a string.
+        if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
+            &mut condition.test
+            && let Some(untyped) = data::untyped_operand(text)
+        {
+            *operand = json::parse_json(&untyped)?;
+        }
+        Ok(condition)
+    }
+
+    /// The condition that `value` exists, whatever it is.
+    pub fn existence_of(value: ValueRef) -> Self {
+        Self {
+            text: value.to_string(),
+            test: Test::Exists,
+            value,
+        }
+    }
+
+    /// Whether it compares the value, instead of testing that it exists.
+    pub fn compares(&self) -> bool {
+        !matches!(self.test, Test::Exists)
+    }
+
+    /// Whether it is a filter alone, for which no result is a plain "no", as with `select`.
+    pub fn is_bare_filter(&self) -> bool {
+        matches!(self.test, Test::IsSet)
+    }
+
+    /// The text that it looks for, if it is `containing` on a whole value without a filter.
+    pub fn searched_text(&self) -> Option<&str> {
+        let is_whole = self.value.filter().is_none() && matches!(self.value.pointer()?, "" | "/");
+        match &self.test {
+            Test::Contains(_, text) if is_whole => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Whether it asks for a text, and `found` has that.
+    pub fn finds_text_in(&self, found: &Value) -> bool {
+        matches!(
+            self.test,
+            Test::Contains(..) | Test::Matches(_) | Test::Equals(Value::String(_))
+        ) && self.holds(Some(found))
+    }
+
+    /// Whether `found` passes the test.
+    ///
+    /// # Errors
+    /// A value of the wrong type, or NaN. `null` stands for no value, and fits every type.
+    pub fn test(&self, found: Option<&Value>) -> Result<bool, Incomparable> {
+        let Some(found) = found else {
+            // jq gives `null` for a misspelt key, but also for a search without a result.
+            if self.value.filter().is_some() && matches!(self.test, Test::Equals(Value::Null)) {
+                return Err(Incomparable {
+                    found: "no `null` of the response",
+                    expected: "one; to accept any other, write `== null` inside the filter",
+                });
+            }
+            return Ok(false);
+        };
+        match &self.test {
+            Test::Exists => Ok(true),
+            _ if !is_comparable(found) => Err(Incomparable::new(found, "a known value")),
+            Test::IsSet => Ok(is_set(found)),
+            Test::Equals(value) => equals(found, value),
+            Test::Differs(value) => equals(found, value).map(|is_equal| !is_equal),
+            Test::Ordered(..) | Test::Contains(..) if found.is_null() => Ok(false),
+            Test::Ordered(orders, value) => {
+                let both = number(found).zip(number(value));
+                let order = both.map(|(found, value)| orders.contains(&found.cmp(&value)));
+                order.ok_or_else(|| Incomparable::new(found, "a number"))
+            }
+            Test::Contains(value, written) => contains(found, value, written),
+            Test::Matches(regex) => Ok(regex.is_match(&text_of(found))),
+        }
+    }
+}
+
+/// The literal after `=` or `!=`. A word such as `007` is no number in JSON, so it stands for that number and for that string.
+fn operand(text: &str) -> Result<Value, String> {
+    if json::decimal(text).is_some() && json::check_syntax(text).is_err() {
+        return Ok(json::digits(text));
+    }
+    literal(text)
+}
+
+fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
+    if found.is_string() && json::digits_text(value).is_some() {
+        return Ok(is_same(found, value));
+    }
+    if let Some(fields) = (value.is_object() && number_text(value).is_none())
+        .then(|| fields_of(found))
+        .flatten()
+    {
+        return Ok(is_same(&fields, value));
+    }
+    if found.is_null() || value.is_null() || kind(found) == kind(value) {
+        return Ok(is_same(found, value));
+    }
+    Err(Incomparable::new(found, kind(value)))
+}
+
+fn contains(found: &Value, part: &Value, written: &str) -> Result<bool, Incomparable> {
+    // A number with many digits is stored as a table.
+    let is_table = |value: &Value| value.is_object() && number_text(value).is_none();
+    let is_scalar = !part.is_array() && !is_table(part);
+    match found {
+        Value::Array(list) => {
+            let results: Vec<_> = list.iter().map(|entry| equals(entry, part)).collect();
+            if results.contains(&Ok(true)) {
+                return Ok(true);
+            }
+            let unknown = results.into_iter().find_map(Result::err);
+            unknown.map_or(Ok(false), Err)
+        }
+        Value::String(text) if is_scalar => Ok(text.contains(written)),
+        Value::Object(table) if is_scalar && is_table(found) => Ok(table.contains_key(written)),
+        _ if is_scalar => Err(Incomparable::new(found, "a string, a list or a table")),
+        _ => Err(Incomparable::new(found, "a list")),
+    }
+}
+
+/// A string without its quotes; any other value as JSON.
+fn text_of(value: &Value) -> String {
+    let text = value.as_str().map(str::to_owned);
+    text.unwrap_or_else(|| json_text(value))
+}
+
+impl FromStr for Condition {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        let (value, rest) = crate::data::split_reference(text);
+        let (operator, wanted) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
+        let wanted = wanted.trim();
+        if !operator.is_empty() && wanted.is_empty() {
+            return Err(format!("{text:?} needs a value after the operator"));
+        }
+        let ordered = |orders: &'static [Ordering]| {
+            let value = literal(wanted)?;
+            match decimal(&value) {
+                Some(_) => Ok(Test::Ordered(orders, value)),
+                None => Err(format!(
+                    "{wanted} is not a number, which {operator} requires"
+                )),
+            }
+        };
+        let value: ValueRef = value.parse()?;
+        let test =
+            match operator {
+                "" if value.filter().is_some() => Test::IsSet,
+                "" => Test::Exists,
+                "=" => Test::Equals(operand(wanted)?),
+                "!=" => Test::Differs(operand(wanted)?),
+                "<" => ordered(&[Ordering::Less])?,
+                "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
+                ">" => ordered(&[Ordering::Greater])?,
+                ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
+                "containing" => {
+                    let part = literal(wanted)?;
+                    let written = part.as_str().unwrap_or(wanted).to_owned();
+                    Test::Contains(part, written)
+                }
+                "matching" => {
+                    let quoted = wanted
+                        .starts_with('"')
+                        .then(|| literal(wanted))
+                        .transpose()?;
+                    let pattern = quoted.as_ref().and_then(Value::as_str).unwrap_or(wanted);
+                    let regex = Regex::new(pattern);
+                    Test::Matches(regex.map_err(|error| {
+                        format!("{pattern:?} is not a regular expression: {error}")
+                    })?)
+                }
+                other => {
+                    return Err(format!("unknown operator {other:?}; known: {OPERATORS}"));
+                }
+            };
+        Ok(Self {
+            value,
+            test,
+            text: text.to_owned(),
+        })
+    }
+}
+
+/// The source text.
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+
+    fn holds(condition: &str, found: Value) -> bool {
+        let condition: Condition = condition.parse().unwrap();
+        condition.holds(Some(&found))
+    }
+
+    #[test]
+    fn values_are_compared_as_json() {
+        for (condition, found, expected) in [
+            ("/a", json!(null), true),
+            ("/a = null", json!(null), true),
+            ("/a = 3", json!(3), true),
+            ("/a = 3", json!("3"), false),
+            ("/a = \"3\"", json!("3"), true),
+            ("/a = 007", json!("007"), true),
+            ("/a = 007", json!(7), true),
+            ("/a != 007", json!("7"), true),
+            ("/a != 3", json!(4), true),
+            ("/a != 3", json!(null), true),
+            ("/a = ok", json!("ok"), true),
+            ("/a = \"a b\"", json!("a b"), true),
+            ("/a = [1,2]", json!([1, 2]), true),
+            ("/a > 9", json!("18446744073709551616"), true),
+            ("/a < 9", json!("10"), false),
+            ("/a >= 0.3", json!(0.3), true),
+            ("/a <= 2", json!(true), false),
+            ("/a containing b", json!("abc"), true),
+            ("/a containing b", json!(["a", "b"]), true),
+            ("/a containing b", json!({"b": 1}), true),
+            ("/a containing 1", json!("1"), true),
+            ("/a containing 1.10", json!("1.19"), false),
+            ("/a containing 1.10", json!([1.1]), true),
+            ("/a matching ^v[0-9]+", json!("v12"), true),
+            ("/a matching [a-c] ", json!("b"), true),
+            ("/a matching ^1", json!(12), true),
+        ] {
+            assert_eq!(
+                holds(condition, found.clone()),
+                expected,
+                "{condition} of {found}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_value_of_another_type_is_unknown() {
+        for (condition, found, expected) in [
+            ("/a = true", json!("true"), None),
+            ("/a != 3", json!("3"), None),
+            ("/a < 3", json!("soon"), None),
+            ("/a containing 1", json!(1), None),
+            ("/a containing 1", json!(["1"]), None),
+            ("/a containing [1]", json!("[1]"), None),
+            ("/a containing {}", json!({"{}": 1}), None),
+            ("/a containing 1", json!(["1", 1]), Some(true)),
+            ("/a containing 1", json!([2, null]), Some(false)),
+            ("/a containing 1", json!({"1": 0}), Some(true)),
+            ("/a containing a", json!(null), Some(false)),
+            ("/a < 3", json!(null), Some(false)),
+            ("/a = 3", json!(null), Some(false)),
+            ("/a = null", json!(3), Some(false)),
+        ] {
+            let parsed: Condition = condition.parse().unwrap();
+            let result = parsed.test(Some(&found)).ok();
+            assert_eq!(result, expected, "{condition} of {found}");
+        }
+    }
+
+    #[test]
+    fn a_mismatch_names_both_types() {
+        for (text, found, expected) in [
+            (
+                "/a = true",
+                json!("true"),
+                "a string, and the comparison needs a boolean",
+            ),
+            (
+                "/a containing 1",
+                json!(1),
+                "needs a string, a list or a table",
+            ),
+            (
+                "/a containing [1]",
+                json!(1),
+                "a number, and the comparison needs a list",
+            ),
+        ] {
+            let condition: Condition = text.parse().unwrap();
+            let mismatch = condition.mismatch(Some(&found)).unwrap();
+            assert!(mismatch.ends_with(expected), "{mismatch}");
+            assert_eq!(condition.to_string(), text);
+        }
+    }
+
+    #[test]
+    fn a_missing_value_fails_every_condition() {
+        for condition in ["/a", "/a = 1", "/a != 1", "/a < 1", "/a matching ."] {
+            assert!(
+                !condition.parse::<Condition>().unwrap().holds(None),
+                "{condition}"
+            );
+        }
+    }
+
+    #[test]
+    fn blanks_in_labels_belong_to_the_metric() {
+        let condition: Condition = "metric up{job=\"a b\"} = 1".parse().unwrap();
+        assert!(condition.holds(condition.value.find(&json!("up{job=\"a b\"} 1")).as_ref()));
+    }
+
+    #[test]
+    fn malformed_conditions_are_explained() {
+        for (condition, expected) in [
+            ("/a is 3", "unknown operator \"is\""),
+            ("/a =", "needs a value after the operator"),
+            ("/a > many", "many is not a number"),
+            ("/a = \"x", "not valid JSON"),
+            ("/a matching (", "not a regular expression"),
+        ] {
+            let error = condition.parse::<Condition>().unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn exactly_one_order_holds(found in any::<i64>(), wanted in any::<i64>(), as_text: bool) {
+            let found = if as_text { Value::from(found.to_string()) } else { Value::from(found) };
+            let holding = ["<", "=", ">"].into_iter().filter(|operator| match *operator {
+                "=" => !holds(&format!("/a < {wanted}"), found.clone()) && holds(&format!("/a <= {wanted}"), found.clone()),
+                operator => holds(&format!("/a {operator} {wanted}"), found.clone()),
+            });
+            prop_assert_eq!(holding.count(), 1);
+        }
+    }
+}

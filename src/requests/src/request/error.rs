@@ -1,0 +1,159 @@
+//! Why a request or a command produced no answer.
+
+use std::{error::Error as _, iter, time::Duration};
+
+use rustix::io::Errno;
+use thiserror::Error;
+use trellis_domain::VerdictKind;
+
+use crate::data::{placeholders::digits::TWO_READINGS, text::shortened};
+
+/// The number of characters of a request in a message.
+const SHOWN_CHARS_MAX: usize = 1_000;
+
+/// A request or command that produced no answer.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RequestError {
+    /// The request has a template that cannot be rendered.
+    #[error("cannot render {request:?}: {problem}")]
+    Template {
+        /// The request.
+        request: String,
+        /// The reason.
+        problem: String,
+    },
+    /// The node has no such port.
+    #[error("unknown port {port:?}; known: {known}")]
+    UnknownPort {
+        /// The port.
+        port: String,
+        /// The ports that it has.
+        known: String,
+    },
+    /// A path that does not fit into a URL.
+    #[error("{0:?} is not a valid URL path")]
+    InvalidPath(String),
+    /// The node does not answer.
+    #[error("no answer")]
+    Http(#[source] node_http::HttpError),
+    /// The answer cannot be used.
+    #[error("no usable answer")]
+    Body(#[from] node_http::BodyError),
+    /// The answer exceeds a limit, or cannot be decoded.
+    #[error("cannot read the answer with status {status}: {problem}")]
+    Unreadable {
+        /// The status of the response, or the exit code.
+        status: i32,
+        /// The reason.
+        problem: String,
+    },
+    /// The command wrote too much, and was ended.
+    #[error("the output of {program:?} is larger than the limit of {bytes_max} bytes")]
+    OutputTooLarge {
+        /// The program.
+        program: String,
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The command has no words.
+    #[error("{0:?} is empty or has an unclosed quote")]
+    InvalidCommand(String),
+    /// The command cannot be run.
+    #[error("cannot run {program:?} on this machine")]
+    Program {
+        /// The program.
+        program: String,
+        /// The cause.
+        source: std::io::Error,
+    },
+    /// The jq filter failed on the answer.
+    #[error("{}", filter_failure(request, problem))]
+    Filter {
+        /// The request.
+        request: String,
+        /// The reason.
+        problem: String,
+    },
+    /// The kind of the node does not have this watch or named request.
+    #[error("its kind does not have {0}")]
+    OtherKind(String),
+    /// The driver of `[client]` did not answer, or not by its protocol.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Driver(String),
+    /// A node without a server is down, or has ended before its answer.
+    #[error("{0}")]
+    Disconnected(String),
+    /// A part of what Trellis has collected cannot be read.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Unknown(String),
+    /// The deadline passed.
+    #[error("no answer within {:?}", readable::rounded(*.0))]
+    TimedOut(Duration),
+    /// Answers to load have arrived faster than their filter reads them.
+    #[doc(hidden)]
+    #[error("the filter was busy with other answers for {:?}", readable::rounded(*.0))]
+    FilterBusy(Duration),
+}
+
+impl RequestError {
+    /// The kind of the failure of a scenario that it ends.
+    pub fn verdict_kind(&self) -> VerdictKind {
+        match self {
+            _ if self.is_local() => VerdictKind::Environment,
+            Self::FilterBusy(_) => VerdictKind::Environment,
+            Self::Filter { problem, .. } if problem.contains(TWO_READINGS) => VerdictKind::Mistake,
+            Self::Template { .. }
+            | Self::UnknownPort { .. }
+            | Self::InvalidPath(_)
+            | Self::InvalidCommand(_)
+            | Self::Program { .. }
+            | Self::OtherKind(_) => VerdictKind::Mistake,
+            // A filter or a driver may fail because it is wrong, or because the node is.
+            Self::Filter { .. }
+            | Self::Driver(_)
+            | Self::Unknown(_)
+            | Self::Disconnected(_)
+            | Self::Http(_)
+            | Self::Body(_)
+            | Self::Unreadable { .. }
+            | Self::OutputTooLarge { .. }
+            | Self::TimedOut(_) => VerdictKind::Inconclusive,
+        }
+    }
+
+    /// Whether its program is not in `PATH`. One with a folder may still be created by a node.
+    #[doc(hidden)]
+    pub fn is_not_installed(&self) -> bool {
+        matches!(self, Self::Program { program, source } if !program.contains('/') && source.kind() == std::io::ErrorKind::NotFound)
+    }
+
+    /// Whether this machine has lacked a resource, so that the error says nothing about the node.
+    #[doc(hidden)]
+    pub fn is_local(&self) -> bool {
+        const LACKS: [Errno; 6] = [
+            Errno::MFILE,
+            Errno::NFILE,
+            Errno::NOMEM,
+            Errno::NOBUFS,
+            // No port, and no process.
+            Errno::ADDRNOTAVAIL,
+            Errno::AGAIN,
+        ];
+        let causes = iter::successors(self.source(), |error| (*error).source());
+        let mut numbers = causes.filter_map(|it| Errno::from_io_error(it.downcast_ref()?));
+        matches!(self, Self::FilterBusy(_)) || numbers.any(|it| LACKS.contains(&it))
+    }
+}
+
+fn filter_failure(request: &str, problem: &str) -> String {
+    // The request then has both readings of the filter, which the user has not written.
+    if problem.contains(TWO_READINGS) {
+        return format!("the filter failed: {problem}");
+    }
+    // It may have a long recorded list.
+    let request = shortened(request, SHOWN_CHARS_MAX);
+    format!("the filter of {request:?} failed: {problem}")
+}

@@ -1,0 +1,167 @@
+//! The text of server-sent events, which has one spelling, and the search in it.
+
+use std::fmt::Write as _;
+
+use node_http::Event;
+
+use crate::data::text::{has_text, shortened};
+
+/// The fields of an event, in the order of its text.
+const FIELDS: [&str; 4] = ["retry", "id", "event", "data"];
+
+/// The text of `events`, without the default type.
+pub(crate) fn text_of(events: &[Event]) -> String {
+    written(events, None)
+}
+
+/// Whether `part` is in the fields or the data of `events`. A `part` that begins with `event:` is only about their types.
+pub fn contain(events: &[Event], part: &str) -> bool {
+    let fields = respelt(part);
+    let text = text_for(events, &fields);
+    let is_in_data = || events.iter().any(|it| has_text(&it.data, part));
+    let is_at_line_start = || text.starts_with(&fields) || text.contains(&format!("\n{fields}"));
+    match field_of(part) {
+        Some(("event", _)) => is_at_line_start(),
+        Some(_) => is_at_line_start() || is_in_data(),
+        None => text.contains(&fields) || is_in_data(),
+    }
+}
+
+/// Whether `whole` is the text of `events`, in any spelling.
+pub fn are(events: &[Event], whole: &str) -> bool {
+    let fields = respelt(whole);
+    text_for(events, &fields).trim() == fields.trim()
+}
+
+/// The fewest last events whose text is longer than `bytes`, or else all.
+pub fn last_beyond(events: &[Event], bytes: usize) -> &[Event] {
+    let mut length = 0;
+    let first = events.iter().rposition(|event| {
+        length += text_of(std::slice::from_ref(event)).len();
+        length > bytes
+    });
+    &events[first.unwrap_or_default()..]
+}
+
+/// The last events, in about `chars_max` characters.
+pub fn shown(events: &[Event], chars_max: usize) -> String {
+    // Masking would not recognise the end of a secret, so no event loses its beginning.
+    let mut last = last_beyond(events, chars_max);
+    if last.len() > 1 && text_of(last).len() > chars_max {
+        last = &last[1..];
+    }
+    let mark = if last.len() < events.len() { ".. " } else { "" };
+    format!("{mark}{}", shortened(text_of(last).trim(), chars_max))
+}
+
+/// The text in which to look for `fields`. If they name a type, every event shows one.
+fn text_for(events: &[Event], fields: &str) -> String {
+    let names_type = fields.lines().any(|it| it.starts_with("event:"));
+    written(events, names_type.then_some("message"))
+}
+
+fn written(events: &[Event], default_kind: Option<&str>) -> String {
+    let mut text = String::new();
+    for event in events {
+        if let Some(retry_ms) = event.retry_ms {
+            let _ = writeln!(text, "retry: {retry_ms}");
+        }
+        if let Some(id) = &event.id {
+            text.extend(["id: ", id, "\n"]);
+        }
+        if let Some(kind) = event.kind.as_deref().or(default_kind) {
+            text.extend(["event: ", kind, "\n"]);
+        }
+        for line in event.data.split('\n') {
+            text.extend(["data: ", line, "\n"]);
+        }
+        text.push('\n');
+    }
+    text
+}
+
+/// A text of the user, with its fields spelt and ordered as in the text of events. It may be any part of a stream, so the parser cannot read it.
+fn respelt(text: &str) -> String {
+    let text = text.replace("\r\n", "\n");
+    let mut lines: Vec<&str> = text.split(['\n', '\r']).collect();
+    let rank =
+        |line: &str| field_of(line).and_then(|(name, _)| FIELDS.iter().position(|it| *it == name));
+    for fields in lines.chunk_by_mut(|one, next| rank(one).and(rank(next)).is_some()) {
+        fields.sort_by_key(|it| rank(it));
+    }
+    let lines = lines.into_iter().map(|line| match field_of(line) {
+        Some((name, value)) => format!("{name}: {value}"),
+        None => line.to_owned(),
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The name and the value of the field with which `text` begins.
+fn field_of(text: &str) -> Option<(&str, &str)> {
+    let (name, value) = text.split_once(':')?;
+    FIELDS
+        .contains(&name)
+        .then(|| (name, value.trim_prefix(' ')))
+}
+
+#[cfg(test)]
+mod tests {
+    use node_http::EventStream;
+    use reqwest::{
+        StatusCode,
+        header::{CONTENT_TYPE, HeaderMap},
+    };
+
+    use super::*;
+
+    fn parsed(body: &str) -> Vec<Event> {
+        let headers = HeaderMap::from_iter([(CONTENT_TYPE, "text/event-stream".parse().unwrap())]);
+        let mut stream = EventStream::begin(StatusCode::OK, &headers).unwrap();
+        stream.push(body.as_bytes());
+        stream.events
+    }
+
+    #[test]
+    fn a_search_means_the_same_in_any_spelling() {
+        for body in [
+            "retry: 5\nid: 1\nevent: paid\ndata: [\"Renée\",\ndata: 7]\n\ndata: event: lost, id: 2\n\n",
+            "retry:5\r\rdata:[\"Ren\\u00e9e\",\rdata:7]\revent:paid\rid:1\r\r:ping\revent:message\rdata:event: lost, id: 2\r\r",
+        ] {
+            let events = parsed(body);
+            for part in [
+                "event: paid",
+                "event:paid",
+                "event: message",
+                "event:paid\r\nid:1",
+                "retry: 5",
+                "Renée",
+                ",\n7]",
+                "7]\n\ndata:event",
+                "lost",
+                "id: 2",
+            ] {
+                assert!(contain(&events, part), "{part:?} in {body:?}");
+            }
+            for part in ["event: lost", "ping", "message", "id: 3"] {
+                assert!(!contain(&events, part), "{part:?} in {body:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_whole_text_may_have_any_spelling() {
+        let events = parsed("id: 1\ndata: a\n\n");
+        assert!(are(&events, "data:a\nid:1"));
+        assert!(are(&events, "event: message\nid: 1\ndata: a"));
+        assert!(!are(&events, "data: a"));
+    }
+
+    #[test]
+    fn a_message_shows_the_last_events_from_their_beginning() {
+        let events = parsed("data: 1\n\ndata: 2\n\ndata: 3\n\n");
+        assert_eq!(shown(&events, 27), "data: 1\n\ndata: 2\n\ndata: 3");
+        assert_eq!(shown(&events, 26), ".. data: 2\n\ndata: 3");
+        assert_eq!(shown(&events, 4), ".. data ..");
+        assert_eq!(shown(&[], 4), "");
+    }
+}

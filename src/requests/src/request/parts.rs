@@ -1,0 +1,164 @@
+//! What a step adds to a request: recorded values, cookies, a form, a media type or a filter.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use super::{
+    Request, RequestKind,
+    cookies::CookieJar,
+    payload::{Field, JSON, Payload},
+};
+use crate::data::{
+    self,
+    filter::Filter,
+    recorded::{self, Text},
+    value::ValueRef,
+};
+
+const CONTENT_TYPE: &str = "content-type";
+
+impl Request {
+    /// The recorded values that a request of a file needs, also in its filter.
+    #[doc(hidden)]
+    pub fn recalled(&self) -> BTreeSet<String> {
+        let filters = self.forms().filter_map(|it| it.filter.as_ref());
+        let filters: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
+        let tags = filters.iter().flat_map(Text::tags);
+        let in_filters = tags.flat_map(|tag| tag.names.clone());
+        let templates = self.forms().flat_map(Self::templates);
+        let mut names: BTreeSet<_> = templates.flat_map(recorded::names_in).collect();
+        names.extend(in_filters.filter(|name| !recorded::is_built_in(name)));
+        names
+    }
+
+    /// Sends the cookies of `jar`, which also gets those of its responses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cookies(self, jar: &Arc<CookieJar>) -> Self {
+        self.changed(|it| it.cookies = Some(Arc::clone(jar)))
+    }
+
+    /// Sets a form as its body.
+    ///
+    /// # Errors
+    /// A command, or a call of JSON-RPC.
+    #[doc(hidden)]
+    pub fn with_form(self, fields: Vec<(String, Field)>) -> Result<Self, String> {
+        let form = Arc::new(Payload::Form(fields));
+        self.try_changed(|it| match &mut it.kind {
+            RequestKind::Http { headers, body, .. } if it.rpc.is_none() => {
+                headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
+                *body = None;
+                it.payload = Some(Arc::clone(&form));
+                Ok(())
+            }
+            _ => Err(format!(
+                "`{}` takes no form; write a doc string instead of the table",
+                it.text
+            )),
+        })
+    }
+
+    /// Sets the `Content-Type`, unless it has that header.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_media_type(self, media_type: &str) -> Self {
+        self.changed(|it| {
+            let RequestKind::Http { headers, .. } = &mut it.kind else {
+                return;
+            };
+            if !headers
+                .keys()
+                .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))
+            {
+                headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
+            }
+        })
+    }
+
+    /// A request of a file with those of the `recorded` values that it uses.
+    ///
+    /// # Errors
+    /// An expression that cannot be computed.
+    #[doc(hidden)]
+    pub fn with_recorded(self, recorded: &BTreeMap<String, Value>) -> Result<Self, String> {
+        let needed = self.recalled();
+        let mut used = recorded.clone();
+        used.retain(|name, _| needed.contains(name));
+        let insert =
+            |text: &str, is_template| Text::from(text).with_placeholders(&used, is_template);
+        self.try_changed(|form| {
+            let mut result = Ok(());
+            *form = form.with_templates(|text| match insert(text, true) {
+                Ok(filled) => *text = filled,
+                Err(problem) => result = Err(problem),
+            });
+            if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
+                let code = data::fill_json(&insert(filter.code(), false)?);
+                form.filter = Some(Arc::new(Filter::new(&code)?));
+            }
+            form.text = data::fill_text(&insert(&form.text, true)?);
+            result
+        })
+    }
+
+    /// The same request, followed by the filter of `value` if that has one.
+    #[doc(hidden)]
+    pub fn narrowed_to(self, value: &ValueRef) -> Result<Self, String> {
+        let Some(code) = value.filter() else {
+            return Ok(self);
+        };
+        self.try_changed(|it| {
+            // The first filter may end in a comment.
+            let both = it
+                .filter
+                .as_ref()
+                .map(|first| format!("{}\n| {code}", first.code()));
+            it.filter = Some(Arc::new(Filter::new(both.as_deref().unwrap_or(code))?));
+            it.text = format!("{} | {code}", it.text);
+            Ok(())
+        })
+    }
+
+    /// The same request with the content of a file as its body or input, unchanged.
+    #[doc(hidden)]
+    pub fn with_file(mut self, name: &str, content: Vec<u8>) -> Result<Self, String> {
+        if self.rpc.is_some() {
+            return Err(
+                "the parameters of `rpc` cannot come from a file; send the whole call with POST"
+                    .to_owned(),
+            );
+        }
+        if self.port().is_none() {
+            let text =
+                String::from_utf8(content).map_err(|_| "the input of a command must be UTF-8")?;
+            return Ok(self.with_body(data::placeholder(&text.into())));
+        }
+        let is_json = serde_json::from_slice::<IgnoredAny>(&content).is_ok();
+        let by_name = mime_guess::from_path(name).first_raw().filter(|_| !is_json);
+        self.payload = Some(Arc::new(Payload::File(by_name.unwrap_or(JSON), content)));
+        Ok(self)
+    }
+
+    /// The same request without the time limit that its file sets.
+    #[doc(hidden)]
+    pub fn without_limit(self) -> Self {
+        self.changed(|it| it.answer_within = None)
+    }
+
+    fn try_changed(
+        mut self,
+        change: impl Fn(&mut Self) -> Result<(), String>,
+    ) -> Result<Self, String> {
+        change(&mut self)?;
+        for (_, variant) in self.variants.iter_mut().flat_map(|it| &mut it.by_kind) {
+            change(variant)?;
+        }
+        Ok(self)
+    }
+}
