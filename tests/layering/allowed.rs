@@ -96,6 +96,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-scenario",
             "trellis-sessions",
             "trellis-settings",
+            "trellis-watch",
         ],
     ),
     (
@@ -107,6 +108,18 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-domain",
             "trellis-os",
             "trellis-settings",
+        ],
+    ),
+    (
+        "trellis-watch",
+        &[
+            "node-http",
+            "readable",
+            "trellis-apps",
+            "trellis-bootstrap",
+            "trellis-clock",
+            "trellis-domain",
+            "trellis-requests",
         ],
     ),
     (
@@ -138,6 +151,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-requests",
             "trellis-runtime",
             "trellis-settings",
+            "trellis-watch",
         ],
     ),
     (
@@ -175,6 +189,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-runtime",
             "trellis-sessions",
             "trellis-settings",
+            "trellis-watch",
         ],
     ),
     (
@@ -263,6 +278,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-scenario",
             "trellis-sessions",
             "trellis-settings",
+            "trellis-watch",
         ],
     ),
     (

@@ -15,6 +15,7 @@ const FOLDERS: &[&str] = &[
     "src/scenario/src",
     "src/sessions/src",
     "src/systems/src",
+    "src/watch/src",
     "steps/src",
 ];
 

@@ -8,7 +8,7 @@ use super::{imports::imports, read, rust_files};
 
 /// The sources of a crate, and its folders from the lowest to the highest. A folder includes the file of its name.
 const ORDERS: &[(&str, &[&str])] = &[
-    ("src/apps/src", &["file", "node", "watch"]),
+    ("src/apps/src", &["file", "node"]),
     ("src/requests/src", &["data", "request"]),
     (
         "src/scenario/src",

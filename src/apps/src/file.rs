@@ -108,16 +108,18 @@ pub struct AppFile {
     pub(crate) shutdown: Option<Shutdown>,
     pub(crate) tls: Option<TlsSource>,
     pub(crate) ready: Vec<Ready>,
-    pub(crate) error: Option<Arc<ErrorFilter>>,
+    #[doc(hidden)]
+    pub error: Option<Arc<ErrorFilter>>,
     pub(crate) answer_within: Option<Duration>,
-    pub(crate) watch_every: Option<Duration>,
+    #[doc(hidden)]
+    pub watch_every: Option<Duration>,
     failover_within: Option<Duration>,
     redelivery_within: Option<Duration>,
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
     /// The condition of each role, a template.
-    pub(crate) roles: BTreeMap<String, String>,
+    pub roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
     pub(crate) client: Option<KeyAccess>,
     /// The position of `[client]` in the file.

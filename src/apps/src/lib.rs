@@ -1,20 +1,16 @@
-//! Applications that a TOML file describes, and the values that features watch on their nodes.
+//! Applications that a TOML file describes.
 //!
-//! A file defines how a node runs, when it is ready, and which values are watched; [`FileApp`] is its [`Application`](trellis_bootstrap::Application).
-//! A [`Claim`] combines conditions with a [`Quantifier`] of nodes. The [`Watcher`] evaluates it on the answers of the running nodes.
-//!
-//! A folder imports only those before it: `file`, `node`, `watch`.
-//! Suggested order of reading: [`AppFile`], [`FileApp`], [`Claim`], [`Watcher`].
-//! The phrases are in `trellis-steps`. This crate does not manage clusters.
+//! A file defines how a node runs, when it is ready, and which values are watched. [`FileApp`] is its [`Application`](trellis_bootstrap::Application), and a [`NodeClient`] sends its requests.
+//! The folder `file` reads and checks it, and `node` runs it. This crate does not manage clusters.
 
 mod file;
 mod node;
-mod watch;
 
 pub use file::{
     AppFile, BindingKey,
     chain::ChainTable,
     chain_driver::{ChainDriverTable, GENESIS_VALUE},
+    kinds::leader_condition,
     phrases::WrittenPhrase,
     promises::Promises,
     replica::ReplicaField,
@@ -29,7 +25,7 @@ pub use node::{
     client::{
         NodeClient, RepeatedRequest, Transport, Unread,
         call::{Call, Ending},
-        response::{Part, Response, Section, collected::Items},
+        response::{Part, Response, Section, collected::Items, searched_in_body},
         shown::Sent,
     },
     driver::renew_drivers,
@@ -39,22 +35,10 @@ pub use node::{
         doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
         padding::{LARGEST_VALUE, pad_values},
     },
+    log_scan::{Finding, Scan, Scope, has_since_start, quoted_line},
     replica::{ReplicaState, implied::ImpliedKeys},
     starts::releases_of,
     stub::{
         CountQuestion, RequestsQuestion, STEP_HEADER, StubClient, StubCount, StubRule, UnmetRule,
     },
-};
-pub use watch::{
-    Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher,
-    awaited::Awaited,
-    claim::{Claim, Comparison},
-    expectation::{Expectation, Polled},
-    logs::{
-        LogMarks, LogSearch,
-        count::{MatchingLines, matching_lines},
-    },
-    marks::Mark,
-    quantifier::Quantifier,
-    view::{Reading, ValuesView},
 };

@@ -2,12 +2,13 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use trellis_apps::{Awaited, FileApp};
+use trellis_apps::FileApp;
 use trellis_chain::sync::SyncObserver;
 use trellis_observation::ObservationHandle;
 use trellis_runtime::{Cluster, Excuses};
 use trellis_sessions::{StepError, StepResult, fail_in_background};
 use trellis_settings::RunSettings;
+use trellis_watch::Awaited;
 
 use crate::{
     Context, Monitoring, NodeValues, ScenarioApp,

@@ -4,10 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
-use trellis_apps::Awaited;
 use trellis_clock::Instant;
 use trellis_domain::{Impact, NodeName, Operation};
 use trellis_runtime::OperationHook;
+use trellis_watch::Awaited;
 
 use crate::{Observations, Upcoming};
 

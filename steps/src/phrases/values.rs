@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use trellis_apps::Claim;
 use trellis_harness::world::{TrellisWorld, Verdict, names::ValueState};
 use trellis_scenario::NodeValues;
 use trellis_sessions::Needs;
+use trellis_watch::Claim;
 
 mod answers;
 pub(crate) mod background;

@@ -106,7 +106,8 @@ impl AppFile {
     }
 
     /// The file itself, then that of each kind.
-    pub(crate) fn with_kinds(&self) -> impl Iterator<Item = (Option<&KindName>, &Self)> {
+    #[doc(hidden)]
+    pub fn with_kinds(&self) -> impl Iterator<Item = (Option<&KindName>, &Self)> {
         let kinds = self.kinds.iter().map(|(kind, file)| (Some(kind), &**file));
         std::iter::once((None, self)).chain(kinds)
     }
@@ -127,7 +128,7 @@ impl AppFile {
 }
 
 /// The condition of a template that can use `node.name`.
-pub(crate) fn leader_condition(name: &str, template: &str) -> Option<Condition> {
+pub fn leader_condition(name: &str, template: &str) -> Option<Condition> {
     let node = Variables::from([("name".to_owned(), name.into())]);
     let variables = Variables::from([("node".to_owned(), node.into())]);
     template::render(template, &variables).ok()?.parse().ok()

@@ -25,7 +25,7 @@ pub enum ReplicaField {
 
 impl ReplicaField {
     /// Its key in a file.
-    pub(crate) fn key(self) -> &'static str {
+    pub fn key(self) -> &'static str {
         match self {
             Self::Id => "replica.id",
             Self::Leader => "replica.leader",

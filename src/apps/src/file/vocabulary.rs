@@ -11,7 +11,7 @@ use crate::file::{
 
 /// Who can read the text that a template gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(crate) enum Scope {
     /// Only the node: a file, a variable or a request.
     Private,
     /// Every user of the machine.

@@ -55,7 +55,8 @@ enum Rendered {
 pub struct NodeClient {
     node: NodeHandle,
     /// The file of its kind.
-    pub(crate) file: Opaque<Arc<AppFile>>,
+    #[doc(hidden)]
+    pub file: Opaque<Arc<AppFile>>,
     pub(super) cluster: Arc<ClusterState>,
     http: Opaque<Client>,
     has_private_tls: bool,
@@ -183,7 +184,8 @@ impl NodeClient {
     }
 
     /// Like [`NodeClient::send`], for a watch. `spelling` learns which keys of its filter the answer has.
-    pub(crate) async fn poll(
+    #[doc(hidden)]
+    pub async fn poll(
         &self,
         request: &Request,
         variables: &Variables,

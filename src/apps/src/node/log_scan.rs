@@ -20,15 +20,19 @@ const QUOTED_BEFORE_BYTES: usize = 300;
 
 /// The starts of a node whose output counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub enum Scope {
+    /// The whole log.
     AllStarts,
+    /// The lines since the node was last started.
     LastStart,
 }
 
 /// Whether the text is in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Finding<'a> {
+pub enum Finding<'a> {
+    /// The text is there.
     Logged,
+    /// It is not there so far.
     Absent,
     /// With the reason.
     Unknown(&'a str),
@@ -36,7 +40,7 @@ pub(crate) enum Finding<'a> {
 
 /// The state of a search in one log.
 #[derive(Debug)]
-pub(crate) struct Scan {
+pub struct Scan {
     text: Regex,
     text_bytes: usize,
     scope: Scope,
@@ -56,7 +60,7 @@ pub(crate) struct Scan {
 
 impl Scan {
     /// A search for `text` from the offset `position`.
-    pub(crate) fn new(text: &str, position: u64, scope: Scope) -> Self {
+    pub fn new(text: &str, position: u64, scope: Scope) -> Self {
         let text = node_log::without_escapes(text.as_bytes());
         let literal = regex::escape(&String::from_utf8_lossy(&text));
         let literal = RegexBuilder::new(&literal).size_limit(usize::MAX).build();
@@ -75,7 +79,8 @@ impl Scan {
         }
     }
 
-    pub(crate) fn finding(&self) -> Finding<'_> {
+    /// What the scan has shown so far.
+    pub fn finding(&self) -> Finding<'_> {
         match &self.error {
             _ if self.line.is_some() => Finding::Logged,
             Some(error) => Finding::Unknown(error),
@@ -84,17 +89,18 @@ impl Scan {
         }
     }
 
-    pub(crate) fn line(&self) -> Option<&str> {
+    /// The line that it has found.
+    pub fn line(&self) -> Option<&str> {
         self.line.as_deref()
     }
 
     /// How often the log was opened and read.
-    pub(crate) fn reads(&self) -> u64 {
+    pub fn reads(&self) -> u64 {
         self.reads
     }
 
     /// Searches the output that `log` has now, one chunk for each item. A later call continues where this one was dropped.
-    pub(crate) fn read<'a>(&'a mut self, log: &Path) -> impl Iterator<Item = ()> + use<'a> {
+    pub fn read<'a>(&'a mut self, log: &Path) -> impl Iterator<Item = ()> + use<'a> {
         let mut new = None;
         if !self.is_decided() {
             self.error = Some("its log was not read to the end".to_owned());
@@ -177,7 +183,7 @@ impl Scan {
 ///
 /// # Errors
 /// The log cannot be read, or the text may be in a part that was removed.
-pub(crate) fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
+pub fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
     let mut scan = Scan::new(text, 0, Scope::LastStart);
     scan.read(log).for_each(drop);
     match scan.finding() {
@@ -187,7 +193,7 @@ pub(crate) fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
 }
 
 /// The first line of `output` that matches `pattern`. A long one is shortened around the match.
-pub(crate) fn quoted_line(output: &[u8], pattern: &Regex) -> Option<String> {
+pub fn quoted_line(output: &[u8], pattern: &Regex) -> Option<String> {
     let is_break = |byte: &u8| *byte == b'\n';
     let found = pattern.find(output)?.start();
     let begin = output[..found]

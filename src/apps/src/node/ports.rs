@@ -23,7 +23,8 @@ impl NodeClient {
     /// Whether `request` needs a port that only other kinds have.
     ///
     /// A port that no kind has is a mistake, and so is one that a borrowed node should have. Both are reported when the request is sent.
-    pub(crate) fn lacks_port_of(&self, request: &Request) -> bool {
+    #[doc(hidden)]
+    pub fn lacks_port_of(&self, request: &Request) -> bool {
         let is_of_other_kinds = |port: &str| {
             self.node().kind.is_some()
                 && self

@@ -5,9 +5,9 @@
 use std::{convert::Infallible, fmt, ops::Deref, str::FromStr, sync::OnceLock};
 
 use cucumber::Parameter;
-use trellis_apps::Quantifier;
 use trellis_domain::KindName;
 use trellis_requests::{Condition, Text, ValueRef};
+use trellis_watch::Quantifier;
 
 use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, unescape};
 use crate::parameter;

@@ -3,13 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use trellis_apps::Awaited;
 use trellis_clock::Instant;
 use trellis_domain::{Operation, VerdictKind};
 use trellis_report::ClusterEvent;
 use trellis_runtime::Journal;
 use trellis_scenario::{UndeclaredFaults, Upcoming};
 use trellis_sessions::{StepError, StepResult, background_failure};
+use trellis_watch::Awaited;
 
 use super::{
     Marks, TrellisWorld,

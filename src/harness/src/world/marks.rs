@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
-use trellis_apps::{Awaited, Claim, Comparison, LogMarks, Mark, Quantifier};
 use trellis_sessions::StepResult;
+use trellis_watch::{Awaited, Claim, Comparison, LogMarks, Mark, Quantifier};
 
 use super::TrellisWorld;
 use crate::phrase::{NodeRef, NodesRef, Rise, ValueText};

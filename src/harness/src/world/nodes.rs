@@ -1,9 +1,9 @@
 //! Lists of the nodes of a cluster, for steps and reports.
 
-use trellis_apps::LogMarks;
 use trellis_domain::{NodeName, NodeState};
 use trellis_runtime::Cluster;
 use trellis_sessions::StepResult;
+use trellis_watch::LogMarks;
 
 use super::TrellisWorld;
 

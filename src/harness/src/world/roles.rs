@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{Claim, Quantifier};
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{Needs, StepError, StepResult};
+use trellis_watch::{Claim, Quantifier};
 
 use super::{TrellisWorld, extension::Extension};
 use crate::phrase::{Article, NodeRef, NodesRef, RoleRef};

@@ -5,8 +5,8 @@
 use std::collections::VecDeque;
 
 use cucumber::gherkin::{Step, StepType};
-use trellis_apps::Quantifier;
 use trellis_domain::Operation;
+use trellis_watch::Quantifier;
 
 use super::Definition;
 use crate::phrase::{Effect, EffectClaim, Meaning, NodesRef};

@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use quick_async_trait::async_trait;
-use trellis_apps::SILENCE_MAX;
+use trellis_watch::SILENCE_MAX;
 
 use crate::{Context, Expectation, Plan, StepResult, values::parse_statement};
 

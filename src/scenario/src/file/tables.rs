@@ -355,7 +355,7 @@ fn default_funds() -> u64 {
 }
 
 fn default_silence_max() -> Duration {
-    trellis_apps::SILENCE_MAX
+    trellis_watch::SILENCE_MAX
 }
 
 pub(super) fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {

@@ -6,9 +6,10 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use trellis_apps::{NodeClient, Quantifier};
+use trellis_apps::NodeClient;
 use trellis_domain::{KindName, NodeName};
 use trellis_requests::Request;
+use trellis_watch::Quantifier;
 
 use crate::NodeValues;
 

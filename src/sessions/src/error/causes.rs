@@ -2,7 +2,7 @@
 
 use std::{error::Error, iter};
 
-use trellis_apps::{ChainDriverError, Unmet};
+use trellis_apps::ChainDriverError;
 use trellis_bootstrap::{BootstrapError, LedgerError, PatchError, ProviderError};
 use trellis_chain::{ChainView, IdError, SourceError, SourceErrorKind};
 use trellis_clock::Stalled;
@@ -14,6 +14,7 @@ use trellis_observation::WaitError;
 use trellis_requests::RequestError;
 use trellis_runtime::{OperationError, RunError};
 use trellis_settings::{CellError, CredentialError, LimitError, LookupError, TomlError};
+use trellis_watch::Unmet;
 
 use crate::{
     FindError,

@@ -6,7 +6,6 @@ use std::{str::FromStr, sync::LazyLock, time::Duration};
 use cucumber::Parameter;
 use phrase_macro::phrase;
 use regex::Regex;
-use trellis_apps::{LogSearch, Quantifier};
 use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation, VerdictKind};
@@ -25,6 +24,7 @@ use trellis_sessions::{
     Needs, StepError, StepResult,
     kv::{KvFeature, ReplicaView},
 };
+use trellis_watch::{LogSearch, Quantifier};
 
 use super::{
     power::{Outcome, SYNC_FAULT, delay},

@@ -1,7 +1,6 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
 use phrase_macro::phrase;
-use trellis_apps::{Claim, Comparison, Mark, Quantifier};
 use trellis_clock::{Instant, sleep_until};
 use trellis_harness::{
     phrase::{
@@ -12,6 +11,7 @@ use trellis_harness::{
 };
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::{Claim, Comparison, Mark, Quantifier};
 
 use super::{
     ValueState, await_claim,

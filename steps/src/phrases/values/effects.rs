@@ -1,11 +1,12 @@
 //! The checks and effects that several phrases about requests and values share.
 
 use cucumber::gherkin::Step;
-use trellis_apps::{Quantifier, Section};
+use trellis_apps::Section;
 use trellis_harness::phrase::{
     ConditionText, Effect, NodesRef, Recorded, Template, Within, parsed, require, table_of,
 };
 use trellis_requests::recorded::is_name;
+use trellis_watch::Quantifier;
 
 /// Refuses a duration of zero, in a claim that something does not grow.
 pub(super) fn takes_time(duration: Within) -> Result<(), String> {

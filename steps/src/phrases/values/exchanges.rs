@@ -7,7 +7,7 @@ use std::{collections::VecDeque, time::Duration};
 use quick_async_trait::async_trait;
 use readable::is_distinct;
 use serde_json::Value;
-use trellis_apps::{Call, NodeClient, Polled, Response, Sent};
+use trellis_apps::{Call, NodeClient, Response, Sent};
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
 use trellis_harness::world::{Extension, TrellisWorld};
@@ -15,6 +15,7 @@ use trellis_report::{ClusterEvent, Exchange};
 use trellis_requests::{Request, RequestError, Variables, json::json_text};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::Polled;
 
 use super::{ValueState, stubs::faults::as_rule_of_step};
 

@@ -11,7 +11,6 @@ use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use phrase_macro::phrase;
 use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
-use trellis_apps::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
 use trellis_domain::VerdictKind;
 use trellis_harness::{
     phrase::{
@@ -22,6 +21,7 @@ use trellis_harness::{
 };
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};
 
 use super::{comparisons, watched::claim_with_role};
 

@@ -6,7 +6,6 @@ use std::{fmt::Write as _, future::pending, io, path::Path};
 use phrase_macro::phrase;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
-use trellis_apps::{LogMarks, LogSearch, Quantifier, matching_lines};
 use trellis_bootstrap::{log_file, named_logs, naming_advice, unnamed_logs, unread_reason};
 use trellis_clock::timeout;
 use trellis_domain::{Evidence, NodeName, NodeState, VerdictKind};
@@ -18,6 +17,7 @@ use trellis_harness::{
     world::{Marks, TrellisWorld, Verdict},
 };
 use trellis_sessions::{Needs, StepError, StepResult};
+use trellis_watch::{LogMarks, LogSearch, Quantifier, matching_lines};
 
 use super::{
     ValueState,

@@ -2,7 +2,6 @@
 
 use cucumber::gherkin::Step;
 use phrase_macro::phrase;
-use trellis_apps::{Claim, Quantifier};
 use trellis_harness::{
     phrase::{
         ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
@@ -12,6 +11,7 @@ use trellis_harness::{
 use trellis_requests::Condition;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::{Claim, Quantifier};
 
 use super::{
     ValueState, await_claim,

@@ -56,7 +56,7 @@ impl Call {
     }
 
     /// The same, but a stream is read for as long as it lasts.
-    pub(crate) fn following(
+    pub fn following(
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
@@ -95,7 +95,7 @@ impl Call {
     }
 
     /// Its request, before that was rendered.
-    pub(crate) fn request(&self) -> &Request {
+    pub fn request(&self) -> &Request {
         &self.request
     }
 
@@ -128,16 +128,12 @@ impl Call {
     }
 
     /// The beginning of its stream, after [`Call::stream_begins`].
-    pub(crate) async fn so_far(&self) -> Result<Response, RequestError> {
+    pub async fn so_far(&self) -> Result<Response, RequestError> {
         self.since(0, 0).await
     }
 
     /// The same without the first `skipped` events, except for the last `overlap` bytes of those.
-    pub(crate) async fn since(
-        &self,
-        skipped: usize,
-        overlap: usize,
-    ) -> Result<Response, RequestError> {
+    pub async fn since(&self, skipped: usize, overlap: usize) -> Result<Response, RequestError> {
         let received = self.events(Extent::Open, |all| {
             let repeated = last_beyond(&all[..skipped], overlap).len();
             &all[skipped - repeated..]
@@ -147,7 +143,7 @@ impl Call {
     }
 
     /// The number of events so far; `None` if no stream has begun.
-    pub(crate) fn event_count(&self) -> Option<usize> {
+    pub fn event_count(&self) -> Option<usize> {
         Some(self.stream.borrow().as_ref()?.events.len())
     }
 

@@ -38,7 +38,8 @@ impl NodeClient {
     }
 
     /// Whether its file leaves open what an error looks like.
-    pub(crate) fn guesses(&self) -> bool {
+    #[doc(hidden)]
+    pub fn guesses(&self) -> bool {
         self.file.error.is_none()
     }
 
@@ -48,7 +49,8 @@ impl NodeClient {
     }
 
     /// Makes `received` a failure if its body is an error, or may be one.
-    pub(crate) async fn judge(
+    #[doc(hidden)]
+    pub async fn judge(
         &self,
         request: &Request,
         received: &mut Received,

@@ -69,7 +69,7 @@ pub struct Part {
     /// Whether a filter has computed it from an error that the filter does not read.
     pub hides_error: bool,
     /// Whether that filter reads a plain value beside the error, such as the state of a failed job.
-    pub(crate) reads_data: bool,
+    pub reads_data: bool,
     /// Whether it comes from a list with bytes that are invalid in their encoding.
     is_undecoded: bool,
 }
@@ -177,11 +177,8 @@ impl Response {
         self.test(condition, found) == Ok(true)
     }
 
-    pub(crate) fn test(
-        &self,
-        condition: &Condition,
-        found: Option<&Value>,
-    ) -> Result<bool, Incomparable> {
+    /// Whether the part `found` passes the test of `condition`.
+    pub fn test(&self, condition: &Condition, found: Option<&Value>) -> Result<bool, Incomparable> {
         match self.searched_in_events(condition) {
             Some(text) => Ok(self.contains(text)),
             None => condition.test(found),
@@ -199,12 +196,7 @@ impl Response {
     }
 
     /// What was `found` at `value`, for a message. Of a whole stream, that is its last events.
-    pub(crate) fn shown_part(
-        &self,
-        value: &ValueRef,
-        found: Option<&Value>,
-        chars_max: usize,
-    ) -> String {
+    pub fn shown_part(&self, value: &ValueRef, found: Option<&Value>, chars_max: usize) -> String {
         let Some(found) = found else {
             return "missing".to_owned();
         };
@@ -492,7 +484,7 @@ pub(crate) fn credentials_of(headers: &HeaderMap) -> impl Iterator<Item = String
 }
 
 /// The text that `condition` looks for in the whole body of a response to `request`.
-pub(crate) fn searched_in_body<'a>(condition: &'a Condition, request: &Request) -> Option<&'a str> {
+pub fn searched_in_body<'a>(condition: &'a Condition, request: &Request) -> Option<&'a str> {
     let is_body = Section::of(&condition.value) == Some(Section::Body) && !request.has_filter();
     condition.searched_text().filter(|_| is_body)
 }

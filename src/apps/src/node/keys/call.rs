@@ -10,7 +10,7 @@ use crate::file::keys::{DriverCommand, KeyRequests, ops_json};
 
 /// An operation with its operands.
 #[derive(Clone, Copy)]
-pub(super) enum Call<'a> {
+pub(crate) enum Call<'a> {
     Write {
         key: &'a str,
         value: &'a str,

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{AppFile, Quantifier};
+use trellis_apps::AppFile;
 use trellis_domain::{KindName, NodeName};
 use trellis_settings::suggest;
+use trellis_watch::Quantifier;
 
 use super::Planner;
 use crate::{

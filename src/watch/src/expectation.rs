@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use trellis_apps::{Call, NodeClient, Response, Section};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{
@@ -19,12 +20,7 @@ use trellis_requests::{
 };
 
 use self::streams::Followed;
-use super::{Problem, quantifier::Quantifier, view::Reading};
-use crate::node::client::{
-    NodeClient,
-    call::Call,
-    response::{Response, Section},
-};
+use crate::{quantifier::Quantifier, view::Reading, watcher::Problem};
 
 /// The number of characters of a value or a body in a message.
 const SHOWN_CHARS_MAX: usize = 300;

@@ -10,15 +10,13 @@ use std::{
 };
 
 use tokio::task::yield_now;
+use trellis_apps::Finding;
 use trellis_bootstrap::log_file;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{Evidence, NoEvidence, NodeName};
 
 use self::node_scan::{NodeMark, NodeScan};
-use crate::{
-    node::log_scan::Finding,
-    watch::quantifier::{Quantifier, Tally},
-};
+use crate::quantifier::{Quantifier, Tally};
 
 /// The interval between two reads.
 const READ_EVERY: Duration = Duration::from_millis(100);

@@ -7,12 +7,11 @@ use std::{
 };
 
 use regex::bytes::Regex;
+use trellis_apps::quoted_line;
 use trellis_bootstrap::{
     UNFINISHED,
     backend::node_log::{self, Marker},
 };
-
-use crate::node::log_scan::quoted_line;
 
 /// A longer line is searched only up to this length.
 const LINE_BYTES_MAX: u64 = 1 << 20;

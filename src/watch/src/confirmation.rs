@@ -5,8 +5,10 @@
 
 use trellis_clock::Instant;
 
-use super::timeline::{Observation, Timelines};
-use crate::watch::claim::Truth;
+use crate::{
+    claim::Truth,
+    timeline::{Observation, Timelines},
+};
 
 /// The progress of a [`Confirmation`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,6 +4,7 @@
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
+use trellis_apps::leader_condition;
 use trellis_domain::NodeName;
 use trellis_requests::{
     Condition, Incomparable, ValueRef, decimal, is_comparable, is_same, kind, unordered,
@@ -11,11 +12,8 @@ use trellis_requests::{
 
 use super::{Claim, Comparison, Kind};
 use crate::{
-    file::kinds::leader_condition,
-    watch::{
-        quantifier::{Quantifier, Tally},
-        view::{NodeAnswers, Reading, ValuesView},
-    },
+    quantifier::{Quantifier, Tally},
+    view::{NodeAnswers, Reading, ValuesView},
 };
 
 /// The result of a claim.

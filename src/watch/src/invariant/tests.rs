@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use trellis_domain::NodeName;
 
 use super::*;
-use crate::watch::claim::{
+use crate::claim::{
     Claim, Comparison,
     tests::{compares, has, name, sample},
 };

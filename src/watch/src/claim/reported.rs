@@ -8,7 +8,7 @@ use std::{
 use serde_json::Value;
 use trellis_requests::{NoAnswer, Spelling, ValueReader};
 
-use crate::watch::view::{NodeAnswers, Reading};
+use crate::view::{NodeAnswers, Reading};
 
 /// What some node has reported. Cheap to clone; the claims on one cluster share it.
 #[derive(Debug, Clone, Default)]

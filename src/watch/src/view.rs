@@ -9,7 +9,7 @@ use trellis_requests::{
     Answer, Request, ValueRef, Variables, cannot_have, is_shown, json, shortened,
 };
 
-use super::{Problem, expectation::Expectation};
+use crate::{expectation::Expectation, watcher::Problem};
 
 /// How long a node may take to answer a poll, unless its file sets another limit.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);

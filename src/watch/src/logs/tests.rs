@@ -2,8 +2,9 @@
 
 use std::{fs, io::Write as _};
 
+use trellis_apps::has_since_start;
+
 use super::*;
-use crate::node::log_scan::has_since_start;
 
 fn write(logs: &Path, node: &str, text: &str) -> NodeName {
     let node: NodeName = node.parse().unwrap();

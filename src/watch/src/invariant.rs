@@ -10,14 +10,14 @@ use std::{collections::BTreeSet, time::Duration};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, InvariantMonitor, Lapse, NodeName, Sighting, VerdictKind};
 
-use super::{
-    Problem,
+use crate::{
     awaited::Awaited,
+    claim::Truth,
     confirmation::{Confirmation, Confirmed},
     members::Presence,
     timeline::{Observation, Timeline, Timelines},
+    watcher::Problem,
 };
-use crate::watch::claim::Truth;
 
 /// The state of a claim that must always be true.
 pub(super) struct Invariant<'c> {

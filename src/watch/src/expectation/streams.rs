@@ -1,21 +1,15 @@
 //! The streams of events that a wait follows from poll to poll.
 
 use node_http::BodyError;
+use trellis_apps::{Call, Ending, NodeClient, Response, Section, searched_in_body};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{Answer, Request, shortened};
 
 use super::{Expectation, Outcome, SHOWN_CHARS_MAX, lock, problem};
 use crate::{
-    node::client::{
-        NodeClient,
-        call::{Call, Ending},
-        response::{Response, Section, searched_in_body},
-    },
-    watch::{
-        Problem,
-        view::{ANSWER_WITHIN, Reading},
-    },
+    view::{ANSWER_WITHIN, Reading},
+    watcher::Problem,
 };
 
 /// How much of the searched events a poll reads again, so that reports can show the last events.
@@ -143,7 +137,8 @@ mod tests {
     use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 
     use super::*;
-    use crate::{file::AppFile, node::application::FileApp, watch::quantifier::Quantifier};
+    use crate::quantifier::Quantifier;
+    use trellis_apps::{AppFile, FileApp};
     use trellis_requests::Variables;
 
     fn client_of(listener: &TcpListener) -> NodeClient {

@@ -9,20 +9,16 @@ use std::{
 };
 
 use tokio::sync::{Notify, Semaphore, mpsc};
+use trellis_apps::NodeClient;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{KindName, NodeName};
 
-use super::{
+use crate::{
+    claim::{Claim, Reported},
     expectation::problem,
     host::{Task, WatchHost},
     members::{Members, Membership},
-};
-use crate::{
-    node::client::NodeClient,
-    watch::{
-        claim::{Claim, Reported},
-        view::{Reading, Sample, ValuesView},
-    },
+    view::{Reading, Sample, ValuesView},
 };
 
 /// The interval between two requests to a node.

@@ -11,7 +11,7 @@ use trellis_domain::NodeName;
 use trellis_requests::decimal;
 
 use super::{Claim, Comparison, Finding, Kind};
-use crate::watch::{
+use crate::{
     marks::{AT_REST_FOR, Mark},
     quantifier::Quantifier,
     view::NodeAnswers,
@@ -53,7 +53,7 @@ enum Start {
 }
 
 impl Claim {
-    pub(in crate::watch) fn count_from(&mut self, mark: &Mark) {
+    pub(crate) fn count_from(&mut self, mark: &Mark) {
         let is_first = !std::mem::replace(&mut self.rises.has_marks, true);
         for (name, node) in &mark.view.nodes {
             let earlier = mark.earlier.nodes.get(name).and_then(|it| self.marked(it));

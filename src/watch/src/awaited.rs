@@ -5,9 +5,9 @@ use std::time::Duration;
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
 
-use super::{
-    POLL_EVERY,
+use crate::{
     timeline::{Timeline, Timelines},
+    watcher::POLL_EVERY,
 };
 
 /// A node counts as hanging when its response takes this much longer than twice the usual time.

@@ -1,50 +1,32 @@
 //! Waits until a claim is true, or checks that it stays true.
 //!
 //! The `sampler` polls each node at its own pace. For each claim, a `timeline` keeps the answers of each node.
-//! A result that rests on several nodes needs a `confirmation`. A [`Guard`] feeds the `invariant` monitor.
+//! A result that rests on several nodes needs a `confirmation`. A `guard` feeds the `invariant` monitor.
 //! Pollers and guards are tasks of a `host`.
 
-pub(crate) mod awaited;
-pub(crate) mod claim;
-mod confirmation;
-pub(crate) mod expectation;
-pub(crate) mod guard;
-mod host;
-mod invariant;
-pub(crate) mod logs;
-pub(crate) mod marks;
-mod members;
-pub(crate) mod quantifier;
-mod sampler;
 #[cfg(test)]
 mod tests;
-mod timeline;
-pub(crate) mod view;
 
 use std::{sync::Arc, time::Duration};
 
 use thiserror::Error;
+use trellis_apps::FileApp;
 use trellis_bootstrap::SharedInventory;
 use trellis_clock::{Deadline, Instant, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 
-use self::{
+use crate::{
+    claim::{Claim, Truth},
     confirmation::{Confirmation, Confirmed},
     members::Membership,
     sampler::Feed,
     timeline::Timelines,
+    view::{ANSWER_WITHIN, Reading, ValuesView},
 };
-pub use self::{guard::Guard, host::WatchHost};
-pub(crate) use self::{
+pub use crate::{guard::Guard, host::WatchHost};
+pub(crate) use crate::{
     members::{Members, Presence},
     sampler::{POLL_EVERY, Sampler},
-};
-use crate::{
-    node::application::FileApp,
-    watch::{
-        claim::{Claim, Truth},
-        view::{ANSWER_WITHIN, Reading, ValuesView},
-    },
 };
 
 /// How long an invariant may be unknown by default, if no step or fault explains it.
@@ -56,16 +38,16 @@ const CHECK_REQUESTS: u32 = 3;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{problem} {claim}; last seen: {seen}")]
 pub struct Unmet {
-    kind: VerdictKind,
+    pub(crate) kind: VerdictKind,
     /// `waited 10s for`
-    problem: String,
-    claim: String,
+    pub(crate) problem: String,
+    pub(crate) claim: String,
     /// The values of all nodes.
-    seen: String,
+    pub(crate) seen: String,
 }
 
 /// Why an invariant or a request has failed.
-type Problem = (VerdictKind, String);
+pub(crate) type Problem = (VerdictKind, String);
 
 impl Unmet {
     /// Whether the claim was false, or could not be judged.
@@ -73,7 +55,7 @@ impl Unmet {
         self.kind
     }
 
-    fn of((kind, problem): Problem, timelines: &Timelines<'_>) -> Self {
+    pub(crate) fn of((kind, problem): Problem, timelines: &Timelines<'_>) -> Self {
         Self::with(kind, format!("{problem}; expected"), timelines)
     }
 
@@ -118,7 +100,7 @@ pub struct Proof {
 /// Evaluates claims on the nodes of a cluster, which it polls only while a claim needs them. Cheap to clone.
 #[derive(Clone)]
 pub struct Watcher {
-    sampler: Sampler,
+    pub(crate) sampler: Sampler,
 }
 
 impl Watcher {
@@ -250,14 +232,14 @@ impl Watcher {
 }
 
 /// Applies a feed to timelines.
-struct Following {
+pub(crate) struct Following {
     feed: Feed,
     /// The members that the timelines have.
     members: Option<Arc<Members>>,
 }
 
 impl Following {
-    fn new(feed: Feed) -> Self {
+    pub(crate) fn new(feed: Feed) -> Self {
         Self {
             feed,
             members: None,
@@ -267,7 +249,7 @@ impl Following {
     /// Applies the next sample and any change of the members, and returns the time up to which the timelines are complete.
     ///
     /// Cancel-safe.
-    async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
+    pub(crate) async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
         let (members, sample) = self.feed.next().await;
         // Time that samples spend in the queue is no gap.
         let queued = sample.as_ref().filter(|_| self.feed.has_backlog());
@@ -299,11 +281,11 @@ impl Following {
         now
     }
 
-    fn has_backlog(&self) -> bool {
+    pub(crate) fn has_backlog(&self) -> bool {
         self.feed.has_backlog()
     }
 
-    fn ask_again(&self) {
+    pub(crate) fn ask_again(&self) {
         self.feed.ask_again();
     }
 

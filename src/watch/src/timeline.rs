@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, fmt::Write as _, mem::discriminant, time::Durat
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NoEvidence, NodeName};
 
-use super::members::Presence;
-use crate::watch::{
+use crate::{
     claim::{Claim, Finding, Reason, Truth},
+    members::Presence,
     view::{NodeAnswers, Sample, ValuesView},
 };
 

@@ -12,6 +12,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use bigdecimal::BigDecimal;
 use serde_json::Value;
+use trellis_apps::{AppFile, NodeClient, leader_condition};
 use trellis_domain::{KindName, NodeHandle, NodeName};
 use trellis_requests::{Condition, Request, ValueRef, Variables};
 
@@ -21,13 +22,9 @@ pub(crate) use self::{
     reported::Reported,
 };
 use crate::{
-    file::{AppFile, kinds::leader_condition},
-    node::client::NodeClient,
-    watch::{
-        expectation::Expectation,
-        quantifier::Quantifier,
-        view::{NodeAnswers, Reading, ValuesView},
-    },
+    expectation::Expectation,
+    quantifier::Quantifier,
+    view::{NodeAnswers, Reading, ValuesView},
 };
 
 /// A statement about the values of nodes. Comparisons over time keep state between polls.

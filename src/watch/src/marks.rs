@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use trellis_clock::{Instant, sleep, timeout};
 
-use super::{
-    Following, Watcher,
+use crate::{
     awaited::Awaited,
     claim::{Claim, Reported},
     timeline::{Timeline, Timelines},
     view::ValuesView,
+    watcher::{Following, Watcher},
 };
 
 /// A number that stays the same for this long is at rest.

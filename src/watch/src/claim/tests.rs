@@ -8,7 +8,7 @@ use trellis_clock::Instant;
 use trellis_requests::{Answer, json};
 
 use super::*;
-use crate::watch::view::Sample;
+use crate::view::Sample;
 
 impl Claim {
     /// Whether the claim holds in `view`; `None` if that is unknown.

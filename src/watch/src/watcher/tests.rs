@@ -18,7 +18,7 @@ use trellis_domain::{Endpoint, NodeInventory, NodeName, NodeSighting, NodeState,
 use trellis_requests::Request;
 
 use super::*;
-use crate::watch::claim::tests::name;
+use crate::claim::tests::name;
 
 const MINUTE: Duration = Duration::from_mins(1);
 /// In place of a status: no answer.

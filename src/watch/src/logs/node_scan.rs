@@ -5,9 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use trellis_apps::{Finding, Scan, Scope};
 use trellis_bootstrap::{naming_advice, unnamed_logs, unread_reason};
-
-use crate::node::log_scan::{Finding, Scan, Scope};
 
 /// The lengths of the log of a node and of its unnamed files.
 #[derive(Debug, Clone, Default)]

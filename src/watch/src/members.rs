@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
+use trellis_apps::{FileApp, NodeClient};
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::{NodeInventory, NodeName, NodeState};
 
-use super::host::WatchHost;
-use crate::node::{application::FileApp, client::NodeClient};
+use crate::host::WatchHost;
 
 /// Whether a node counts for a claim.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,11 +6,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use trellis_clock::{Deadline, Instant, Stalled, check_holding, check_polling, timeout};
 use trellis_domain::{Evidence, VerdictKind};
 
-use super::{
-    Following, SILENCE_MAX, Unmet, awaited::Awaited, host::Task, invariant::Invariant,
-    sampler::Sampler, timeline::Timelines, timeline::UNMENTIONED_GAP_MAX,
+use crate::{
+    awaited::Awaited,
+    claim::Claim,
+    host::Task,
+    invariant::Invariant,
+    sampler::Sampler,
+    timeline::{Timelines, UNMENTIONED_GAP_MAX},
+    watcher::{Following, SILENCE_MAX, Unmet},
 };
-use crate::watch::claim::Claim;
 
 /// The number of checkpoints that can wait for the monitor; further callers wait for room.
 const CHECKPOINTS_MAX: usize = 64;
