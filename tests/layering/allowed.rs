@@ -246,7 +246,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("trellis-settings", &["readable", "trellis-domain"]),
     (
-        "trellis-manual",
+        "trellis-up",
         &[
             "node-http",
             "trellis-bootstrap",
@@ -296,7 +296,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-harness",
             "trellis-kubernetes",
             "trellis-local",
-            "trellis-manual",
+            "trellis-up",
             "trellis-network",
             "trellis-observation",
             "trellis-os",

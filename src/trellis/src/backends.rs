@@ -5,9 +5,9 @@ use std::{path::PathBuf, sync::Arc};
 use trellis_bootstrap::{AttachProvider, Deployer};
 use trellis_harness::Harness;
 use trellis_local::{LocalConfig, LocalDeployer};
-use trellis_manual::UpClusters;
 use trellis_settings::RunSettings;
 use trellis_static::StaticProvider;
+use trellis_up::UpClusters;
 
 pub(crate) type MakeDeployer = fn(&RunSettings) -> Arc<dyn Deployer>;
 
@@ -42,7 +42,7 @@ pub fn harness(features: impl Into<PathBuf>) -> Harness {
         .applications(crate::applications())
         .attach_providers(attach_providers)
         .deployer_aliases(&[("compose", "docker"), ("k8s", "kubernetes")])
-        .share_paused(trellis_manual::share);
+        .share_paused(trellis_up::share);
     for (name, make) in DEPLOYERS {
         harness = harness.deployer(name, make);
     }

@@ -33,9 +33,9 @@ use std::{
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use trellis_bootstrap::{Deployer, raise_open_files};
 use trellis_domain::ClusterName;
-use trellis_manual::{ClientError, ClusterClient};
 use trellis_sessions::{AppRegistry, AppSource, ScenarioApp};
 use trellis_settings::{RunSettings, Settings, ignore_empty_variables};
+use trellis_up::{ClientError, ClusterClient};
 
 use exit::Failure;
 

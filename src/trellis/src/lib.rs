@@ -69,13 +69,13 @@ pub use trellis_domain::{
 #[cfg(feature = "kubernetes")]
 pub use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer, KubernetesProvider};
 pub use trellis_local::{LocalConfig, LocalDeployer};
-pub use trellis_manual::UpClusters;
 pub use trellis_report::Fact;
 pub use trellis_runtime::Cluster;
 pub use trellis_scenario::Observations;
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::RunSettings;
 pub use trellis_static::StaticProvider;
+pub use trellis_up::UpClusters;
 // The shipped phrases register themselves.
 use trellis_steps as _;
 

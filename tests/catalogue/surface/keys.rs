@@ -12,7 +12,7 @@ use crate::{collect, read, root};
 
 /// Each kind of file without a schema, and the sources that read it.
 const WITHOUT_SCHEMA: [(&str, &str); 5] = [
-    ("cluster", "src/manual/src/spec"),
+    ("cluster", "src/up/src/spec"),
     ("cfgsync", "src/cfgsync"),
     ("projection-settings", "src/projection/src/settings"),
     ("projection-manifest", "src/projection/src/manifest"),

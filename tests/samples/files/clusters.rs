@@ -4,9 +4,9 @@ use std::{num::NonZeroUsize, time::Duration};
 
 use trellis_bootstrap::AttachProvider as _;
 use trellis_domain::{Credential, ReadinessPolicy, ScenarioSources, ScenarioSpec};
-use trellis_manual::UpSpec;
 use trellis_settings::{ColorChoice, Dialect, RunSettings, Settings};
 use trellis_static::StaticProvider;
+use trellis_up::UpSpec;
 
 use crate::{sample, trellis_in};
 

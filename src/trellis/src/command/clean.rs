@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use clap::Args;
 use trellis_bootstrap::{AbandonedRun, Resource, in_one_line, known_runs, newer_runs};
-use trellis_manual::{check_cluster_version, remove_leftovers};
+use trellis_up::{check_cluster_version, remove_leftovers};
 
 use super::{
     StateArguments, Trellis, block_on,

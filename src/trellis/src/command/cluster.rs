@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use clap::Args;
 use serde_json::{Value, json};
 use trellis_domain::{ClusterName, NodeName};
-use trellis_manual::{
+use trellis_up::{
     ClientError, ClusterClient, ClusterPart, ClusterStatus, NodeStatus, Phase, Released,
     known_clusters,
 };

@@ -3,9 +3,9 @@
 use std::{error::Error, io::Write as _, process::ExitCode};
 
 use trellis_bootstrap::in_one_line;
-use trellis_manual::{ClientError, SpecError};
 use trellis_sessions::FindError;
 use trellis_settings::{RunSettings, TomlError};
+use trellis_up::{ClientError, SpecError};
 
 pub(crate) const FAILED: u8 = 1;
 pub(crate) const USAGE: u8 = 2;

@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Subcommand};
 use trellis_domain::{EndpointName, NameError, NodeName};
-use trellis_manual::NetworkAction;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
+use trellis_up::NetworkAction;
 
 use super::{ClusterArguments, StateArguments, block_on, console::print_result, exit::Failure};
 

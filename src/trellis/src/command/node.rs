@@ -10,7 +10,7 @@ use std::{
 use clap::Args;
 use tokio::time::sleep;
 use trellis_domain::NodeName;
-use trellis_manual::Action;
+use trellis_up::Action;
 
 use super::{
     ClusterArguments, StateArguments, block_on,

@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Application, Progress as _};
 use trellis_domain::{AppName, ClusterName, KindCounts, ScenarioSpec};
-use trellis_manual::{UpClusters, UpOptions, UpRequest, UpSpec, up};
 use trellis_scenario::{Observable, Observations};
 use trellis_sessions::{ScenarioApp, StepResult, chain::ChainOptions};
 use trellis_settings::RunSettings;
+use trellis_up::{UpClusters, UpOptions, UpRequest, UpSpec, up};
 
 use super::{
     OUT, StateArguments, Trellis, block_on,

@@ -14,9 +14,9 @@ use trellis_chain::{
     http::{HttpAuth, HttpConfig},
 };
 use trellis_domain::{CapabilitySet, Credential, HostPort, NodeName};
-use trellis_manual::{ClusterClient, UpClusters};
 use trellis_sessions::chain::ChainApp;
 use trellis_settings::{process_variable, resolve_address};
+use trellis_up::{ClusterClient, UpClusters};
 
 use super::super::{
     StateArguments, Trellis, block_on,

@@ -15,9 +15,9 @@ use trellis_chain::{
 };
 use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::NodeState;
-use trellis_manual::{ClusterClient, NodeStatus};
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 use trellis_sessions::chain::ChainApp;
+use trellis_up::{ClusterClient, NodeStatus};
 
 use super::{
     super::{

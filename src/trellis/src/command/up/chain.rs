@@ -2,9 +2,9 @@
 
 use trellis_bootstrap::Progress;
 use trellis_domain::{ExternalNode, ScenarioSpec};
-use trellis_manual::UpSpec;
 use trellis_sessions::{ScenarioApp, chain::ChainOptions};
 use trellis_settings::{process_variable, resolve_cell};
+use trellis_up::UpSpec;
 
 use crate::command::{
     block_on,

@@ -28,7 +28,7 @@ use trellis_domain::{NodeHandle, NodeName, NodeState, ReadinessPolicy};
 use trellis_network::{Counters, NetworkState};
 use trellis_runtime::{Cluster, OperationError};
 
-use crate::server::{ApiResult, Shared, Supervisor, refuse};
+use crate::server::{ApiResult, ClusterServer, Shared, refuse};
 
 /// The numbers of `sequence` that are left out after a scenario that has not said how many it used.
 const SEQUENCE_GAP: u64 = 10_000_000;
@@ -52,7 +52,7 @@ pub(crate) struct Lending {
     network: Mutex<Option<Arc<dyn NetworkControl>>>,
 }
 
-pub(crate) fn router() -> Router<Arc<Supervisor>> {
+pub(crate) fn router() -> Router<Arc<ClusterServer>> {
     Router::new()
         .route("/lease", post(lend).get(has_network))
         .route("/lease/ended", post(ended))
@@ -60,30 +60,30 @@ pub(crate) fn router() -> Router<Arc<Supervisor>> {
         .route("/lease/end", post(end))
 }
 
-async fn has_network(State(supervisor): Shared) -> ApiResult<bool> {
-    Ok(Json(supervisor.cluster()?.network_to_lend().is_some()))
+async fn has_network(State(server): Shared) -> ApiResult<bool> {
+    Ok(Json(server.cluster()?.network_to_lend().is_some()))
 }
 
 /// Responds with a line that has the terms, and keeps the response open.
 async fn lend(
-    State(supervisor): Shared,
+    State(server): Shared,
     headers: HeaderMap,
     Json(may_change): Json<bool>,
 ) -> Result<Body, (StatusCode, String)> {
-    let cluster = supervisor.cluster()?;
-    supervisor.note_request(&headers, "run a scenario");
+    let cluster = server.cluster()?;
+    server.note_request(&headers, "run a scenario");
     let (grant, granted) = oneshot::channel();
     let over = CancellationToken::new();
     let is_held = over.clone().drop_guard();
     let held = hold(
-        Arc::clone(&supervisor),
+        Arc::clone(&server),
         cluster.clone(),
         may_change,
         grant,
         over.clone(),
     );
     cluster.tasks().spawn("lease", held);
-    let ending = |_| refuse(format!("{} is being ended", supervisor.name));
+    let ending = |_| refuse(format!("{} is being ended", server.name));
     let terms = granted.await.map_err(ending)?.map_err(refuse)?;
     let rest = async move {
         over.cancelled().await;
@@ -96,14 +96,14 @@ async fn lend(
 
 /// The life of one lease. Both sides cancel `over` when they are gone.
 async fn hold(
-    supervisor: Arc<Supervisor>,
+    server: Arc<ClusterServer>,
     cluster: Cluster,
     may_change: bool,
     grant: oneshot::Sender<Result<String, String>>,
     over: CancellationToken,
 ) {
     let _is_held = over.clone().drop_guard();
-    let lending = &supervisor.lending;
+    let lending = &server.lending;
     let Some(mut sequence) = over.run_until_cancelled(lending.turn.lock()).await else {
         return;
     };
@@ -140,7 +140,7 @@ async fn hold(
     };
     let restored = restored.await.map_err(|error| in_one_line(&*error));
     if let Err(error) = &restored {
-        supervisor
+        server
             .progress
             .note(&format!("cannot undo the faults of a scenario: {error}"));
     }
@@ -236,10 +236,10 @@ fn in_order_of_start(cluster: &Cluster) -> Vec<&Cluster> {
 }
 
 async fn ended(
-    State(supervisor): Shared,
+    State(server): Shared,
     Json(reads_files): Json<bool>,
 ) -> ApiResult<BTreeMap<NodeName, String>> {
-    let cluster = supervisor.cluster()?;
+    let cluster = server.cluster()?;
     let mut ended = BTreeMap::new();
     for part in in_order_of_start(&cluster) {
         if reads_files {
@@ -258,23 +258,23 @@ async fn ended(
     Ok(Json(ended))
 }
 
-fn network_of(supervisor: &Supervisor) -> Result<Arc<dyn NetworkControl>, (StatusCode, String)> {
-    let network = supervisor.cluster()?.network_to_lend();
+fn network_of(server: &ClusterServer) -> Result<Arc<dyn NetworkControl>, (StatusCode, String)> {
+    let network = server.cluster()?.network_to_lend();
     network.ok_or_else(|| refuse("it was started without --network-faults"))
 }
 
-async fn look_at_network(State(supervisor): Shared) -> ApiResult<(Vec<NodeName>, Counters)> {
-    let network = network_of(&supervisor)?;
+async fn look_at_network(State(server): Shared) -> ApiResult<(Vec<NodeName>, Counters)> {
+    let network = network_of(&server)?;
     let counters = network.counters().await;
     let counters = counters.map_err(|error| refuse(error.to_string()))?;
     Ok(Json((network.nodes().await, counters)))
 }
 
-async fn apply(State(supervisor): Shared, Json(state): Json<NetworkState>) -> ApiResult<()> {
-    let lending = &supervisor.lending;
+async fn apply(State(server): Shared, Json(state): Json<NetworkState>) -> ApiResult<()> {
+    let lending = &server.lending;
     let _operation = lending.operations.read().await;
-    let network = network_of(&supervisor)?;
-    if !supervisor.cluster()?.network_faults().borrow().is_empty() {
+    let network = network_of(&server)?;
+    if !server.cluster()?.network_faults().borrow().is_empty() {
         return Err(refuse(
             "it has a fault of `trellis network`, which this one would replace; heal that first",
         ));
@@ -284,9 +284,9 @@ async fn apply(State(supervisor): Shared, Json(state): Json<NetworkState>) -> Ap
     applied.map(Json).map_err(|error| refuse(error.to_string()))
 }
 
-async fn end(State(supervisor): Shared, Json(sequence): Json<u64>) -> ApiResult<()> {
+async fn end(State(server): Shared, Json(sequence): Json<u64>) -> ApiResult<()> {
     let (report, restored) = oneshot::channel();
-    let end = lock(&supervisor.lending.end).take();
+    let end = lock(&server.lending.end).take();
     // Without a lease, the report is dropped.
     let _ = end.map(|end| end.send((sequence, report)));
     let restored = restored.await.map_err(|_| refuse("its lease has ended"))?;

@@ -10,10 +10,11 @@ use trellis_domain::ClusterName;
 use trellis_runtime::Cluster;
 
 use crate::{
-    Phase, known_clusters,
+    Phase,
+    keeping::{DRAIN_WITHIN, released, serve},
+    known_clusters,
     registry::{new_run, run_folder},
-    server::Supervisor,
-    supervisor::{DRAIN_WITHIN, released, serve},
+    server::ClusterServer,
 };
 
 const NAME: &str = "failed";
@@ -31,7 +32,7 @@ pub fn share(
     // It only reserves the name. The nodes are in the ledger of the scenario's run.
     let ledger = RunLedger::open(state, new_run(&name)?)?;
     let folder = run_folder(state, ledger.run());
-    let supervisor = Arc::new(Supervisor {
+    let server = Arc::new(ClusterServer {
         name: name.clone(),
         spec: scenario,
         app: cluster.spec().app.clone(),
@@ -44,13 +45,13 @@ pub fn share(
     });
     let stop_serving = CancellationToken::new();
     let serving =
-        serve(&folder, &supervisor, stop_serving.clone()).inspect_err(|_| drop(ledger.close()))?;
+        serve(&folder, &server, stop_serving.clone()).inspect_err(|_| drop(ledger.close()))?;
     let released = released(cluster);
     let withdraw = async move {
         // If these fail, `trellis clean` removes the files.
         drop(fs::remove_dir_all(&folder));
         drop(ledger.close());
-        supervisor.released.send_replace(Some(released));
+        server.released.send_replace(Some(released));
         stop_serving.cancel();
         let _ = timeout(DRAIN_WITHIN, serving).await;
     };

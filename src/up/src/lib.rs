@@ -5,6 +5,7 @@
 mod client;
 mod error;
 mod events;
+mod keeping;
 mod lease;
 mod lending;
 mod messages;
@@ -13,10 +14,10 @@ mod provider;
 mod registry;
 mod server;
 mod spec;
-mod supervisor;
 
 pub use client::ClusterClient;
 pub use error::{ClientError, UpError};
+pub use keeping::{UpOptions, UpRequest, up};
 pub use messages::{
     Action, ActionReport, ClusterPart, ClusterStatus, NetworkAction, NodeStatus, Phase, Released,
 };
@@ -24,4 +25,3 @@ pub use paused::share;
 pub use provider::UpClusters;
 pub use registry::{KnownClusters, check_cluster_version, known_clusters, remove_leftovers};
 pub use spec::{SpecError, UpSpec};
-pub use supervisor::{UpOptions, UpRequest, up};

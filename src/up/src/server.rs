@@ -1,4 +1,4 @@
-//! The HTTP interface of a supervisor, on a Unix socket that only its user can open.
+//! The HTTP interface of a server, on a Unix socket that only its user can open.
 
 use std::{process, sync::Arc, time::Instant};
 
@@ -30,7 +30,7 @@ const LOG_LINES_MAX: usize = 10_000;
 const LINKS_MAX: usize = 100;
 
 /// The state of the handlers.
-pub(crate) struct Supervisor {
+pub(crate) struct ClusterServer {
     pub(crate) name: ClusterName,
     pub(crate) spec: String,
     pub(crate) app: AppName,
@@ -45,11 +45,11 @@ pub(crate) struct Supervisor {
     pub(crate) lending: Arc<Lending>,
 }
 
-pub(crate) type Shared = State<Arc<Supervisor>>;
+pub(crate) type Shared = State<Arc<ClusterServer>>;
 /// A response, or the reason for a refusal.
 pub(crate) type ApiResult<T> = Result<Json<T>, (StatusCode, String)>;
 
-pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
+pub(crate) fn router(server: Arc<ClusterServer>) -> Router {
     Router::new()
         .route("/status", get(status))
         .route("/nodes/{node}", post(act))
@@ -59,14 +59,14 @@ pub(crate) fn router(supervisor: Arc<Supervisor>) -> Router {
         .route("/network", post(network))
         .route("/down", post(down))
         .merge(lending::router())
-        .with_state(supervisor)
+        .with_state(server)
 }
 
 pub(crate) fn refuse(reason: impl Into<String>) -> (StatusCode, String) {
     (StatusCode::CONFLICT, reason.into())
 }
 
-impl Supervisor {
+impl ClusterServer {
     /// The cluster, while it can be used.
     pub(crate) fn cluster(&self) -> Result<Cluster, (StatusCode, String)> {
         match &*self.stage.borrow() {
@@ -100,8 +100,8 @@ impl Supervisor {
     }
 }
 
-async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
-    let (phase, cluster) = supervisor.stage.borrow().clone();
+async fn status(State(server): Shared) -> Json<ClusterStatus> {
+    let (phase, cluster) = server.stage.borrow().clone();
     let mut nodes = Vec::new();
     let mut table = String::new();
     if let Some(cluster) = &cluster {
@@ -109,19 +109,19 @@ async fn status(State(supervisor): Shared) -> Json<ClusterStatus> {
         nodes = part(cluster).await.nodes;
     }
     Json(ClusterStatus {
-        name: supervisor.name.clone(),
+        name: server.name.clone(),
         phase,
         pid: process::id(),
-        up_for_seconds: supervisor.started_at.elapsed().as_secs(),
-        spec: supervisor.spec.clone(),
-        app: supervisor.app.clone(),
+        up_for_seconds: server.started_at.elapsed().as_secs(),
+        spec: server.spec.clone(),
+        app: server.app.clone(),
         nodes,
         table,
     })
 }
 
-async fn parts(State(supervisor): Shared) -> ApiResult<Vec<ClusterPart>> {
-    let cluster = supervisor.cluster()?;
+async fn parts(State(server): Shared) -> ApiResult<Vec<ClusterPart>> {
+    let cluster = server.cluster()?;
     let mut parts = Vec::new();
     for cluster in cluster.all_clusters() {
         parts.push(part(cluster).await);
@@ -141,8 +141,8 @@ async fn part(cluster: &Cluster) -> ClusterPart {
 }
 
 /// Why a node that answers is not ready; nothing if it is.
-async fn probe(State(supervisor): Shared, Path(node): Path<NodeName>) -> ApiResult<Option<String>> {
-    let cluster = supervisor.cluster_of(&node)?;
+async fn probe(State(server): Shared, Path(node): Path<NodeName>) -> ApiResult<Option<String>> {
+    let cluster = server.cluster_of(&node)?;
     let node = cluster
         .node(&node)
         .map_err(|error| refuse(error.to_string()))?;
@@ -189,11 +189,11 @@ struct LogQuery {
 
 /// The file of a log, and its last lines.
 async fn log(
-    State(supervisor): Shared,
+    State(server): Shared,
     Path(node): Path<NodeName>,
     Query(query): Query<LogQuery>,
 ) -> ApiResult<(String, Vec<String>)> {
-    let cluster = supervisor.cluster_of(&node)?;
+    let cluster = server.cluster_of(&node)?;
     let tail = cluster
         .log_tail(&node, query.lines.min(LOG_LINES_MAX))
         .await;
@@ -202,32 +202,32 @@ async fn log(
 }
 
 async fn act(
-    State(supervisor): Shared,
+    State(server): Shared,
     Path(node): Path<NodeName>,
     headers: HeaderMap,
     Json(action): Json<Action>,
 ) -> ApiResult<ActionReport> {
-    let cluster = supervisor.cluster_of(&node)?;
+    let cluster = server.cluster_of(&node)?;
     let operation = action.operation();
     let changes = match &action {
         Action::Restart { with } if !with.is_empty() => format!(" with {with:?}"),
         _ => String::new(),
     };
-    supervisor.note_request(&headers, &format!("{operation} {node}{changes}"));
+    server.note_request(&headers, &format!("{operation} {node}{changes}"));
     let work = |cluster: Cluster| async move { execute(&cluster, &node, action).await };
-    complete(&supervisor, &cluster, &operation.to_string(), work).await
+    complete(&server, &cluster, &operation.to_string(), work).await
 }
 
 async fn network(
-    State(supervisor): Shared,
+    State(server): Shared,
     headers: HeaderMap,
     Json(action): Json<NetworkAction>,
 ) -> ApiResult<String> {
-    let cluster = supervisor.cluster()?;
+    let cluster = server.cluster()?;
     match &action {
         NetworkAction::Show => {}
-        NetworkAction::Inject(fault) => supervisor.note_request(&headers, &fault.to_string()),
-        NetworkAction::Heal => supervisor.note_request(&headers, "heal the network"),
+        NetworkAction::Inject(fault) => server.note_request(&headers, &fault.to_string()),
+        NetworkAction::Heal => server.note_request(&headers, "heal the network"),
     }
     let work = |cluster: Cluster| async move {
         match action {
@@ -238,12 +238,12 @@ async fn network(
         let described = cluster.describe_network(LINKS_MAX);
         Ok(described.unwrap_or_else(|| "network: no fault so far".to_owned()))
     };
-    complete(&supervisor, &cluster, "network", work).await
+    complete(&server, &cluster, "network", work).await
 }
 
 /// Runs `work` as a task of the cluster, so that it does not stop halfway when the client goes away.
 async fn complete<T, F>(
-    supervisor: &Supervisor,
+    server: &ClusterServer,
     cluster: &Cluster,
     name: &str,
     work: impl FnOnce(Cluster) -> F,
@@ -253,7 +253,7 @@ where
     F: Future<Output = Result<T, OperationError>> + Send + 'static,
 {
     let ((sender, result), work) = (oneshot::channel(), work(cluster.clone()));
-    let lending = Arc::clone(&supervisor.lending);
+    let lending = Arc::clone(&server.lending);
     let task = async move {
         let _operation = lending.operations.read().await;
         // The client may be gone.
@@ -264,10 +264,10 @@ where
         Ok(Ok(done)) => Ok(Json(done)),
         Ok(Err(error)) => {
             let reason = in_one_line(&error);
-            supervisor.progress.note(&reason);
+            server.progress.note(&reason);
             Err(refuse(reason))
         }
-        Err(_) => Err(refuse(format!("{} is being ended", supervisor.name))),
+        Err(_) => Err(refuse(format!("{} is being ended", server.name))),
     }
 }
 
@@ -313,13 +313,13 @@ async fn execute(
     Ok(report)
 }
 
-async fn down(State(supervisor): Shared, headers: HeaderMap) -> Json<Released> {
-    if !supervisor.end.is_cancelled() {
-        supervisor.note_request(&headers, &format!("end {}", supervisor.name));
-        supervisor.end.cancel();
+async fn down(State(server): Shared, headers: HeaderMap) -> Json<Released> {
+    if !server.end.is_cancelled() {
+        server.note_request(&headers, &format!("end {}", server.name));
+        server.end.cancel();
     }
-    let mut released = supervisor.released.subscribe();
+    let mut released = server.released.subscribe();
     let released = released.wait_for(Option::is_some).await;
-    let released = released.expect("the supervisor owns the sender").clone();
+    let released = released.expect("the server owns the sender").clone();
     Json(released.unwrap_or_default())
 }

@@ -1,4 +1,4 @@
-//! The supervisor: brings a cluster up, keeps it until its end is requested, and ends it.
+//! The server: brings a cluster up, keeps it until its end is requested, and ends it.
 
 use std::{
     fs, io,
@@ -25,13 +25,13 @@ use crate::{
     Phase, Released, UpError, events, known_clusters,
     registry::{control_socket, create_run_folder, new_run, run_folder},
     remove_leftovers,
-    server::{Supervisor, router},
+    server::{ClusterServer, router},
 };
 
 /// How long clients may take to receive their last response.
 pub(crate) const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
-/// The arguments of a supervisor.
+/// The arguments of a server.
 pub struct UpRequest {
     /// The name of the cluster.
     pub name: ClusterName,
@@ -55,7 +55,7 @@ pub struct UpRequest {
 
 type OnReady = Box<dyn FnOnce(&Cluster) + Send>;
 
-/// Further arguments of a supervisor.
+/// Further arguments of a server.
 #[derive(Default)]
 pub struct UpOptions {
     /// The folder that gets the run folder; by default `history` in the state folder.
@@ -85,7 +85,7 @@ pub async fn up(request: UpRequest, options: UpOptions) -> Result<Option<Release
     };
     remove_leftovers(&request.state).map_err(unusable)?;
     let run = open(&request, options.out.clone(), id).await?;
-    let supervisor = Arc::new(Supervisor {
+    let server = Arc::new(ClusterServer {
         name: request.name.clone(),
         spec: request.spec_file.clone(),
         app: request.spec.app.clone(),
@@ -97,8 +97,8 @@ pub async fn up(request: UpRequest, options: UpOptions) -> Result<Option<Release
         lending: Arc::default(),
     });
     let stop_serving = CancellationToken::new();
-    let serving = serve(&folder, &supervisor, stop_serving.clone()).map_err(unusable)?;
-    let outcome = supervise(&request, options, &folder, &run, &supervisor).await;
+    let serving = serve(&folder, &server, stop_serving.clone()).map_err(unusable)?;
+    let outcome = supervise(&request, options, &folder, &run, &server).await;
     let released = Released {
         left: left_behind(run.ledger()),
         ..outcome.as_ref().ok().cloned().flatten().unwrap_or_default()
@@ -110,7 +110,7 @@ pub async fn up(request: UpRequest, options: UpOptions) -> Result<Option<Release
         // The logs show why it did not start.
         None => {}
     }
-    supervisor.released.send_replace(Some(released.clone()));
+    server.released.send_replace(Some(released.clone()));
     stop_serving.cancel();
     // A client that reads nothing must not delay the end.
     let _ = timeout(DRAIN_WITHIN, serving).await;
@@ -136,7 +136,7 @@ async fn open(request: &UpRequest, out: Option<PathBuf>, id: RunId) -> Result<Ar
     let killed = known_clusters(&request.state)?.killed;
     if killed.iter().any(|(name, _)| *name == request.name) {
         request.progress.note(&format!(
-            "an earlier supervisor of {} was killed; `trellis clean` removes its leftovers",
+            "an earlier server of {} was killed; `trellis clean` removes its leftovers",
             request.name
         ));
     }
@@ -155,13 +155,13 @@ fn check_name(request: &UpRequest, id: &RunId) -> Result<(), UpError> {
 /// Serves clients until `stop`, then completes the open requests.
 pub(crate) fn serve(
     folder: &Path,
-    supervisor: &Arc<Supervisor>,
+    server: &Arc<ClusterServer>,
     stop: CancellationToken,
 ) -> io::Result<JoinHandle<io::Result<()>>> {
     create_run_folder(folder)?;
     let socket = control_socket(folder)?;
     let listener = UnixListener::bind(&socket)?;
-    let server = axum::serve(listener, router(Arc::clone(supervisor)));
+    let server = axum::serve(listener, router(Arc::clone(server)));
     let server = server.with_graceful_shutdown(stop.cancelled_owned());
     Ok(tokio::spawn(server.into_future()))
 }
@@ -186,7 +186,7 @@ async fn supervise(
     mut options: UpOptions,
     folder: &Path,
     run: &Arc<Run>,
-    supervisor: &Supervisor,
+    server: &ClusterServer,
 ) -> Result<Option<Released>, UpError> {
     let record = SingleScenario::begin(run, request.name.as_str(), &request.spec_file, 1);
     let finish = |failures: Vec<(VerdictKind, String)>, interrupted| {
@@ -218,7 +218,7 @@ async fn supervise(
     request
         .progress
         .note(&format!("run folder: {}", run.folder().path().display()));
-    let released = keep(request, &owned, supervisor).await;
+    let released = keep(request, &owned, server).await;
     owned.halt().await;
     let incidents = owned.cluster().journal().failures();
     let mut failures: Vec<_> = incidents
@@ -235,10 +235,10 @@ async fn supervise(
 }
 
 /// Reports the events of a ready cluster until its end is requested.
-async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor) -> Released {
+async fn keep(request: &UpRequest, owned: &OwnedCluster, server: &ClusterServer) -> Released {
     let cluster = owned.cluster();
     let running = (Phase::Running, Some(cluster.clone()));
-    supervisor.stage.send_replace(running);
+    server.stage.send_replace(running);
     let progress = &request.progress;
     for missing in cluster.missing() {
         progress.note(&format!("missing: {missing}"));
@@ -257,7 +257,7 @@ async fn keep(request: &UpRequest, owned: &OwnedCluster, supervisor: &Supervisor
 
     request.end.cancelled().await;
     let ending = (Phase::Ending, Some(cluster.clone()));
-    supervisor.stage.send_replace(ending);
+    server.stage.send_replace(ending);
     released(cluster)
 }
 
