@@ -1,7 +1,7 @@
 //! Steps that test Trellis itself, and shared code for tests of several crates.
 
 mod chain_faucet;
-#[path = "../../src/providers/contract/src/copy_program.rs"]
+#[path = "../contract/src/copy_program.rs"]
 mod copy_program;
 mod falsify;
 pub mod long_chain;

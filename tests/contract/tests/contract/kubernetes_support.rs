@@ -16,7 +16,7 @@ use trellis_kubernetes::{KubernetesConfig, KubernetesDeployer};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 
-const BOOK: &str = include_str!("../../../../../docs/src/how-to/kubernetes-shared.md");
+const BOOK: &str = include_str!("../../../../docs/src/how-to/kubernetes-shared.md");
 
 /// The variable that marks the process of [`as_user`], with its argument.
 const ARGUMENT: &str = "TRELLIS_TEST_ARGUMENT";

@@ -11,7 +11,7 @@ mod datagrams;
 mod launches;
 mod network;
 mod program;
-#[path = "../../../../tests/support/skip.rs"]
+#[path = "../../support/skip.rs"]
 mod skip;
 
 pub use cluster::{
