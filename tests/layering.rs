@@ -204,10 +204,10 @@ fn http_clients_are_built_in_one_place() {
 fn async_traits_use_the_attribute_that_compiles_faster() {
     // The facade exports the original attribute, which needs no further dependency.
     let is_exempt =
-        |file: &Path| file.starts_with("src/async-trait") || file == "src/trellis/src/lib.rs";
+        |file: &Path| file.starts_with("src/macros") || file == "src/trellis/src/lib.rs";
     for file in rust_files(&["src", "steps", "fixtures"]).filter(|file| !is_exempt(file)) {
         let originals = ["use async_trait::", "#[async_trait::"];
-        assert_absent(&file, &originals, "use quick_async_trait::async_trait");
+        assert_absent(&file, &originals, "use trellis_macros::async_trait");
     }
 }
 

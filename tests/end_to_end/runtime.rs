@@ -316,7 +316,7 @@ struct PortTaker {
     taken: Arc<Mutex<BTreeMap<NodeName, TcpListener>>>,
 }
 
-#[quick_async_trait::async_trait]
+#[trellis_macros::async_trait]
 impl Application for PortTaker {
     delegate_application!(app: name, capabilities, ports, command, config_artifact);
 

@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, fmt, fs, path::Path, time::Duration};
 
 use openraft_kv::OpenRaftKv;
-use quick_async_trait::async_trait;
 use serde_json::Value;
 use test_support::{
     machine::{has_etcd, is_selected},
@@ -13,6 +12,7 @@ use test_support::{
 };
 use trellis::systems::{logos::LogosPort, openraft::OpenRaftPort};
 use trellis_local::{LocalConfig, LocalDeployer};
+use trellis_macros::async_trait;
 use trellis_report::ClusterEvent;
 use trellis_scenario::{
     AllSubmitted, Context, Convergence, DeployScenario as _, Expectation, Kills, Liveness,

@@ -1,15 +1,14 @@
 //! The allowed dependencies between the crates of the workspace.
 
 /// The workspace crates that belong to no layer.
-pub(crate) const ALLOWED_EVERYWHERE: &[&str] = &["quick-async-trait"];
+pub(crate) const ALLOWED_EVERYWHERE: &[&str] = &["trellis-macros"];
 
 /// Every crate of the workspace, with the workspace crates that it may depend on.
 ///
 /// A new dependency is an architectural decision; give the reason in the commit.
 pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ("opaque", &[]),
-    ("phrase-macro", &[]),
-    ("quick-async-trait", &[]),
+    ("trellis-macros", &[]),
     ("readable", &[]),
     ("node-http", &[]),
     ("outside-crate", &["trellis"]),
@@ -261,7 +260,6 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-steps",
         &[
-            "phrase-macro",
             "readable",
             "rough-proxy",
             "trellis-apps",

@@ -8,12 +8,12 @@ use std::{
 };
 
 use openraft_kv::OpenRaftKv;
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodePlan, PeerPlan, Probe, SelfDescription,
     delegate_application,
 };
 use trellis_domain::{AppName, NodeHandle};
+use trellis_macros::async_trait;
 
 /// openraft-kv with a conflict on the first port.
 pub struct PortConflict {

@@ -7,12 +7,12 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use rustix::process::{Pid, Signal, kill_process};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, LogTail, NodeOperations, ProviderError,
 };
 use trellis_domain::{Capability, CapabilitySet, ExternalNode, NodeName, Permit};
+use trellis_macros::async_trait;
 
 #[derive(Clone)]
 struct Known {

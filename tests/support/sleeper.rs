@@ -6,13 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quick_async_trait::async_trait;
 use trellis::{AppFile, FileApp};
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, Probe, SelfDescription,
     delegate_application,
 };
 use trellis_domain::{NetworkIdentity, NodeHandle, PeerId};
+use trellis_macros::async_trait;
 
 /// An application whose nodes sleep. Clones share their records.
 #[derive(Clone)]

@@ -12,12 +12,12 @@ use std::{
 };
 
 use cfgsync_core::ArtifactFile;
-use quick_async_trait::async_trait;
 use regex::Regex;
 use trellis_domain::{
     AppName, CapabilitySet, Endpoint, EndpointError, EndpointName, NetworkIdentity, NoEndpoint,
     NodeHandle, NodeName, PeerId,
 };
+use trellis_macros::async_trait;
 
 use crate::{ClusterHooks, Deployer, DynError, PortAccess, Provisioning};
 

@@ -6,9 +6,9 @@ use std::{
     sync::Arc,
 };
 
-use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::{AppName, CapabilitySet, Credential, Endpoint, KindName, NodeName};
+use trellis_macros::async_trait;
 
 use crate::{DynError, NodeOperations, Probe, lease::Lender};
 

@@ -10,8 +10,8 @@ use std::{
 };
 
 use cfgsync_core::ArtifactFile;
-use quick_async_trait::async_trait;
 use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
+use trellis_macros::async_trait;
 
 use crate::{
     AbandonedRun, Address, Damage, DiskChange, FaultSupport, Interference, NetworkControl,

@@ -4,9 +4,9 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
 
-use quick_async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use crate::{ClusterLayout, DynError, NetworkControl};
 

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use quick_async_trait::async_trait;
 use trellis_domain::{NodeName, Permit};
+use trellis_macros::async_trait;
 
 use crate::{Instance, LogTail, ProviderError, StopReport};
 

@@ -2,8 +2,8 @@
 
 use std::{path::PathBuf, sync::atomic::AtomicU64, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_macros::async_trait;
 
 use crate::{
     AdminRequest, Application, ArtifactFile, BootstrapError, DynError, InitOutputs, InitRunner,

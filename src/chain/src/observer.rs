@@ -25,8 +25,8 @@ mod state;
 use std::{slice, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use trellis_clock::{Instant, timeout};
+use trellis_macros::async_trait;
 use trellis_observation::{
     DynError, ObservedSource, Observer, PollFailure, SourcePollError, poll_sources,
 };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 
 use crate::{
     Freshness,

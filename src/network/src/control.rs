@@ -2,9 +2,9 @@
 
 use std::io;
 
-use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use crate::{Counters, NamedPort, NetworkState};
 

@@ -6,13 +6,13 @@
 use std::{collections::BTreeMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
     sync::{Mutex, OwnedMutexGuard},
     time::timeout,
 };
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use crate::{
     Counters, NamedPort, NetworkControl, NetworkError, NetworkState,

@@ -15,10 +15,10 @@ use std::{
 };
 
 use netlink_packet_route::link::LinkFlags;
-use quick_async_trait::async_trait;
 use socket2::{Domain, Socket, Type};
 use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use crate::{
     Counters, NamedPort, Namespaces, NetworkControl, NetworkError, NetworkState, activation,

@@ -16,9 +16,9 @@ use std::{
 
 use axum::{Router, extract::State, routing::get};
 use futures::{StreamExt, stream::FuturesUnordered};
-use quick_async_trait::async_trait;
 use reqwest::Client;
 use tokio::net::TcpListener;
+use trellis_macros::async_trait;
 use trellis_observation::{
     DynError, ObservationConfig, ObservationHandle, ObservationRuntime, ObservedSource, Observer,
     PollFailure, StaticSources, poll_sources,

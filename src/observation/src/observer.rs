@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 
 use crate::source::{DynError, ObservedSource};
 

@@ -1,6 +1,6 @@
 //! The sources of an observer, and the provider that lists them.
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 
 /// Any error that application code returns to the runtime.
 pub type DynError = Box<dyn std::error::Error + Send + Sync>;

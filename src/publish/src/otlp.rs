@@ -22,9 +22,9 @@ use opentelemetry_sdk::{
     metrics::{PeriodicReader, SdkMeterProvider},
     trace::SpanExporter as _,
 };
-use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use tokio::{runtime::Handle, task::spawn_blocking};
+use trellis_macros::async_trait;
 use trellis_report::{ClusterEvent, Event, EventReader};
 use url::Url;
 

@@ -14,8 +14,6 @@ mod process;
 
 use std::fmt;
 
-use quick_async_trait::async_trait;
-
 pub use crash_point::*;
 pub use damage::*;
 pub use declared::*;
@@ -26,6 +24,8 @@ pub(crate) use links::Links;
 pub(crate) use power::IncompleteLoss;
 pub use power::*;
 pub use process::*;
+
+use trellis_macros::async_trait;
 
 use crate::{Cluster, OperationError};
 

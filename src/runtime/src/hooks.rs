@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, PoisonError, Weak};
 
-use quick_async_trait::async_trait;
 use trellis_domain::{Impact, NodeName, Operation};
+use trellis_macros::async_trait;
 
 use crate::Cluster;
 

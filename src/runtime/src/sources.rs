@@ -5,9 +5,9 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 
 /// Provides a client for each running node. Changes of the cluster show in the observer's next cycle.

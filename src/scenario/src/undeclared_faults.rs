@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
 use trellis_clock::Instant;
 use trellis_domain::{Impact, NodeName, Operation};
+use trellis_macros::async_trait;
 use trellis_runtime::OperationHook;
 use trellis_watch::Awaited;
 

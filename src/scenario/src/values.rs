@@ -7,10 +7,10 @@ use std::{
 };
 
 use futures::future::{BoxFuture, join_all};
-use quick_async_trait::async_trait;
 use trellis_apps::{AppFile, FileApp, NodeClient, nodes_variable};
 use trellis_clock::timeout;
 use trellis_domain::{Impact, KindName, NodeName, Operation};
+use trellis_macros::async_trait;
 use trellis_requests::{Condition, Variables};
 use trellis_runtime::{Cluster, OperationHook};
 use trellis_watch::{Awaited, Claim, Guard, Quantifier, WatchHost, Watcher};

@@ -9,12 +9,12 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::PlannedOperation;
 use trellis_clock::sleep;
 use trellis_domain::{Evidence, NodeKinds, NodeName, Operation};
+use trellis_macros::async_trait;
 use trellis_runtime::Cluster;
 use trellis_settings::{Limit, RunSettings};
 

@@ -1,8 +1,8 @@
 //! openraft-kv behind the port of key-value applications.
 
 use openraft_kv::{ClientError, KvClient, NodeId, NodeState, OpenRaftKv, RaftSnapshot};
-use quick_async_trait::async_trait;
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_observation::ObservedSource;
 use trellis_sessions::{
     Program, ScenarioApp,

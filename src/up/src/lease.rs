@@ -6,10 +6,10 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use reqwest::Response;
 use trellis_bootstrap::{DynError, Lease, Lender, NetworkControl, Terms, in_one_line};
 use trellis_domain::{ClusterName, NodeName};
+use trellis_macros::async_trait;
 use trellis_network::{Counters, NetworkError, NetworkState};
 
 use crate::{ClientError, ClusterClient};

@@ -2,7 +2,6 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use tokio::time::timeout;
 use trellis_bootstrap::{
     Address, AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, DynError,
@@ -10,6 +9,7 @@ use trellis_bootstrap::{
     in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
+use trellis_macros::async_trait;
 
 use crate::{
     Action, ActionReport, ClientError, ClusterClient, ClusterPart, NodeStatus, Phase,

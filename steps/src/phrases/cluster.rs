@@ -3,7 +3,6 @@
 
 pub(crate) mod kinds;
 
-use phrase_macro::phrase;
 use trellis_domain::{Evidence, NodeState, ReadinessPolicy};
 use trellis_harness::{
     phrase::{
@@ -13,6 +12,7 @@ use trellis_harness::{
     },
     world::{Draft, TrellisWorld, Verdict, describe_nodes},
 };
+use trellis_macros::phrase;
 use trellis_runtime::Cluster;
 use trellis_sessions::{Probes, StepError, StepResult};
 

@@ -5,7 +5,6 @@ mod several;
 
 use std::{collections::BTreeMap, slice};
 
-use phrase_macro::phrase;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{
     Evidence, ManagedNode, NodeHandle, NodeName, NodeState, Operation, start_waves,
@@ -18,6 +17,7 @@ use trellis_harness::{
     },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
+use trellis_macros::phrase;
 use trellis_runtime::{Cluster, OperationError};
 use trellis_sessions::{Needs, Probes, StepError, StepResult};
 

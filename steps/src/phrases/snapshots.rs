@@ -1,11 +1,11 @@
 //! Snapshots: These steps save the data of a node, and restore it later.
 
-use phrase_macro::phrase;
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
     phrase::{Declaration, Effect::Does, NodeRef, Reach, SnapshotEffect, Topic, Unknown},
     world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
 };
+use trellis_macros::phrase;
 use trellis_sessions::StepResult;
 
 use super::lifecycle::{start_again, stop_one};

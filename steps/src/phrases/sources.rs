@@ -4,7 +4,6 @@
 use std::str::FromStr;
 
 use cucumber::{Parameter, gherkin::Step};
-use phrase_macro::phrase;
 use trellis_clock::Instant;
 use trellis_domain::{
     Capability, Evidence, NodeHandle, NodeState, Ownership, ReadinessPolicy, UnknownIdentity,
@@ -18,6 +17,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, Verdict, describe_nodes},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{Probes, StepError, StepResult};
 
 use super::lifecycle::expect_state;

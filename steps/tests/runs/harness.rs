@@ -15,7 +15,6 @@ use std::{
 };
 
 use cucumber::{gherkin::Step, given, then};
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, Application, ArtifactFile, ClusterRequest, Deployer, DynError, NodeCommand,
     NodeControl, NodePlan, PeerPlan, PortSpec, Probe, ProviderError, ReapError, ReapReport,
@@ -26,6 +25,7 @@ use trellis_harness::{
     Harness,
     world::{SuiteApp, TrellisWorld, Verdict},
 };
+use trellis_macros::async_trait;
 use trellis_report::{Event, EventReader};
 use trellis_sessions::{StepError, StepResult};
 use trellis_settings::RunSettings;

@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::json;
 use tokio::{sync::Notify, time::sleep};
@@ -21,6 +20,7 @@ use trellis_bootstrap::{
     ProviderError, ReapError, ReapReport, StopReport, log_file,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, OwnedNode, Permit};
+use trellis_macros::async_trait;
 use trellis_network::{Counters, LinkCounters, NetworkControl, NetworkError, NetworkState};
 use trellis_requests::RequestError;
 

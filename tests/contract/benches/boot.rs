@@ -13,7 +13,6 @@ use std::{
 };
 
 use deployer_contract::{http, serve, unique};
-use quick_async_trait::async_trait;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -30,6 +29,7 @@ use trellis_domain::{
     AppName, Capability, CapabilitySet, ManagedNode, NodeHandle, ScenarioSources, ScenarioSpec,
 };
 use trellis_kubernetes::KubernetesDeployer;
+use trellis_macros::async_trait;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_contract-program");
 const SIZES: [usize; 2] = [3, 10];

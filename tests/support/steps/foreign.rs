@@ -7,13 +7,13 @@ mod cluster;
 use std::{collections::BTreeMap, fmt::Write as _, fs, path::Path, sync::LazyLock};
 
 use cucumber::{given, then, when};
-use quick_async_trait::async_trait;
 use trellis_domain::{AttachSpec, ExternalNode, NodeName, Secret};
 use trellis_harness::{
     effects,
     phrase::{Count, Effect, NodeRef, foreign_names},
     world::{Extension, TrellisWorld},
 };
+use trellis_macros::async_trait;
 use trellis_scenario::chain::ChainSession;
 use trellis_sessions::{StepError, StepResult};
 

@@ -13,7 +13,6 @@ use std::{
 };
 
 use cucumber::{gherkin::Step, given, then, when};
-use quick_async_trait::async_trait;
 
 use child::{HarnessRun, files_below};
 use trellis_domain::Secret;
@@ -22,6 +21,7 @@ use trellis_harness::{
     phrase::{Effect, NodeRef, StepArguments, Within},
     world::{Extension, TrellisWorld},
 };
+use trellis_macros::async_trait;
 use trellis_sessions::{Needs, Program, StepError, StepResult};
 use up_clusters::Supervisors;
 

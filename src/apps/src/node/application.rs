@@ -16,7 +16,6 @@ use std::{
 use futures::future::join_all;
 use minijinja::{Value, value::Serde};
 use opaque::Opaque;
-use quick_async_trait::async_trait;
 use reqwest::Client;
 use serde::Serialize;
 use trellis_bootstrap::{
@@ -26,6 +25,7 @@ use trellis_bootstrap::{
 use trellis_domain::{
     AppName, Capability, CapabilitySet, KindName, NetworkIdentity, NodeHandle, NodeName, PeerId,
 };
+use trellis_macros::async_trait;
 use trellis_requests::{ValueRef, Variables, json::json_text, template::rendered};
 use trellis_settings::TomlError;
 

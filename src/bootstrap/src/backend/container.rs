@@ -7,8 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use quick_async_trait::async_trait;
 use trellis_domain::{EndpointName, NodeName};
+use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
 use super::{NodeLock, NodeProcess, supervision::Supervision};

@@ -8,10 +8,10 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
-use quick_async_trait::async_trait;
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
 use super::{

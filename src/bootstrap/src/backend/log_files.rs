@@ -12,12 +12,12 @@ mod selection;
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use tokio::{
     sync::{Mutex, OwnedMutexGuard},
     task::spawn_blocking,
 };
 use trellis_clock::{Instant, sleep};
+use trellis_macros::async_trait;
 
 pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};

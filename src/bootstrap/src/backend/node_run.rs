@@ -12,7 +12,6 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use tokio::{
     sync::{Mutex, watch},
     task::JoinHandle,
@@ -20,6 +19,7 @@ use tokio::{
 use tracing::debug;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use super::{
     exit_status::{crash, describe},

@@ -9,8 +9,8 @@ use cfgsync_core::{
     ConfigResolution, NodeArtifactsPayload, NodeConfigSource, NodeRegistration, RegisterError,
     RegisterOutcome, RegistrationLimits, RegistrationOverview, RegistrationStore,
 };
-use quick_async_trait::async_trait;
 use tokio::sync::watch;
+use trellis_macros::async_trait;
 
 use crate::{
     DynCfgsyncError, MaterializeError, NodeArtifactsMaterializer, RegistrationSnapshot,

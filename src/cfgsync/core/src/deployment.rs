@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use cfgsync_artifacts::{ArtifactFile, ArtifactSet};
-use quick_async_trait::async_trait;
 use tokio::sync::watch;
+use trellis_macros::async_trait;
 
 use crate::{
     ConfigResolution, DynCfgsyncError, NodeArtifactsBundle, NodeArtifactsPayload, NodeConfigSource,

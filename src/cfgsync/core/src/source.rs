@@ -2,10 +2,10 @@
 
 use std::{fmt, sync::Arc, time::SystemTime};
 
-use quick_async_trait::async_trait;
 use serde::Serialize;
 use thiserror::Error;
 use tokio::sync::watch;
+use trellis_macros::async_trait;
 
 use crate::{NodeArtifactsPayload, NodeRegistration};
 

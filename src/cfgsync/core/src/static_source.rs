@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quick_async_trait::async_trait;
 use tokio::sync::watch;
+use trellis_macros::async_trait;
 
 use crate::{
     ConfigResolution, DynCfgsyncError, NodeArtifactsPayload, NodeConfigSource, NodeRegistration,

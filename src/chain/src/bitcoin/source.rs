@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use serde_json::{json, value::RawValue};
+use trellis_macros::async_trait;
 
 use self::address::address_id;
 use super::{

@@ -5,9 +5,9 @@ pub(crate) mod standing;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
+use trellis_macros::async_trait;
 
 use super::{block::RawBlock, info::LogosInfo};
 use crate::{

@@ -7,12 +7,12 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use tokio::{
     sync::Notify,
     task::{AbortHandle, JoinSet},
 };
 use trellis_clock::{Instant, sleep_until};
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservationConfig, ObservedSource, Observer, PollFailure};
 
 use super::{

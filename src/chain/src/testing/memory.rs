@@ -6,8 +6,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use quick_async_trait::async_trait;
 use sha2::{Digest as _, Sha256};
+use trellis_macros::async_trait;
 
 use crate::{
     error::{SourceError, SourceErrorKind},

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 use trellis_runtime::Cluster;
 
 /// State that steps of one subject keep in the World.

@@ -7,9 +7,9 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use trellis_macros::async_trait;
 use trellis_scenario::{Context, Requests};
 use trellis_sessions::{StepResult, fail_in_background};
 

@@ -2,8 +2,8 @@
 
 use std::{any::Any, sync::Arc};
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::Application;
+use trellis_macros::async_trait;
 use trellis_runtime::Cluster;
 use trellis_sessions::StepResult;
 

@@ -5,10 +5,10 @@ use std::{
     sync::LazyLock,
 };
 
-use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_chain::{BlockRef, Owner, SourceError, Transaction, TxId};
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 use trellis_sessions::{
     Reception, Sought, StepError, StepResult,
     chain::{BuiltTransaction, ChainSession},

@@ -3,13 +3,13 @@
 use std::{net::IpAddr, path::Path, sync::Arc};
 
 use bollard::{Docker, models::NetworkCreateRequest};
-use quick_async_trait::async_trait;
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
     ClusterRequest, DynError, NetworkControl, PortSpec, ProviderError,
     backend::{ContainerCluster, ContainerNode, LedgerEntry, SavedCopies},
 };
 use trellis_domain::{NodeName, RunId};
+use trellis_macros::async_trait;
 
 use crate::{
     DockerConfig,

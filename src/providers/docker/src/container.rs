@@ -19,13 +19,13 @@ use bollard::{
     query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
-use quick_async_trait::async_trait;
 use tokio::{fs::File, io::AsyncWriteExt as _};
 use trellis_bootstrap::{
     Address, DynError, Instance, PortSpec, Transport,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
 use trellis_domain::{EndpointName, NodeName};
+use trellis_macros::async_trait;
 
 use crate::{
     engine::{failed, is_conflict, is_missing},

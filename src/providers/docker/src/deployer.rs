@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bollard::Docker;
-use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, ProviderError, ReapError,
@@ -11,6 +10,7 @@ use trellis_bootstrap::{
     backend::{ContainerControl, supervision::Supervision},
 };
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_macros::async_trait;
 
 use crate::{
     DockerConfig,

@@ -22,7 +22,6 @@ use bollard::{
     models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig, PortBinding},
     query_parameters::{CreateContainerOptions, RemoveContainerOptions},
 };
-use quick_async_trait::async_trait;
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
     ArtifactFile, DynError, Instance, NodeCommand, NodePort, Placement, PortSpec,
@@ -33,6 +32,7 @@ use trellis_bootstrap::{
     log_file,
 };
 use trellis_domain::{EndpointName, NodeName, RunId};
+use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
 use self::data::DataState;

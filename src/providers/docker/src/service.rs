@@ -7,7 +7,6 @@ mod deployer;
 use std::sync::Arc;
 
 use futures::{FutureExt as _, future::BoxFuture};
-use quick_async_trait::async_trait;
 use testcontainers::{
     ContainerRequest, Image, ImageExt as _, ReuseDirective, TestcontainersError,
     core::{ContainerPort, PortMapping, logs::LogFrame},
@@ -19,6 +18,7 @@ use trellis_bootstrap::{
     Probe, SelfDescription,
 };
 use trellis_domain::{AppName, Capability, CapabilitySet, NodeHandle};
+use trellis_macros::async_trait;
 
 use self::deployer::{ServiceDeployer, Site};
 

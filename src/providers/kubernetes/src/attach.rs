@@ -14,13 +14,13 @@ use kube::{
     Api, Client, ResourceExt as _,
     api::{ListParams, LogParams},
 };
-use quick_async_trait::async_trait;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
     Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,
     MissingNode, NodeAction, NodeOperations, ProviderError, backend::node_log,
 };
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
+use trellis_macros::async_trait;
 
 use crate::{
     api::{BACKEND, explain},

@@ -17,7 +17,6 @@ use k8s_openapi::{
     api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota},
 };
 use kube::{Api, Client, Resource, ResourceExt as _, runtime::wait::await_condition};
-use quick_async_trait::async_trait;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{sync::Semaphore, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -26,6 +25,7 @@ use trellis_bootstrap::{
     backend::{ContainerCluster, ContainerNode, SavedCopies},
 };
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 use trellis_network::HelperNetwork;
 
 use crate::{

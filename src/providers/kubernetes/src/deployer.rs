@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, env, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
     ReapError, ReapReport, backend::ContainerControl,
 };
 use trellis_docker::Images;
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_macros::async_trait;
 use trellis_network::HelperNetwork;
 
 use crate::{

@@ -10,7 +10,6 @@ use std::{
 use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
-use quick_async_trait::async_trait;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -19,6 +18,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
+use trellis_macros::async_trait;
 
 use crate::api::{explain, is_inside};
 

@@ -10,7 +10,6 @@ use std::{
 
 use futures::future;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
-use quick_async_trait::async_trait;
 use serde_json::json;
 use tokio::fs::File;
 use trellis_bootstrap::{
@@ -22,6 +21,7 @@ use trellis_bootstrap::{
 };
 use trellis_docker::ContainerProgram;
 use trellis_domain::{EndpointName, NodeName};
+use trellis_macros::async_trait;
 
 use crate::{
     api::{self, failed},

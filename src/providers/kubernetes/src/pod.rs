@@ -19,7 +19,6 @@ use kube::{
     Api,
     api::{AttachParams, LogParams},
 };
-use quick_async_trait::async_trait;
 use tokio::{
     fs::File,
     io::AsyncReadExt as _,
@@ -30,6 +29,7 @@ use trellis_bootstrap::{
     DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
 };
+use trellis_macros::async_trait;
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},

@@ -11,7 +11,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quick_async_trait::async_trait;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -26,6 +25,7 @@ use trellis_domain::{
     AppName, Capability, CapabilitySet, ManagedNode, NodeHandle, ScenarioSources, ScenarioSpec,
 };
 use trellis_local::{LocalConfig, LocalDeployer};
+use trellis_macros::async_trait;
 
 const NODE: &str = env!("CARGO_BIN_EXE_trellis-local-testbed");
 const SIZES: [usize; 3] = [3, 10, 30];

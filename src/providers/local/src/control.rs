@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
 use trellis_bootstrap::{
@@ -19,6 +18,7 @@ use trellis_bootstrap::{
     in_one_line,
 };
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
 use crate::{

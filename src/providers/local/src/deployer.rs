@@ -2,13 +2,13 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use quick_async_trait::async_trait;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
     ReapError, ReapReport, backend::supervision::Supervision,
 };
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_macros::async_trait;
 
 use crate::{
     LocalConfig, control::LocalControl, ports::PortPool, reap::reap, sandbox::Sandbox,

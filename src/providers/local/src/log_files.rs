@@ -7,9 +7,9 @@ use std::{
     sync::Arc,
 };
 
-use quick_async_trait::async_trait;
 use tokio::task::spawn_blocking;
 use trellis_bootstrap::{FileSource, FoundFile, Search, Selection};
+use trellis_macros::async_trait;
 
 use crate::{folder::NodeFolder, node::Node};
 

@@ -10,13 +10,13 @@ use std::{
     path::Path,
 };
 
-use quick_async_trait::async_trait;
 use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_saphyr::{DefaultMessageFormatter, MessageFormatter as _};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode, in_one_line,
 };
 use trellis_domain::{CapabilitySet, EndpointName, NodeName};
+use trellis_macros::async_trait;
 use trellis_settings::{CredentialSource, FileVersion, endpoints, explain, process_variable};
 
 /// Attaches to clusters that are listed in files. A cluster is the path of its file.

@@ -8,11 +8,11 @@ use std::{
 };
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{CrashPoint, FileCall, Loss, PointAction, Supervisor, Syncs};
 use trellis_clock::{sleep, timeout};
 use trellis_domain::{NodeName, NodeState, Operation};
+use trellis_macros::async_trait;
 
 use super::{
     file_calls::{FileCalls, Listing, shown_calls},

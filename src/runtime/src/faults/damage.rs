@@ -6,10 +6,10 @@ use std::{
     sync::{MutexGuard, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::Damage;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
+use trellis_macros::async_trait;
 
 use crate::{Cluster, Fault, OperationError};
 

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::DiskChange;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
+use trellis_macros::async_trait;
 
 use crate::{Cluster, Fault, FaultKind, OperationError};
 

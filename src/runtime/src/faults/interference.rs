@@ -3,10 +3,10 @@
 use std::{fmt, slice, time::Duration};
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{Interference, Loss};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation, VerdictKind};
+use trellis_macros::async_trait;
 
 use crate::{Cluster, Fault, FaultKind, OperationError};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use quick_async_trait::async_trait;
 use tokio::sync::watch;
 use trellis_domain::{EndpointName, NodeName, Operation};
+use trellis_macros::async_trait;
 use trellis_network::{Counters, InvalidFault, NetworkFault};
 
 use super::{Links, links::ended};

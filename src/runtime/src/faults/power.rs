@@ -6,10 +6,10 @@ use std::{
 };
 
 use futures::future::{join_all, try_join_all};
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{Loss, backend::supervision, incomplete_files};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
+use trellis_macros::async_trait;
 
 use crate::{Cluster, Crash, Fault, FaultKind, OperationError};
 

@@ -2,7 +2,6 @@
 
 use std::{path::Path, sync::Arc};
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Application, ArtifactFile, AttachError, AttachProvider, BootstrapError, ClusterLayout,
     DynError, Lease, NodePlan, PeerPlan, PortAccess, Probe, SelfDescription, assign_kind,
@@ -11,6 +10,7 @@ use trellis_bootstrap::{
 use trellis_domain::{
     AttachSpec, Capability, NodeHandle, NodeName, Operation, OptIns, ScenarioSources, ScenarioSpec,
 };
+use trellis_macros::async_trait;
 
 use super::{ClusterPlan, Run};
 use crate::kept::Kept;

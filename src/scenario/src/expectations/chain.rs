@@ -2,8 +2,8 @@
 
 use std::{fmt, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_chain::Inclusion;
+use trellis_macros::async_trait;
 
 use crate::{
     Context, Expectation, Needs, Plan, StepResult,

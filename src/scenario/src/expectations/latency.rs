@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_domain::{Evidence, NodeName};
+use trellis_macros::async_trait;
 
 use crate::{Context, Expectation, Plan, StepError, StepResult, share::Share};
 

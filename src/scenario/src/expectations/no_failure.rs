@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use quick_async_trait::async_trait;
 use trellis_domain::{Evidence, VerdictKind};
+use trellis_macros::async_trait;
 
 use super::latency::unasked_target;
 use crate::{

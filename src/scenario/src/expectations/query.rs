@@ -1,6 +1,6 @@
 //! A PromQL query as an expectation.
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 
 use crate::{Context, Expectation, Plan, Query, StepResult};
 

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use quick_async_trait::async_trait;
+use trellis_macros::async_trait;
 use trellis_watch::SILENCE_MAX;
 
 use crate::{Context, Expectation, Plan, StepResult, values::parse_statement};

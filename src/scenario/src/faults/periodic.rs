@@ -5,9 +5,9 @@ mod network;
 use std::{collections::BTreeMap, fmt, ops::Range, time::Duration};
 
 use futures::FutureExt as _;
-use quick_async_trait::async_trait;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation, Ownership};
+use trellis_macros::async_trait;
 use trellis_network::NetworkFault;
 use trellis_runtime::Fault;
 

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use futures::FutureExt as _;
-use quick_async_trait::async_trait;
 use readable::joined;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use trellis_chain::{ChainView, Inclusion, TxId};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_sessions::Absent;
 use trellis_settings::Limit;
 

@@ -7,9 +7,9 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::join_all};
-use quick_async_trait::async_trait;
 use tokio::time::Instant;
 use trellis_clock::timeout;
+use trellis_macros::async_trait;
 
 use super::delivery::Delivery;
 use crate::{

@@ -9,11 +9,11 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::select_ok};
-use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, NodeClient, RepeatedRequest};
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_macros::async_trait;
 use trellis_report::Fact;
 use trellis_requests::{Request, ValueRef, template::check_functions};
 use trellis_runtime::{Excuses, Symptom};

@@ -9,8 +9,8 @@ use std::{
 };
 
 use futures::FutureExt as _;
-use quick_async_trait::async_trait;
 use tokio::time::{Instant, timeout_at};
+use trellis_macros::async_trait;
 use trellis_sessions::Absent;
 use trellis_settings::Limit;
 

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use tokio::{sync::watch, time::Instant};
+use trellis_macros::async_trait;
 use trellis_settings::Limit;
 
 use super::delivery::Delivery;

@@ -7,10 +7,10 @@ mod audit;
 mod program;
 mod wallets;
 
-use quick_async_trait::async_trait;
 use serde::Deserialize;
 use trellis_chain::{Output, OutputId, Owner, Transaction, TxId};
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 
 pub use self::{
     absence::Absent,

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, convert::Infallible, fmt, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_chain::ChainSource;
 use trellis_domain::{Evidence, NodeName, NodeState};
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 
 use super::ChainSession;

@@ -8,7 +8,6 @@ mod source;
 
 use std::{sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_apps::{ChainProgram, ChainTable, FileApp, GENESIS_VALUE};
 use trellis_bootstrap::Application;
 use trellis_chain::{
@@ -16,6 +15,7 @@ use trellis_chain::{
     http::{HttpAuth, HttpConfig},
 };
 use trellis_domain::{Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeSighting, Origin};
+use trellis_macros::async_trait;
 
 use self::{accounts::FileAccounts, heights::CountedHeights, source::FileSource};
 use super::{

@@ -6,9 +6,9 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use trellis_chain::ChainView;
 use trellis_domain::{Impact, NodeHandle, NodeName, Operation, VerdictKind};
+use trellis_macros::async_trait;
 use trellis_runtime::{Excuses, Journal, OperationHook};
 
 use super::{ChainSession, ledger::LedgerGuard};

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_chain::{ChainSource, Peers};
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, Observer, PollFailure, poll_sources};
 
 /// The number of nodes that are polled concurrently.

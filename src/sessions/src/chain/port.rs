@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use trellis_bootstrap::Application;
 use trellis_chain::{
@@ -12,6 +11,7 @@ use trellis_chain::{
     http::{HttpAuth, HttpConfig},
 };
 use trellis_domain::{Credential, Endpoint, ExternalNode, KindName, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::{ChainFeature, ChainOptions, ChainSession, ChainWallets, Pace};
 use crate::{StepError, StepResult};

@@ -5,7 +5,6 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::SharedInventory;
 use trellis_chain::{
     ChainSource,
@@ -15,6 +14,7 @@ use trellis_domain::{
     CapabilitySet, Endpoint, ExternalNode, NodeHandle, NodeInventory, NodeState, Origin,
     VerdictKind,
 };
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 use trellis_report::{Fact, SyncFact};
 use trellis_runtime::NodeSources;

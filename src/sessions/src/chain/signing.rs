@@ -1,8 +1,8 @@
 //! Signing: the port that makes transactions of the accounts of a chain.
 
-use quick_async_trait::async_trait;
 use trellis_chain::{OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 
 use super::{ChainSession, Payload};
 use crate::{StepError, StepResult};

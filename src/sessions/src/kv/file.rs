@@ -8,12 +8,12 @@ use std::{
 };
 
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use trellis_apps::{
     FileApp, ImpliedKeys, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState,
 };
 use trellis_consistency::{ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_observation::ObservedSource;
 
 use super::{KvError, KvFeature, MemberView, Read, ReplicaView, ReplicatedKv};

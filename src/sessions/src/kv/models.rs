@@ -9,9 +9,9 @@ mod transactions;
 use std::{sync::Arc, time::Duration};
 
 use fastrand::Rng;
-use quick_async_trait::async_trait;
 use trellis_consistency::{Action, Anomaly, Claim, ClientKind};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 pub(super) use self::keys::{KeyReads, Keys};
 use super::{

@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 use trellis_observation::{
     DynError, ObservationConfig, ObservationHandle, ObservedSource, Observer, PollFailure,
 };

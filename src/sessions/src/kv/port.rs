@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_consistency::{Action, ClientKind, ListAction, Offset};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_observation::ObservedSource;
 
 use super::{MemberView, ReplicaView};

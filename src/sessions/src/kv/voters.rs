@@ -2,9 +2,9 @@
 
 use std::{fmt, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{AdminRequest, Damage};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_runtime::{Cluster, Fault, OperationError};
 
 use super::KvSession;

@@ -4,7 +4,6 @@
 
 use std::{path::Path, sync::Arc};
 
-use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
@@ -17,6 +16,7 @@ use trellis_chain::{
     http::{HttpAuth, HttpConfig, HttpConfigError},
 };
 use trellis_domain::{Credential, NetworkIdentity, NoEndpoint, NodeHandle, Secret};
+use trellis_macros::async_trait;
 
 /// The endpoint of clients.
 const RPC: &str = "http";

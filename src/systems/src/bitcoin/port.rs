@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 use trellis_bootstrap::Application;
@@ -17,6 +16,7 @@ use trellis_chain::{
 };
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{Credential, ExternalNode, NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, ChainDeployment, ChainFeature, ChainOptions, ChainWallets},

@@ -1,6 +1,5 @@
 //! Wallets of Bitcoin-family nodes. The wallet of an account is on its home node.
 
-use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::json;
 use trellis_chain::{
@@ -8,6 +7,7 @@ use trellis_chain::{
     bitcoin::{BitcoinRpc, RawTransaction},
 };
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{AccountRef, BuiltTransaction, ChainWallets, Defect},

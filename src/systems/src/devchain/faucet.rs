@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use quick_async_trait::async_trait;
 use readable::NodeUrl;
 use trellis_chain::Owner;
 use trellis_domain::Credential;
+use trellis_macros::async_trait;
 use trellis_sessions::{StepError, StepResult, chain::Faucet};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);

@@ -6,11 +6,11 @@ use devchain::{
     Account, FEE, Genesis, Id, NoteId, Wallet,
     transaction::{Note, Op, Payload, note_id},
 };
-use quick_async_trait::async_trait;
 use serde_json::json;
 use trellis_apps::ChainProgram;
 use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_sessions::{
     Accounts, ChainDriver, DriverWallets, FUNDS_OF_NODE, Input, ProgramDriver, StepResult,
     Unsigned,

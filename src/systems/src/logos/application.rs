@@ -16,7 +16,6 @@ use std::{
     time::SystemTime,
 };
 
-use quick_async_trait::async_trait;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{
@@ -32,6 +31,7 @@ use trellis_domain::{
     Capability, CapabilitySet, Credential, Endpoint, ExternalNode, KindName, NetworkIdentity,
     NoEndpoint, NodeHandle, NodeName, PeerId,
 };
+use trellis_macros::async_trait;
 
 use self::peers::Ibd;
 use super::{

@@ -9,11 +9,11 @@ use std::{
 };
 
 use devchain::{DevchainClient, Genesis};
-use quick_async_trait::async_trait;
 use trellis_apps::ChainProgram;
 use trellis_bootstrap::Application;
 use trellis_chain::{ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig};
 use trellis_domain::{ExternalNode, KindName, NoEndpoint, NodeHandle};
+use trellis_macros::async_trait;
 use trellis_sessions::{
     ChainDriver, DriverWallets, SigningAudit, StepError, StepResult,
     chain::{

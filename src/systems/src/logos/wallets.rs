@@ -4,11 +4,11 @@ mod funding;
 
 use std::sync::Arc;
 
-use quick_async_trait::async_trait;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use trellis_chain::{Owner, ReportedWallets, SourceError, SourceErrorKind, TxId};
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 use trellis_sessions::{
     Accounts, ChainDriver, Input, SigningAudit, StepError, StepResult, Unsigned,
     chain::{AccountRef, BuiltTransaction, ChainSession, Defect, FeeByInputs},

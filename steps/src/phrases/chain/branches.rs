@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use phrase_macro::phrase;
 use trellis_chain::{BlockRef, ChainView, NodeView, Reorg};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{ChainFeature, Witnesses, describe_reorg},

@@ -3,12 +3,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_domain::{Evidence, NodeName};
 use trellis_harness::{
     phrase::{ChainEffect, Companion, Declaration, Effect, Position, Topic},
     world::{Declared, Draft, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_report::ClusterEvent;
 use trellis_sessions::{StepError, StepResult, chain::ChainFeature, fail_with_all};
 

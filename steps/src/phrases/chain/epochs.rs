@@ -1,10 +1,10 @@
 //! Slots and epochs: These steps wait for the time of a chain, for example to [test an upgrade](../how-to/test-an-upgrade.md) that takes effect at a boundary.
 
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{Declaration, NodeRef, Topic, Within},
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{ChainClock, StepResult, TimeUnit, chain::ChainFeature};
 
 use super::branches::awaits_some;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use phrase_macro::phrase;
 use trellis_clock::timeout;
 use trellis_domain::{Credential, Endpoint, Secret};
 use trellis_harness::{
     phrase::{Declaration, Effect::UsesWallet, FAUCET, Topic},
     world::{Extension, TrellisWorld},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, ChainFeature},

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_domain::NodeName;
 use trellis_harness::{
     phrase::{
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainApp, FeeSponsor, WalletResource},

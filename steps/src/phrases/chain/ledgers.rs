@@ -1,7 +1,6 @@
 //! Ledgers: These steps keep transactions coming during faults, and check that [no final transaction is lost](../how-to/ledgers.md).
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{
         Count, Declaration,
@@ -10,6 +9,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict, run_in_background},
 };
+use trellis_macros::phrase;
 use trellis_scenario::Transfers;
 use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 

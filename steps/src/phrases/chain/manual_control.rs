@@ -4,13 +4,13 @@ mod command;
 
 use std::{env, path::PathBuf, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_chain::Wallet;
 use trellis_clock::{Instant, timeout};
 use trellis_harness::{
     phrase::{Declaration, Effect, SnapshotEffect, Topic, Within},
     world::{Extension, TrellisWorld},
 };
+use trellis_macros::phrase;
 use trellis_scenario::CommandFile;
 use trellis_sessions::{Program, StepError, StepResult, fail_with_all};
 

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, NO_BLOCK, NodeView};
 use trellis_domain::Operation;
 use trellis_harness::{
@@ -13,6 +12,7 @@ use trellis_harness::{
     },
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainFeature, until_admitted};
 
 /// How long a node may take to show the blocks that it has agreed to mine.

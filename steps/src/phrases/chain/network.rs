@@ -3,7 +3,6 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, Head, Mode, NodeView};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName, VerdictKind};
@@ -15,6 +14,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{BlockStall, ChainFeature, ChainSession, Witnesses, describe_chain, describe_peers},

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 use trellis_harness::{
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_report::ClusterEvent;
 use trellis_sessions::{
     StepError, StepResult,

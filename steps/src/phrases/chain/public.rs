@@ -6,13 +6,13 @@ mod synced;
 use std::sync::Arc;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_chain::sync::SYNCED_WITHIN;
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
 use trellis_harness::{
     phrase::{ChainEffect, Count, Declaration, Topic, Within, peer_name, rows_of},
     world::{Extension, TrellisWorld},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{StepError, StepResult, chain::has_same_place};
 
 use self::rough::RoughPeers;

@@ -6,7 +6,6 @@ mod inclusion;
 mod named;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_chain::{Owner, SourceError};
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
@@ -17,6 +16,7 @@ use trellis_harness::{
     },
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{

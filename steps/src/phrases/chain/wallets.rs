@@ -7,7 +7,6 @@
 
 use std::{fmt, slice, str::FromStr, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, Inclusion, Submitted, Wallet};
 use trellis_clock::Instant;
 use trellis_harness::{
@@ -15,6 +14,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepError, StepResult,
     chain::{ChainFeature, PaymentStall, WalletView},

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use phrase_macro::phrase;
 use trellis_clock::timeout;
 use trellis_harness::{
     phrase::{Declaration, Topic},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Absent, StepError, StepResult,
     chain::{ChainFeature, FeeTerms, WalletView},

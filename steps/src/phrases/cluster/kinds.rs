@@ -3,7 +3,6 @@
 
 use std::slice;
 
-use phrase_macro::phrase;
 use trellis_domain::{KindName, NodeName, Operation};
 use trellis_harness::{
     phrase::{
@@ -13,6 +12,7 @@ use trellis_harness::{
     },
     world::{Draft, TrellisWorld, member_nodes},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{StepError, StepResult};
 
 use crate::phrases::{

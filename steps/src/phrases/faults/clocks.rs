@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use phrase_macro::phrase;
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
     phrase::{Companion, Declaration, Effect::Does, NodeRef, Position, Topic, Within},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 

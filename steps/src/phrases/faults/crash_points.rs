@@ -4,7 +4,6 @@
 use std::{str::FromStr, sync::LazyLock, time::Duration};
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use regex::Regex;
 use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
@@ -19,6 +18,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, member_nodes},
 };
+use trellis_macros::phrase;
 use trellis_runtime::{AimedFault, Crash, Fault as _};
 use trellis_sessions::{
     Needs, StepError, StepResult,

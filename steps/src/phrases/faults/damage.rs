@@ -2,13 +2,13 @@
 //! The node must be down, and a later step must start it again.
 //! A file pattern is a path in the data folder, in which `*` also matches `/`.
 
-use phrase_macro::phrase;
 use trellis_bootstrap::{Damage, FilePattern};
 use trellis_domain::Operation;
 use trellis_harness::{
     phrase::{Count, Declaration, Effect::Does, NodeRef, Topic},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{StepError, StepResult};
 
 const PHRASE: Declaration = Topic::Faults.phrase();

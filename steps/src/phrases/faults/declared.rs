@@ -1,6 +1,5 @@
 //! Declared faults: These steps inject [your own faults](../how-to/members-and-own-faults.md#your-own-faults), such as a compaction or a shard move, which the application file declares as `[faults.NAME]`.
 
-use phrase_macro::phrase;
 use trellis_domain::Operation;
 use trellis_harness::{
     phrase::{
@@ -10,6 +9,7 @@ use trellis_harness::{
     },
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_runtime::{DeclaredFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 

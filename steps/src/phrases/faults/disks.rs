@@ -2,7 +2,6 @@
 //! In a scenario with such a step, each node keeps its data on a disk in memory, which only the node and snapshots can see.
 //! Before Linux 6.6, a node cannot use `O_DIRECT` on that disk.
 
-use phrase_macro::phrase;
 use trellis_domain::Operation;
 use trellis_harness::{
     phrase::{
@@ -12,6 +11,7 @@ use trellis_harness::{
     },
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_runtime::{Fault as _, FullDisk};
 use trellis_sessions::{StepError, StepResult};
 

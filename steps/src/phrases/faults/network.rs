@@ -10,7 +10,6 @@ mod ports;
 use std::time::Duration;
 
 use cucumber::{Parameter, gherkin::Step};
-use phrase_macro::phrase;
 use trellis_domain::Operation;
 use trellis_harness::{
     parameter,
@@ -22,6 +21,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, managed_nodes},
 };
+use trellis_macros::phrase;
 use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 use trellis_runtime::Fault as _;
 use trellis_sessions::{StepError, StepResult};

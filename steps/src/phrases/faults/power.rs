@@ -4,7 +4,6 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use trellis_bootstrap::{FaultSupport, Loss};
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
@@ -17,6 +16,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, member_nodes},
 };
+use trellis_macros::phrase;
 use trellis_runtime::{CallFault, Fault as _};
 use trellis_sessions::{StepError, StepResult};
 

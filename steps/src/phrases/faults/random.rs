@@ -4,7 +4,6 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use trellis_domain::NodeName;
 use trellis_harness::{
     parameter,
@@ -12,6 +11,7 @@ use trellis_harness::{
     plain_argument,
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_scenario::{FaultKind, Schedule, Scope};
 use trellis_sessions::{StepError, StepResult};
 

@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeMap, pin::pin};
 
-use phrase_macro::phrase;
 use trellis_clock::timeout;
 use trellis_domain::{NodeHandle, NodeName, NodeState, Operation};
 use trellis_harness::{
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Victim, member_nodes},
 };
+use trellis_macros::phrase;
 use trellis_report::Fact;
 use trellis_runtime::Excuses;
 use trellis_sessions::{

@@ -3,13 +3,13 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use trellis_harness::{
     parameter,
     phrase::{Companion, Count, Declaration, Position, StepRole, Topic, Within, require},
     plain_argument,
     world::{Extension, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepResult,
     kv::{Anomaly, ClientKind, KvFeature, KvSession},

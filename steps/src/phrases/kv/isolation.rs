@@ -3,13 +3,13 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use trellis_harness::{
     parameter,
     phrase::{Companion, Count, Declaration, Position, StepRole, Topic},
     plain_argument,
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepResult,
     kv::KvSession,

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use phrase_macro::phrase;
 use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
@@ -17,6 +16,7 @@ use trellis_harness::{
         names::{fill, filled},
     },
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepError, StepResult,
     kv::{ClientKind, KvError, KvFeature, KvSession, Read},

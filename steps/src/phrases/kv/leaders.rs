@@ -3,12 +3,12 @@
 
 use std::sync::OnceLock;
 
-use phrase_macro::phrase;
 use trellis_domain::NodeName;
 use trellis_harness::{
     phrase::{Count, Declaration, NodeRef, Topic, Within, require},
     world::{FOUND_WITHIN, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
     kv::{KvFeature, MemberView, ReplicaView},

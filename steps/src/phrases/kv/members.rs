@@ -1,12 +1,12 @@
 //! Members: These steps change the voters of a running cluster.
 //! They need [`[membership]`](../how-to/members-and-own-faults.md) in the application file.
 
-use phrase_macro::phrase;
 use trellis_domain::Operation;
 use trellis_harness::{
     phrase::{Declaration, Effect::Does, NodeRef, Topic},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_sessions::{StepResult, kv::KvFeature};
 
 const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Membership]);

@@ -1,10 +1,10 @@
 //! Messages: These steps test message brokers, which have [logs with offsets](../how-to/logs.md) or [queues](../how-to/queues.md).
 
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{Companion, Count, Declaration, Position, StepRole, Topic},
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     StepResult,
     kv::KvSession,

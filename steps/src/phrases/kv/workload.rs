@@ -2,13 +2,13 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_apps::{LARGEST_VALUE, pad_values};
 use trellis_domain::VerdictKind;
 use trellis_harness::{
     phrase::{Count, Declaration, StepRole, Topic, Within, require},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_report::Fact;
 use trellis_sessions::{Overwrites, Reach, StepError, StepResult, Trial, kv::KvFeature};
 

@@ -3,7 +3,6 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
-use phrase_macro::phrase;
 use trellis_domain::{NameError, NodeName, NodeState, Operation};
 use trellis_harness::{
     parameter,
@@ -11,6 +10,7 @@ use trellis_harness::{
     plain_argument,
     world::{TrellisWorld, managed_nodes},
 };
+use trellis_macros::phrase;
 use trellis_runtime::Cluster;
 use trellis_sessions::{StepError, StepResult};
 

@@ -1,7 +1,6 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use readable::is_received;
 use serde_json::Value;
 use trellis_apps::Section;
@@ -10,6 +9,7 @@ use trellis_harness::{
     phrase::{ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, require},
     world::{TrellisWorld, Verdict, names::condition_of},
 };
+use trellis_macros::phrase;
 use trellis_requests::{
     OtherFields, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
     json::{parse_json, shown},

@@ -7,8 +7,6 @@ use std::{
 };
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
-use quick_async_trait::async_trait;
 use tokio::sync::oneshot;
 use trellis_apps::{Call, Response};
 use trellis_clock::{Instant, timeout};
@@ -21,6 +19,7 @@ use trellis_harness::{
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
+use trellis_macros::{async_trait, phrase};
 use trellis_requests::{RequestError, Variables};
 use trellis_sessions::{Needs, StepError, StepResult};
 

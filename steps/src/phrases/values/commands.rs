@@ -6,11 +6,11 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{CommandText, ConditionText, Declaration, Effect, NodeRef, NodesRef, Topic, Within},
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_requests::Request;
 use trellis_sessions::StepResult;
 use trellis_watch::Claim;

@@ -1,6 +1,5 @@
 //! Comparisons: These steps compare a watched value between nodes, or over time.
 
-use phrase_macro::phrase;
 use trellis_clock::{Instant, sleep_until};
 use trellis_harness::{
     phrase::{
@@ -9,6 +8,7 @@ use trellis_harness::{
     },
     world::{Marks, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::{Claim, Comparison, Mark, Quantifier};

@@ -4,13 +4,13 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use quick_async_trait::async_trait;
 use readable::is_distinct;
 use serde_json::Value;
 use trellis_apps::{Call, NodeClient, Response, Sent};
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
 use trellis_harness::world::{Extension, TrellisWorld};
+use trellis_macros::async_trait;
 use trellis_report::{ClusterEvent, Exchange};
 use trellis_requests::{Request, RequestError, Variables, json::json_text};
 use trellis_runtime::Journal;

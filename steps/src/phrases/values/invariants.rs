@@ -8,8 +8,6 @@
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
-use phrase_macro::phrase;
-use quick_async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
 use trellis_harness::{
@@ -19,6 +17,7 @@ use trellis_harness::{
     },
     world::{Ending, Extension, Passed, TrellisWorld, Verdict},
 };
+use trellis_macros::{async_trait, phrase};
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::{Claim, Comparison, Guard, Quantifier, SILENCE_MAX};

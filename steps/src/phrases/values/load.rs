@@ -3,7 +3,6 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use serde_json::json;
 use trellis_apps::Response;
 use trellis_clock::timeout;
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::{RunningSender, TrellisWorld, Verdict, current_load},
 };
+use trellis_macros::phrase;
 use trellis_scenario::{Aim, Latency, LoadOutcome, NoFailedRequest, Requests};
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_settings::Limit;

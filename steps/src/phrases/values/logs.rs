@@ -3,7 +3,6 @@
 
 use std::{fmt::Write as _, future::pending, io, path::Path};
 
-use phrase_macro::phrase;
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
 use trellis_bootstrap::{log_file, named_logs, naming_advice, unnamed_logs, unread_reason};
@@ -16,6 +15,7 @@ use trellis_harness::{
     },
     world::{Marks, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_watch::{LogMarks, LogSearch, Quantifier, matching_lines};
 

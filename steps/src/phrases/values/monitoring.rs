@@ -1,10 +1,10 @@
 //! Monitoring: These steps check the metrics that [a Prometheus server](../how-to/monitoring.md) has collected.
 
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{Declaration, Effect::QueriesMetrics, Percent, Topic, unescape},
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_scenario::Query;
 
 const PHRASE: Declaration = Topic::Values.phrase();

@@ -1,6 +1,5 @@
 //! Recorded answers: These steps save a value of the last response for later steps.
 
-use phrase_macro::phrase;
 use readable::{conceal_after, conceal_named};
 use serde_json::Value;
 use trellis_apps::Section;
@@ -8,6 +7,7 @@ use trellis_harness::{
     phrase::{Declaration, Effect, Topic, ValueText},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_requests::{
     json::{parse_json, written_number},
     untyped,

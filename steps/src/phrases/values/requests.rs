@@ -4,13 +4,13 @@
 use std::{sync::Arc, time::Duration};
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use readable::joined;
 use trellis_apps::Response;
 use trellis_harness::{
     phrase::{Declaration, Effect, NodeRef, RequestText, Template, Topic, rows_of},
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_requests::{Variables, is_authorization};
 use trellis_sessions::{StepError, StepResult};
 

@@ -8,7 +8,6 @@ pub(super) mod faults;
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_apps::{CountQuestion, NodeClient, Sent, StubClient, StubCount, StubRule};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
@@ -19,6 +18,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_requests::{Request, Text, Variables, data};
 use trellis_sessions::{StepError, StepResult};
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_apps::{Response, Section};
 use trellis_harness::{
     phrase::{ConditionText, Declaration, Effect, NodesRef, RequestText, Topic, Within},
     world::{TrellisWorld, Verdict, names::condition_of},
 };
+use trellis_macros::phrase;
 use trellis_requests::{Request, Variables};
 use trellis_scenario::NodeValues;
 use trellis_watch::{Claim, Expectation, Quantifier};

@@ -1,13 +1,13 @@
 //! Values: These steps check the values that Trellis polls from each node, which the application file lists in `watch`.
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_harness::{
     phrase::{
         ConditionText, Declaration, Effect, NodeRef, NodesRef, Template, Topic, ValueText, Within,
     },
     world::{LEADER, TrellisWorld, Verdict, names::condition_of},
 };
+use trellis_macros::phrase;
 use trellis_requests::Condition;
 use trellis_scenario::NodeValues;
 use trellis_sessions::{StepError, StepResult};

@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use regex::Regex;
 use serde_json::Value;
 use tokio::process::Command;
 use trellis_harness::world::Extension;
+use trellis_macros::async_trait;
 use trellis_sessions::{StepError, StepResult};
 
 use crate::steps::{

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, sync::atomic::AtomicU64, time::Duration};
 
 use minijinja::{Value, value::Serde};
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AdminRequest, ArtifactFile, DynError, FailedCheck, InitOutputs, InitRunner, InitStage,
     NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_macros::async_trait;
 use trellis_requests::{
     TextForm, Variables, as_text, conceal_keys, escape, json, template::rendered,
 };

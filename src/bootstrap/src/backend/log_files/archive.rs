@@ -7,9 +7,9 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use quick_async_trait::async_trait;
 use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
 use trellis_clock::timeout;
+use trellis_macros::async_trait;
 
 use super::{FileSource, FoundFile, Search, Selection};
 use crate::{backend::ContainerNode, in_one_line};

@@ -7,12 +7,12 @@ use std::{
 };
 
 use node_http::{RateLimit, needs_new_connection};
-use quick_async_trait::async_trait;
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
 };
 use tokio::time::{Instant, sleep};
+use trellis_macros::async_trait;
 
 use super::chain::{Backend, Chain, Network};
 use crate::{

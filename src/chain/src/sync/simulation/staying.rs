@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use tokio::time::{sleep, timeout};
 use trellis_clock::Instant;
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 
 use super::{

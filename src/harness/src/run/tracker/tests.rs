@@ -7,7 +7,6 @@ use cucumber::{
     gherkin::{Feature, GherkinEnv, Rule, Scenario},
 };
 use futures::FutureExt as _;
-use quick_async_trait::async_trait;
 use tempfile::TempDir;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -15,6 +14,7 @@ use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, NodeControl, ProviderError, ReapError, ReapReport,
 };
 use trellis_domain::CapabilitySet;
+use trellis_macros::async_trait;
 use trellis_runtime::RunRequest;
 use trellis_sessions::Program;
 use trellis_settings::Settings;

@@ -10,11 +10,11 @@ use bollard::{
     models::{ContainerSummary, ContainerSummaryStateEnum as State},
     query_parameters::ListContainersOptions,
 };
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode,
 };
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_macros::async_trait;
 
 use super::{
     PROVIDER,

@@ -10,7 +10,6 @@ use bollard::{
     Docker,
     models::{ContainerStateStatusEnum as Status, HealthStatusEnum},
 };
-use quick_async_trait::async_trait;
 use serde_json::Value;
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
@@ -20,6 +19,7 @@ use trellis_bootstrap::{
     log_file,
 };
 use trellis_domain::{NodeName, Operation};
+use trellis_macros::async_trait;
 
 use super::{
     command,

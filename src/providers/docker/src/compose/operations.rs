@@ -14,11 +14,11 @@ use bollard::{
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use quick_async_trait::async_trait;
 use trellis_bootstrap::{
     Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport, backend::node_log,
 };
 use trellis_domain::{NodeName, Operation, Permit};
+use trellis_macros::async_trait;
 
 use super::endpoints::all_addresses;
 use crate::{

@@ -6,7 +6,6 @@ use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_bootstrap::{
@@ -15,6 +14,7 @@ use trellis_bootstrap::{
     backend::ContainerControl,
 };
 use trellis_domain::{Capability, CapabilitySet};
+use trellis_macros::async_trait;
 
 use super::{
     ComposeServices, PROVIDER,

@@ -7,13 +7,13 @@ use bollard::{
     models::{ContainerInspectResponse, HealthStatusEnum},
 };
 use futures::future::join_all;
-use quick_async_trait::async_trait;
 use tokio::{net::TcpStream, sync::OnceCell, time::timeout};
 use trellis_bootstrap::{
     Address, Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, PortSpec, Probe,
     SelfDescription,
 };
 use trellis_domain::{AppName, Capability, CapabilitySet, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::{
     PROVIDER,

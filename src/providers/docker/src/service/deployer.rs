@@ -12,7 +12,6 @@ use std::{
 };
 
 use bollard::Docker;
-use quick_async_trait::async_trait;
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
@@ -27,6 +26,7 @@ use trellis_bootstrap::{
     log_file,
 };
 use trellis_domain::{CapabilitySet, NodeName};
+use trellis_macros::async_trait;
 
 use super::TestcontainersService;
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::{fmt, time::Duration};
 
-use quick_async_trait::async_trait;
 use trellis_domain::NodeName;
+use trellis_macros::async_trait;
 
 use super::Scope;
 use crate::{Context, FaultKind, Plan, Schedule, StepError, StepResult, Workload};

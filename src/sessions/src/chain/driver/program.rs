@@ -5,12 +5,12 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use quick_async_trait::async_trait;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use trellis_apps::{ChainDriverError, ChainProgram};
 use trellis_chain::{Owner, TxId};
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 
 use super::{ChainDriver, Encoded, Input, Unsigned, audit::SigningAudit};
 use crate::{

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use quick_async_trait::async_trait;
 use trellis_chain::{OutputId, Owner};
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 
 use super::{Accounts, ChainDriver, Input, Unsigned};
 use crate::{

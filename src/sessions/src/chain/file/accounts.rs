@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use quick_async_trait::async_trait;
 use serde_json::json;
 use trellis_apps::ChainProgram;
 use trellis_chain::{Block, LedgerConfig, Output, Owner};
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 
 use super::genesis::Genesis;
 use crate::{

@@ -15,13 +15,13 @@ use std::{
 
 use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
-use quick_async_trait::async_trait;
 use trellis_chain::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
     Mode, NO_BLOCK, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
 };
 use trellis_clock::Instant;
 use trellis_domain::NodeHandle;
+use trellis_macros::async_trait;
 
 use super::{
     FileChain, LIST_TRANSACTIONS,

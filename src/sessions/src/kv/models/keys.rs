@@ -5,9 +5,9 @@ mod reads;
 
 use std::collections::BTreeSet;
 
-use quick_async_trait::async_trait;
 use trellis_consistency::{Action, Anomaly, Claim};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 pub(in crate::kv) use self::reads::KeyReads;
 use super::{ClientModel, FinalReads, Generator, Problem, Purpose, Query, Store};

@@ -5,10 +5,10 @@ mod generator;
 use std::collections::HashMap;
 use std::sync::{Mutex, OnceLock};
 
-use quick_async_trait::async_trait;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, Claim, Offset};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::markers::{self, Marked, Marker};
 use super::{

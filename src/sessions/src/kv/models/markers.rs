@@ -2,10 +2,10 @@
 //!
 //! A marker is written first. A node that shows it has caught up, so what it lacks then is not merely late.
 
-use quick_async_trait::async_trait;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::{ClientModel, FinalReads, Purpose, Store};
 use crate::kv::{KvError, retry::Retry, store::no_node};

@@ -5,9 +5,9 @@ mod generator;
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use quick_async_trait::async_trait;
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::{ClientModel, FinalReads, Generator, Query, Store};
 use crate::{StepResult, kv::KvError};

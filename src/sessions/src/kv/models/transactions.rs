@@ -4,9 +4,9 @@ mod generator;
 
 use std::sync::Mutex;
 
-use quick_async_trait::async_trait;
 use trellis_consistency::{Action, ListAction};
 use trellis_domain::{Evidence, NodeHandle};
+use trellis_macros::async_trait;
 
 use super::markers::{self, Marked, Marker};
 use super::{ClientModel, FinalReads, Generator, Query, Store};

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use quick_async_trait::async_trait;
 use serde_json::json;
 use trellis_chain::{
     ChainSource,
@@ -15,6 +14,7 @@ use trellis_chain::{
 };
 use trellis_clock::{Instant, sleep, timeout};
 use trellis_domain::NodeState;
+use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 use trellis_sessions::chain::ChainApp;
 use trellis_up::{ClusterClient, NodeStatus};

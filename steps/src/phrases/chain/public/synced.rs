@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use phrase_macro::phrase;
 use tokio::sync::watch;
 use trellis_chain::sync::{self, Conclusion, LocalState, SYNCED_WITHIN, SyncProgress};
 use trellis_domain::{Evidence, VerdictKind};
@@ -10,6 +9,7 @@ use trellis_harness::{
     phrase::Within,
     world::{Passed, TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{Needs, StepError, StepResult, chain::ChainSession};
 
 use super::{PHRASE, Proxies};

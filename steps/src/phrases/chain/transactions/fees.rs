@@ -2,7 +2,6 @@
 
 use std::{slice, time::Duration};
 
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, SourceError, SourceErrorKind, Submitted, Wallet};
 use trellis_domain::{Evidence, NodeName, Operation};
 use trellis_harness::{
@@ -13,6 +12,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Absent, Needs, StepError, StepResult,
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, Owner, SourceError, TxId};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
@@ -16,6 +15,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, records::known_by_id},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
     chain::{ChainFeature, Payload, WalletView, funding_wallet},

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use cucumber::gherkin::Step;
-use phrase_macro::phrase;
 use trellis_chain::{ChainView, Inclusion, NodeView, TxId};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
 use trellis_harness::{
@@ -14,6 +13,7 @@ use trellis_harness::{
     },
     world::{TrellisWorld, Verdict},
 };
+use trellis_macros::phrase;
 use trellis_sessions::{
     Absent, Sought, StepError, StepResult,
     chain::{ChainFeature, Witnesses},

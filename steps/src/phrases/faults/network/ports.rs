@@ -3,7 +3,6 @@
 use std::{str::FromStr, time::Duration};
 
 use cucumber::{Parameter, gherkin::Step};
-use phrase_macro::phrase;
 use trellis_domain::{EndpointName, NameError, Operation};
 use trellis_harness::{
     parameter,
@@ -15,6 +14,7 @@ use trellis_harness::{
     plain_argument,
     world::TrellisWorld,
 };
+use trellis_macros::phrase;
 use trellis_network::{Impairment, NetworkFault};
 use trellis_sessions::{StepError, StepResult};
 

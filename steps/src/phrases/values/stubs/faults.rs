@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
-use quick_async_trait::async_trait;
 use trellis_apps::{NodeClient, STEP_HEADER, StubClient, UnmetRule};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
+use trellis_macros::async_trait;
 use trellis_requests::{Request, data};
 use trellis_scenario::NodeValues;
 use trellis_sessions::StepResult;

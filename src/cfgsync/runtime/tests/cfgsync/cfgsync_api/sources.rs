@@ -12,7 +12,6 @@ use cfgsync_core::{
     RegisterError, RegisterOutcome, RegistrationOverview, RegistrationStore, ServerLimits,
     StaticConfigSource, WaitState, build_cfgsync_router, serve_cfgsync,
 };
-use quick_async_trait::async_trait;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -20,6 +19,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::timeout,
 };
+use trellis_macros::async_trait;
 
 use super::support::{SOON, loopback, node, serve, text, until_held};
 

@@ -20,9 +20,7 @@ const KEYWORDS: [&str; 3] = ["given", "when", "then"];
 /// The parameter types that cucumber knows itself.
 const BUILT_IN: [&str; 5] = ["int", "float", "word", "string", ""];
 
-/// Registers the function below it, with its expression and its declaration.
-#[proc_macro_attribute]
-pub fn phrase(entries: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn expand(entries: TokenStream, item: TokenStream) -> TokenStream {
     let entries = parse_macro_input!(entries with Punctuated::<Expr, Token![,]>::parse_terminated);
     let function = parse_macro_input!(item as StepFunction);
     let registration = registration(&function, entries).unwrap_or_else(Error::into_compile_error);

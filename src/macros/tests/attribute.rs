@@ -18,7 +18,7 @@ struct Host {
     greeted: usize,
 }
 
-#[quick_async_trait::async_trait]
+#[trellis_macros::async_trait]
 impl Greeter for Host {
     type Reply = String;
 

@@ -5,7 +5,6 @@
 //! This attribute runs `async-trait`, and then moves each body into a function without those bounds.
 //!
 //! All signatures stay those of `async-trait`, so a trait and its implementations may each use either attribute.
-//! A crate that uses this one must depend on both.
 //!
 //! [rust#87012]: https://github.com/rust-lang/rust/issues/87012
 
@@ -16,15 +15,13 @@ use syn::{
     parse_macro_input, parse_quote, visit_mut::VisitMut,
 };
 
-/// Allows `async fn` in a trait that is used as `dyn Trait`, and in its implementations. The futures are `Send`.
-#[proc_macro_attribute]
-pub fn async_trait(arguments: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let item = parse_macro_input!(item as Item);
     // One macro cannot call another, so this one has the compiler run it a second time.
     let output = match (arguments.to_string().as_str(), item) {
         ("", item @ Item::Impl(_)) => quote! {
             #[::async_trait::async_trait]
-            #[::quick_async_trait::async_trait(expanded)]
+            #[::trellis_macros::async_trait(expanded)]
             #item
         },
         ("", item) => quote!(#[::async_trait::async_trait] #item),
