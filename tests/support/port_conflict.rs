@@ -2,12 +2,10 @@
 //!
 //! Otherwise it is openraft-kv. It tests that the harness then starts the node on another port.
 
-use std::{
-    net::TcpListener,
-    sync::{Mutex, PoisonError},
-};
+use std::net::TcpListener;
 
 use openraft_kv::OpenRaftKv;
+use parking_lot::Mutex;
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodePlan, PeerPlan, Probe, SelfDescription,
     delegate_application,
@@ -37,7 +35,7 @@ impl PortConflict {
     }
 
     fn take_port(&self, node: &NodePlan) -> Result<(), DynError> {
-        let mut listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listener = self.listener.lock();
         if listener.is_none() {
             let port = node.ports.values().next().ok_or("the node has no port")?;
             *listener = Some(TcpListener::bind(port.listen)?);

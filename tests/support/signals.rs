@@ -2,11 +2,9 @@
 //!
 //! It exists for features about opt-ins; the real attach providers know only addresses.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, LogTail, NodeOperations, ProviderError,
@@ -29,7 +27,7 @@ pub struct Signals;
 impl Signals {
     /// Registers a cluster.
     pub fn learn(self, cluster: &str, nodes: Vec<ExternalNode>, pids: BTreeMap<NodeName, u32>) {
-        let mut clusters = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clusters = KNOWN.lock();
         clusters.insert(cluster.to_owned(), Known { nodes, pids });
     }
 }
@@ -48,7 +46,7 @@ impl AttachProvider for Signals {
     }
 
     async fn discover(&self, cluster: &str) -> Result<Discovery, AttachError> {
-        let clusters = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let clusters = KNOWN.lock();
         let Some(Known { nodes, pids }) = clusters.get(cluster).cloned() else {
             return Err(AttachError::UnknownCluster {
                 cluster: cluster.to_owned(),

@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use trellis::{AppFile, FileApp};
 use trellis_bootstrap::{
     Application, ArtifactFile, DynError, NodeCommand, NodePlan, PeerPlan, Probe, SelfDescription,
@@ -53,43 +54,43 @@ impl Sleeper {
 
     /// The node `node` is never ready.
     pub fn never_ready(&self, node: &str) {
-        self.state().never_ready.insert(node.to_owned());
+        self.state.lock().never_ready.insert(node.to_owned());
     }
 
     /// The node `node` becomes ready this long after its first probe.
     pub fn slow(&self, node: &str, after: Duration) {
-        self.state().slow.insert(node.to_owned(), (after, None));
+        self.state
+            .lock()
+            .slow
+            .insert(node.to_owned(), (after, None));
     }
 
     /// The node `node` answers no probe.
     pub fn hangs(&self, node: &str) {
-        self.state().hanging.insert(node.to_owned());
+        self.state.lock().hanging.insert(node.to_owned());
     }
 
     /// The node `node` becomes ready, but does not answer the request for its identity.
     pub fn silent(&self, node: &str) {
-        self.state().silent.insert(node.to_owned());
+        self.state.lock().silent.insert(node.to_owned());
     }
 
     /// The files of the node `node` cannot be made.
     pub fn failing_artifacts(&self, node: &str) {
-        self.state().failing_artifacts.insert(node.to_owned());
+        self.state.lock().failing_artifacts.insert(node.to_owned());
     }
 
     /// The node `node` reports this network.
     pub fn on_network(&self, node: &str, network: &str) {
-        self.state()
+        self.state
+            .lock()
             .networks
             .insert(node.to_owned(), network.to_owned());
     }
 
     /// The calls of the harness so far, such as `command A` and `ready A`.
     pub fn events(&self) -> Vec<String> {
-        self.state().events.clone()
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().events.clone()
     }
 }
 
@@ -98,7 +99,10 @@ impl Application for Sleeper {
     delegate_application!(file: name, capabilities, ports, config_artifact);
 
     fn command(&self, node: &NodePlan) -> NodeCommand {
-        self.state().events.push(format!("command {}", node.name));
+        self.state
+            .lock()
+            .events
+            .push(format!("command {}", node.name));
         self.file.command(node)
     }
 
@@ -107,7 +111,12 @@ impl Application for Sleeper {
         node: &NodePlan,
         peers: &[PeerPlan],
     ) -> Result<Vec<ArtifactFile>, DynError> {
-        if self.state().failing_artifacts.contains(node.name.as_str()) {
+        if self
+            .state
+            .lock()
+            .failing_artifacts
+            .contains(node.name.as_str())
+        {
             return Err("key generation failed".into());
         }
         let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
@@ -118,11 +127,11 @@ impl Application for Sleeper {
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
-        let is_hanging = self.state().hanging.contains(node.name().as_str());
+        let is_hanging = self.state.lock().hanging.contains(node.name().as_str());
         if is_hanging {
             std::future::pending::<()>().await;
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.never_ready.contains(node.name().as_str()) {
             return Ok(Probe::NotYet("not initialised".to_owned()));
         }
@@ -136,11 +145,16 @@ impl Application for Sleeper {
     }
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
-        let is_silent = self.state().silent.contains(node.name().as_str());
+        let is_silent = self.state.lock().silent.contains(node.name().as_str());
         if is_silent {
             std::future::pending::<()>().await;
         }
-        let network = self.state().networks.get(node.name().as_str()).cloned();
+        let network = self
+            .state
+            .lock()
+            .networks
+            .get(node.name().as_str())
+            .cloned();
         Ok(SelfDescription {
             peer_id: Some(PeerId::new(node.name().as_str())),
             network: NetworkIdentity {

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     env,
     net::{Ipv4Addr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -15,6 +15,7 @@ use futures::{
     FutureExt as _,
     future::{BoxFuture, Shared, pending},
 };
+use parking_lot::Mutex;
 use trellis_clock::timeout;
 use trellis_domain::NodeName;
 use trellis_network::Tunnel;
@@ -74,7 +75,7 @@ impl ConfigServer {
         let nodes = ServedNodes::default();
         let known = nodes.clone();
         let state = CfgsyncServerState::for_deployment(nodes.clone())
-            .with_node_tokens(move |name| Some(known.lock().get(name)?.token.as_str().into()));
+            .with_node_tokens(move |name| Some(known.0.lock().get(name)?.token.as_str().into()));
         let task = async move {
             tokio::select! {
                 Err(error) = serve_cfgsync(listener, state, pending()) => error.to_string(),
@@ -99,12 +100,12 @@ impl ConfigServer {
             token: token.clone(),
             files: Vec::new(),
         };
-        self.nodes.lock().insert(node.to_string(), served);
+        self.nodes.0.lock().insert(node.to_string(), served);
         Ok(token)
     }
 
     pub(crate) fn set_files(&self, node: &NodeName, files: Vec<ArtifactFile>) {
-        if let Some(served) = self.nodes.lock().get_mut(node.as_str()) {
+        if let Some(served) = self.nodes.0.lock().get_mut(node.as_str()) {
             served.files = files;
         }
     }
@@ -121,12 +122,8 @@ impl ConfigServer {
 
 impl ServedNodes {
     fn files_of(&self, node: &str) -> Vec<ArtifactFile> {
-        let files = self.lock().get(node).map(|it| it.files.clone());
+        let files = self.0.lock().get(node).map(|it| it.files.clone());
         files.unwrap_or_default()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, ServedNode>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

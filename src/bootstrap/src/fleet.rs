@@ -10,12 +10,13 @@ mod saved_data;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use cfgsync_core::RegistrationStore;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::{Mutex, MutexGuard};
 use tracing::warn;
 use trellis_domain::{
     Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeHandle, NodeInventory,
@@ -275,7 +276,8 @@ impl Fleet {
             .filter(|_| !is_serverless)
             .chain(&command.args);
         let line = shlex::try_join(words.map(String::as_str));
-        lock(&self.commands)
+        self.commands
+            .lock()
             .entry(node.clone())
             .or_default()
             .extend(line.into_iter().filter(|it| !it.is_empty()));
@@ -290,7 +292,7 @@ impl Fleet {
         let runs_image = self.uses_images && command.image.is_some();
         let program = command.program.as_deref().filter(|_| !runs_image);
         let mut files = Vec::from_iter(program.and_then(find_program));
-        let mut known = lock(&self.program_files);
+        let mut known = self.program_files.lock();
         if self.is_local() {
             files.extend(
                 self.provisioning()
@@ -308,7 +310,9 @@ impl Fleet {
     /// Notes that `node` is ready. A file that has changed during its start is its own output, such as a log.
     #[doc(hidden)]
     pub fn note_ready(&self, node: &NodeName) {
-        if let Some(files) = lock(&self.program_files)
+        if let Some(files) = self
+            .program_files
+            .lock()
             .get_mut(node)
             .filter(|_| self.is_local())
         {
@@ -319,7 +323,7 @@ impl Fleet {
     /// A file or an image that has changed since `node` has started from it.
     #[doc(hidden)]
     pub async fn changed_source(&self, node: &NodeName) -> Option<String> {
-        let file = (lock(&self.program_files).get(node)).and_then(|it| it.changed().next());
+        let file = (self.program_files.lock().get(node)).and_then(|it| it.changed().next());
         match file {
             Some(file) => Some(file.display().to_string()),
             None => self.control.rebuilt_image(node).await,
@@ -390,7 +394,9 @@ impl Fleet {
         let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
         for node in owned {
             let target = target.join(node.name().as_str());
-            let commands = lock(&self.commands)
+            let commands = self
+                .commands
+                .lock()
                 .get(node.name())
                 .map(|it| it.join("\n\n") + "\n");
             if let Some(commands) = commands
@@ -443,12 +449,8 @@ impl Fleet {
     }
 
     fn change(&self) -> MutexGuard<'_, ()> {
-        lock(&self.changes)
+        self.changes.lock()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The addresses of a node as endpoints.

@@ -11,9 +11,9 @@ use std::{
     io::{self, BufRead, BufReader, Write},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    sync::Mutex,
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use trellis_domain::RunId;
@@ -140,10 +140,7 @@ impl RunLedger {
     fn append(&self, entry: &Entry) -> Result<(), LedgerError> {
         let mut line = serde_json::to_vec(entry).expect("a resource is three strings");
         line.push(b'\n');
-        let mut file = self
-            .file
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut file = self.file.lock();
         file.0.write_all(&line).map_err(failed("write", &self.path))
     }
 
@@ -333,7 +330,7 @@ mod tests {
         ledger.removed(&folder("a")).unwrap();
         let known = known_runs(state.path()).unwrap();
         assert_eq!((known.live.len(), known.abandoned.len()), (1, 0));
-        let _in_a_child = ledger.file.lock().unwrap().0.try_clone().unwrap();
+        let _in_a_child = ledger.file.lock().0.try_clone().unwrap();
         drop(ledger);
         let mut known = known_runs(state.path()).unwrap();
         let abandoned = known.abandoned.pop().unwrap();
@@ -416,7 +413,6 @@ mod tests {
         ledger
             .file
             .lock()
-            .unwrap()
             .0
             .write_all(br#"{"owned":{"backend":"lo"#)
             .unwrap();

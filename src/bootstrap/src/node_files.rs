@@ -1,11 +1,9 @@
 //! Makes the configuration files of nodes from the registrations of their cluster.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use cfgsync_core::{ArtifactFile, Deployment, Nodes};
+use parking_lot::{Mutex, MutexGuard};
 use trellis_domain::{ManagedNode, NodeName};
 
 use crate::{
@@ -51,8 +49,7 @@ impl NodeFiles {
     }
 
     fn borrowed_peers(&self) -> MutexGuard<'_, Vec<PeerPlan>> {
-        let peers = self.borrowed_peers.lock();
-        peers.unwrap_or_else(PoisonError::into_inner)
+        self.borrowed_peers.lock()
     }
 
     /// The peers of a node. Managed peers are those that the scenario names, or all founding nodes for a founding node, or all nodes for one that joins later. Removed ones are left out, and borrowed peers are always included.

@@ -1,11 +1,9 @@
 //! The usual time between the blocks of a chain, for all kinds of sources.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use node_http::on_a_new_connection;
+use parking_lot::Mutex;
 
 use crate::{BlockId, SourceError, optional};
 
@@ -77,7 +75,7 @@ impl BlockInterval {
         if self.stated.is_some() {
             return Ok(self.stated);
         }
-        self.walk().begin_at(head);
+        self.walk.lock().begin_at(head);
         while let Some(id) = self.next_block() {
             let mut block = optional(request(id).await)?.flatten();
             for _ in 1..ATTEMPTS {
@@ -86,21 +84,17 @@ impl BlockInterval {
                 }
             }
             match block {
-                Some(block) => self.walk().add(id, &block),
-                None => return Ok(self.walk().end_if_enough()),
+                Some(block) => self.walk.lock().add(id, &block),
+                None => return Ok(self.walk.lock().end_if_enough()),
             }
         }
-        Ok(self.walk().median())
+        Ok(self.walk.lock().median())
     }
 
     fn next_block(&self) -> Option<BlockId> {
-        let walk = self.walk();
+        let walk = self.walk.lock();
         walk.next
             .filter(|_| walk.gaps.len() < GAPS && walk.blocks < BLOCKS_MAX)
-    }
-
-    fn walk(&self) -> MutexGuard<'_, Walk> {
-        self.walk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,10 +1,8 @@
 //! Calls that a gateway may not serve. Their result is known, not served, or still unknown, and one error decides nothing.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use trellis_clock::Instant;
 
 use crate::{SourceError, SourceErrorKind};
@@ -61,17 +59,13 @@ impl<T: Clone> OptionalCall<T> {
         interval: Duration,
         call: impl Future<Output = Result<T, SourceError>>,
     ) -> Result<Option<T>, SourceError> {
-        match &*self.state() {
+        match &*self.0.lock() {
             State::Known(value, at) if at.elapsed() < interval => return Ok(Some(value.clone())),
             State::NotServed => return Ok(None),
             _ => {}
         }
         let answer = call.await;
-        self.state().enter(answer)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().enter(answer)
     }
 }
 

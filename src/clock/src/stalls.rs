@@ -1,10 +1,8 @@
 //! Finds stalls: times in which nothing read the clock, although a heartbeat was due to.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     runtime::{self, Handle},
     time::{Instant, sleep},
@@ -131,5 +129,5 @@ impl Drop for Registration {
 }
 
 fn clocks() -> MutexGuard<'static, Vec<(runtime::Id, Stalls)>> {
-    CLOCKS.lock().unwrap_or_else(PoisonError::into_inner)
+    CLOCKS.lock()
 }

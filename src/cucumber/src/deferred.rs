@@ -7,10 +7,11 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, HashMap},
-    sync::{LazyLock, Mutex, PoisonError},
+    sync::LazyLock,
 };
 
 use cucumber::codegen::{LazyRegex, Regex, Spanned};
+use parking_lot::Mutex;
 
 use crate::codegen::Expression;
 
@@ -56,7 +57,7 @@ pub struct StepPattern {
 
 /// The pattern that `regex` compiles.
 pub fn step_pattern(regex: LazyRegex) -> StepPattern {
-    let mut handed_over = HANDED_OVER.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut handed_over = HANDED_OVER.lock();
     WANTED.set(Some(Vec::new()));
     let compiled = regex();
     let first_time = WANTED.take().unwrap_or_default().pop();

@@ -14,7 +14,7 @@ use std::{
     io::{self, ErrorKind},
     net::SocketAddr,
     pin::{Pin, pin},
-    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::OnceLock,
     task::{Context, Waker},
     time::{Duration, Instant},
 };
@@ -27,6 +27,7 @@ use hyper::{
     header::{ACCEPT, HOST, HeaderValue, USER_AGENT},
 };
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use reqwest::{Request, Url};
 use thiserror::Error;
 use tokio::{net::TcpStream, task::yield_now, time::timeout};
@@ -142,7 +143,7 @@ impl Connections {
     async fn take(&self, address: SocketAddr) -> Option<Box<Connection>> {
         let idle_max = self.idle_max.get().copied().unwrap_or(IDLE_MAX);
         loop {
-            let mut connection = self.idle().get_mut(&address)?.pop_back()?;
+            let mut connection = self.idle.lock().get_mut(&address)?.pop_back()?;
             if connection.used.elapsed() > FRESH_FOR {
                 // The runtime reads the state of its sockets meanwhile, which is old after a stall.
                 yield_now().await;
@@ -156,7 +157,7 @@ impl Connections {
     }
 
     fn keep(&self, address: SocketAddr, mut connection: Box<Connection>) {
-        let (now, mut idle) = (Instant::now(), self.idle());
+        let (now, mut idle) = (Instant::now(), self.idle.lock());
         if !idle.contains_key(&address) {
             // A node may get a new address at each start.
             idle.retain(|_, kept| kept.back().is_some_and(|it| now - it.used < IDLE_MAX));
@@ -165,10 +166,6 @@ impl Connections {
         kept.pop_front_if(|oldest| now - oldest.used >= IDLE_MAX);
         connection.used = now;
         kept.push_back(connection);
-    }
-
-    fn idle(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, VecDeque<Box<Connection>>>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
+use parking_lot::Mutex;
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
@@ -76,7 +77,7 @@ static BY_ADDRESS: Mutex<BTreeMap<String, Arc<RateLimit>>> = Mutex::new(BTreeMap
 impl RateLimit {
     /// The rate limit of the peer at `address`, shared by all clients of this process.
     pub fn of(address: &str) -> Arc<Self> {
-        let mut known = BY_ADDRESS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = BY_ADDRESS.lock();
         known.retain(|_, rate_limit| {
             Arc::strong_count(rate_limit) > 1 || rate_limit.remaining().is_some()
         });
@@ -85,14 +86,14 @@ impl RateLimit {
 
     /// The remaining pause, if any.
     pub fn remaining(&self) -> Option<Duration> {
-        self.pace().remaining()
+        self.0.lock().remaining()
     }
 
     /// Waits until the pace allows a request. During a pause it does not wait, and returns what is left of that.
     pub async fn turn(&self) -> Result<(), Duration> {
         loop {
             let next = {
-                let (mut pace, now) = (self.pace(), Instant::now());
+                let (mut pace, now) = (self.0.lock(), Instant::now());
                 pace.remaining().map_or(Ok(()), Err)?;
                 // No turn is reserved, since a caller may not wait for it.
                 let next = pace.last_request.map(|last| last + pace.spacing);
@@ -113,7 +114,7 @@ impl RateLimit {
             let value = value.to_str().ok()?;
             parse(value, SystemTime::now())
         });
-        let mut pace = self.pace();
+        let mut pace = self.0.lock();
         let pause = match status {
             StatusCode::TOO_MANY_REQUESTS => {
                 pace.slow_down(SPACING_MAX);
@@ -133,10 +134,6 @@ impl RateLimit {
         };
         pace.until = Some(Instant::now() + pause.min(PAUSE_MAX));
         pace.remaining()
-    }
-
-    fn pace(&self) -> MutexGuard<'_, Pace> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

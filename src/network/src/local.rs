@@ -11,10 +11,11 @@ use std::{
         linux::net::SocketAddrExt as _,
         unix::net::{self, UnixDatagram},
     },
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use netlink_packet_route::link::LinkFlags;
+use parking_lot::Mutex;
 use socket2::{Domain, Socket, Type};
 use tokio::task::spawn_blocking;
 use trellis_domain::NodeName;
@@ -122,13 +123,13 @@ impl LocalNetwork {
     /// # Errors
     /// A full network, or a system that refuses a part of it; see [`Namespaces::REMEDY`].
     pub fn add(&self, node: &NodeName) -> Result<Arc<Host>, NetworkError> {
-        let number = self.0.members().take_number();
+        let number = self.0.members.lock().take_number();
         let number = number.during(format!("add {node} to the network"))?;
         let [x, y] = self.0.subnet;
         let host = Host::create(&self.0, node, Ipv4Addr::new(127, x, y, number));
-        let host = host.inspect_err(|_| _ = self.0.members().numbers.remove(&number));
+        let host = host.inspect_err(|_| _ = self.0.members.lock().numbers.remove(&number));
         let host = Arc::new(host.during(format!("create the network namespace of {node}"))?);
-        let mut members = self.0.members();
+        let mut members = self.0.members.lock();
         members.hosts.retain(|host| host.strong_count() > 0);
         members.hosts.push(Arc::downgrade(&host));
         if members.has_single_packets {
@@ -150,7 +151,7 @@ impl LocalNetwork {
     ) -> Result<(), NetworkError> {
         let network = Arc::clone(&self.0);
         let changed = spawn_blocking(move || {
-            let mut members = network.members();
+            let mut members = network.members.lock();
             let hosts: Vec<Arc<Host>> = members.hosts.iter().filter_map(Weak::upgrade).collect();
             let changed = change(&network, &mut members, &hosts);
             // First, since dropping a host locks the members.
@@ -164,7 +165,7 @@ impl LocalNetwork {
 #[async_trait]
 impl NetworkControl for LocalNetwork {
     async fn nodes(&self) -> Vec<NodeName> {
-        let hosts = self.0.members().hosts.clone();
+        let hosts = self.0.members.lock().hosts.clone();
         let hosts = hosts.iter().filter_map(Weak::upgrade);
         hosts.map(|host| host.node.clone()).collect()
     }
@@ -209,10 +210,6 @@ impl NetworkControl for LocalNetwork {
 }
 
 impl Inner {
-    fn members(&self) -> MutexGuard<'_, Members> {
-        self.members.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The addresses of `name`, which nodes then find without DNS. IPv6 only if there is no other.
     fn resolve(&self, name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         let mut addresses: Vec<SocketAddr> = (name, port).to_socket_addrs()?.collect();
@@ -343,7 +340,7 @@ impl Host {
     fn relay(&self, near: Socket, open: relay::Open) -> io::Result<()> {
         let address = near.local_addr()?.as_socket();
         let address = address.ok_or(io::ErrorKind::AddrNotAvailable)?;
-        let mut relays = self.relays.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut relays = self.relays.lock();
         relays.push((address.port(), relay::start(near, address, open)?));
         // Otherwise an outgoing connection could take the port while the node is down.
         let ports: BTreeSet<String> = relays.iter().map(|(port, _)| port.to_string()).collect();
@@ -362,7 +359,7 @@ impl Drop for Host {
     fn drop(&mut self) {
         self.network.router.remove_route(self.address);
         self.network.router.remove_wire(&self.wire);
-        let mut members = self.network.members();
+        let mut members = self.network.members.lock();
         members.numbers.remove(&self.address.octets()[3]);
     }
 }

@@ -13,9 +13,10 @@ use std::{
     },
     path::Path,
     process::{Child, Command, Stdio},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 
 use crate::{
@@ -76,19 +77,19 @@ impl Namespaces {
 
     /// Executes a request that returns nothing, in `network` if there is one. Blocks.
     pub(crate) fn execute(&self, request: &Request, network: Option<&OwnedFd>) -> io::Result<()> {
-        self.keeper().request(request, network).map(drop)
+        self.keeper.lock().request(request, network).map(drop)
     }
 
     /// Executes a request that returns a descriptor. Blocks.
     pub(crate) fn open(&self, request: &Request, network: Option<&OwnedFd>) -> io::Result<OwnedFd> {
-        let descriptor = self.keeper().request(request, network)?.pop();
+        let descriptor = self.keeper.lock().request(request, network)?.pop();
         // The kernel drops a descriptor for which the receiver has no room.
         descriptor.ok_or_else(|| io::Error::from_raw_os_error(libc::EMFILE))
     }
 
     /// Makes `name` resolve to `address` for all nodes, which have no DNS. Blocks.
     pub(crate) fn add_host_name(&self, name: &str, address: IpAddr) -> io::Result<()> {
-        let mut hosts = self.hosts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hosts = self.hosts.lock();
         let hosts = match &mut *hosts {
             Some(hosts) => hosts,
             none => none.insert(self.open(&Request::Hosts, None)?.into()),
@@ -98,7 +99,7 @@ impl Namespaces {
 
     /// Fails if the keeper has ended, since no connection to a node can be opened then.
     pub(crate) fn check_running(&self) -> Result<(), NetworkError> {
-        let status = self.keeper().process.try_wait();
+        let status = self.keeper.lock().process.try_wait();
         match status.during("check the process that creates namespaces")? {
             None => Ok(()),
             Some(status) => Err(NetworkError::Failed {
@@ -106,10 +107,6 @@ impl Namespaces {
                 reason: format!("it ended with {status}"),
             }),
         }
-    }
-
-    fn keeper(&self) -> MutexGuard<'_, Keeper> {
-        self.keeper.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

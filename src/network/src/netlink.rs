@@ -4,7 +4,6 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr},
     os::fd::OwnedFd,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use netlink_packet_core::{
@@ -18,6 +17,7 @@ use netlink_packet_route::{
     route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteScope, RouteType},
     rule::{RuleAction, RuleAttribute, RuleFlags, RuleMessage},
 };
+use parking_lot::Mutex;
 use rustix::net::{RecvFlags, SendFlags, netdevice, recv, send, sockopt};
 
 use crate::sys;
@@ -63,7 +63,7 @@ impl Netlink {
             LinkInfo::Data(InfoData::Veth(vec![InfoVeth::Peer(end(wire, 2))])),
         ]));
         self.create(Message::NewLink(pair))?;
-        let index = |name| netdevice::name_to_index(&*self.socket(), name);
+        let index = |name| netdevice::name_to_index(&*self.0.lock(), name);
         let (device, wire) = (index(device)?, index(wire)?);
         self.set_flags(wire, LinkFlags::Up | LinkFlags::NoArp)?;
         self.set_flags(device, LinkFlags::Up | LinkFlags::NoArp)?;
@@ -111,7 +111,7 @@ impl Netlink {
 
     pub(crate) fn mtu(&self, device: u32) -> io::Result<u32> {
         // Not by netlink, where a later kernel may describe a device in a way that the parser refuses.
-        let name = netdevice::index_to_name(&*self.socket(), device)?;
+        let name = netdevice::index_to_name(&*self.0.lock(), device)?;
         let text = std::fs::read_to_string(format!("/sys/class/net/{name}/mtu"))?;
         text.trim().parse().map_err(io::Error::other)
     }
@@ -182,10 +182,6 @@ impl Netlink {
         Ok(path.map(|(device, source)| Path { device, source }))
     }
 
-    fn socket(&self) -> MutexGuard<'_, OwnedFd> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set(&self, device: u32, attribute: LinkAttribute) -> io::Result<()> {
         let message = Message::SetLink(link(device, vec![attribute]));
         self.request(message, 0).map(drop)
@@ -205,7 +201,7 @@ impl Netlink {
         request.header.flags = NLM_F_REQUEST | NLM_F_ACK | flags;
         let mut buffer = Vec::new();
         request.emit(&mut buffer).map_err(io::Error::other)?;
-        let socket = self.socket();
+        let socket = self.0.lock();
         send(&*socket, &buffer, SendFlags::empty())?;
         buffer.resize(8 << 10, 0);
         let mut answer = None;

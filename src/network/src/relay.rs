@@ -4,10 +4,11 @@ use std::{
     collections::{BTreeMap, HashMap},
     io,
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::{
     io::copy_bidirectional_with_sizes,
@@ -52,7 +53,7 @@ pub(crate) fn start(near: Socket, target: SocketAddr, open: Open) -> io::Result<
 
 /// Makes `address` known to [`connect_past_relay`] for as long as `open` lives.
 pub(crate) fn publish(address: SocketAddr, open: &Open) {
-    let mut published = PUBLISHED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut published = PUBLISHED.lock();
     published.retain(|_, open| open.strong_count() > 0);
     published.insert(address, Arc::downgrade(open));
 }
@@ -62,7 +63,7 @@ pub(crate) fn publish(address: SocketAddr, open: &Open) {
 /// A relay accepts before it knows whether the node listens, so only this connection shows that.
 pub async fn connect_past_relay(address: SocketAddr) -> Option<io::Result<TcpStream>> {
     let open = {
-        let published = PUBLISHED.lock().unwrap_or_else(PoisonError::into_inner);
+        let published = PUBLISHED.lock();
         published.get(&address)?.upgrade()?
     };
     Some(connect_far(open, address).await)

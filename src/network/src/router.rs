@@ -8,11 +8,12 @@ use std::{
     net::{Ipv4Addr, SocketAddrV4},
     os::fd::OwnedFd,
     panic::{self, AssertUnwindSafe},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread,
     time::Instant,
 };
 
+use parking_lot::Mutex;
 use rustix::{
     event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll},
     io::Errno,
@@ -94,7 +95,7 @@ impl Router {
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => "its thread panicked".to_owned(),
             };
-            shared.tables().end = Some(end);
+            shared.tables.lock().end = Some(end);
         })?;
         Ok(router)
     }
@@ -141,11 +142,11 @@ impl Router {
 
     pub(crate) fn apply(&self, state: &NetworkState) -> Result<(), NetworkError> {
         self.change(|tables| tables.apply(state));
-        self.0.tables().check_running()
+        self.0.tables.lock().check_running()
     }
 
     pub(crate) fn counters(&self) -> Result<Counters, NetworkError> {
-        let mut tables = self.0.tables();
+        let mut tables = self.0.tables.lock();
         tables.check_running()?;
         let drops = tables.wires.iter().map(|(_, it)| sys::take_drops(&**it));
         tables.overload += drops.sum::<u64>();
@@ -162,7 +163,7 @@ impl Router {
     }
 
     fn change(&self, change: impl FnOnce(&mut Tables)) {
-        change(&mut self.0.tables());
+        change(&mut self.0.tables.lock());
         // It fails only if the thread was woken already.
         let _ = rustix::io::write(&self.0.wake, &1_u64.to_ne_bytes());
     }
@@ -175,14 +176,10 @@ impl Drop for Router {
 }
 
 impl Shared {
-    fn tables(&self) -> MutexGuard<'_, Tables> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn run(&self) -> io::Result<()> {
         let mut buffer = vec![0; FRAME_BYTES_MAX];
         loop {
-            let wires = match &*self.tables() {
+            let wires = match &*self.tables.lock() {
                 Tables { end: Some(_), .. } => return Ok(()),
                 tables => tables.wires.clone(),
             };
@@ -198,7 +195,7 @@ impl Shared {
         let sockets = wires.iter().map(|(_, wire)| &**wire).chain([&self.wake]);
         let mut polled: Vec<PollFd<'_>> =
             sockets.map(|it| PollFd::new(it, PollFlags::IN)).collect();
-        let mut next_due = self.tables().forward_due();
+        let mut next_due = self.tables.lock().forward_due();
         loop {
             let left = next_due.map(|due| due.saturating_duration_since(Instant::now()));
             let left = left.and_then(|left| Timespec::try_from(left).ok());
@@ -210,7 +207,7 @@ impl Shared {
                 rustix::io::read(&self.wake, &mut [0; 8])?;
                 return Ok(());
             }
-            let mut tables = self.tables();
+            let mut tables = self.tables.lock();
             // Before new frames, which must not overtake them.
             tables.forward_due();
             for ((sender, wire), polled) in wires.iter().zip(&polled) {

@@ -2,11 +2,9 @@
 //!
 //! No application code runs while a lock is held: no predicate, clone or destructor.
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -90,17 +88,12 @@ impl<S, E> Shared<S, E> {
             refresh: Notify::new(),
         }
     }
-
-    /// No code that can panic runs under this lock, so a poisoned lock holds valid data.
-    fn core(&self) -> MutexGuard<'_, Core<E>> {
-        self.core.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// Used by the loop.
 impl<S, E> Shared<S, E> {
     pub(crate) fn begin_cycle(&self) -> Cycle {
-        let mut core = self.core();
+        let mut core = self.core.lock();
         core.started += 1;
         Cycle {
             number: core.started,
@@ -109,7 +102,7 @@ impl<S, E> Shared<S, E> {
     }
 
     pub(crate) fn enter(&self, phase: CyclePhase, within: Duration) {
-        self.core().phase = Some(RunningPhase {
+        self.core.lock().phase = Some(RunningPhase {
             phase,
             began_at: Instant::now(),
             within,
@@ -128,7 +121,7 @@ impl<S, E> Shared<S, E> {
         let _replaced;
         let _dropped;
 
-        let mut core = self.core();
+        let mut core = self.core.lock();
         if core.stopped.is_some() {
             drop(core);
             return;
@@ -179,7 +172,7 @@ impl<S, E> Shared<S, E> {
 
     /// Marks the observation as stopped. Later reasons are ignored.
     pub(crate) fn stop(&self, reason: StopReason) {
-        let mut core = self.core();
+        let mut core = self.core.lock();
         if core.stopped.is_some() {
             return;
         }
@@ -193,7 +186,7 @@ impl<S, E> Shared<S, E> {
         loop {
             let woken = self.refresh.notified();
             {
-                let core = self.core();
+                let core = self.core.lock();
                 if core.requested > core.started {
                     return;
                 }
@@ -210,36 +203,36 @@ impl<S, E> Shared<S, E> {
     }
 
     pub(crate) fn completed(&self) -> u64 {
-        self.core().completed
+        self.core.lock().completed
     }
 
     pub(crate) fn cursor(&self) -> Cursor {
-        self.core().history.end()
+        self.core.lock().history.end()
     }
 
     pub(crate) fn events_since(&self, cursor: Cursor) -> Backlog<E> {
-        self.core().history.since(cursor)
+        self.core.lock().history.since(cursor)
     }
 
     pub(crate) fn first_panic(&self) -> Option<Arc<CycleFailure>> {
-        self.core().first_panic.clone()
+        self.core.lock().first_panic.clone()
     }
 
     pub(crate) fn last_failure(&self) -> Option<Arc<CycleFailure>> {
         match self.status() {
             ObservationStatus::Failing { last_error, .. } => Some(last_error),
-            _ => self.core().last_failure.clone(),
+            _ => self.core.lock().last_failure.clone(),
         }
     }
 
     pub(crate) fn status(&self) -> ObservationStatus {
-        self.core().status()
+        self.core.lock().status()
     }
 
     /// Requests a cycle that starts after this call, and returns its number. Requests during one
     /// cycle share the next one.
     pub(crate) fn request_cycle(&self) -> u64 {
-        let mut core = self.core();
+        let mut core = self.core.lock();
         let next = core.started + 1;
         core.requested = core.requested.max(next);
         drop(core);
@@ -256,7 +249,7 @@ impl<S, E> Shared<S, E> {
         let mut ticks = self.ticks.subscribe();
         loop {
             // Read before the check, so that the result of the last cycle is not missed.
-            let stopped = self.core().stopped;
+            let stopped = self.core.lock().stopped;
             if let Some(value) = check() {
                 return Ok(value);
             }

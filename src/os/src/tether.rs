@@ -8,11 +8,12 @@
 use std::{
     io,
     os::fd::{AsRawFd as _, OwnedFd},
-    sync::{Mutex, Once, PoisonError},
+    sync::Once,
     thread,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
 use tokio::process::{Child, Command};
 
@@ -69,7 +70,7 @@ impl Tether {
         if !self.has_processes() {
             return;
         }
-        let detached = || DETACHED.lock().unwrap_or_else(PoisonError::into_inner);
+        let detached = || DETACHED.lock();
         detached().push(self);
         // An ended group must be forgotten before the system reuses its id.
         PRUNING.call_once(|| {

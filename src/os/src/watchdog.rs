@@ -4,9 +4,10 @@ use std::{
     io::{self, Cursor, Write as _},
     os::unix::process::CommandExt as _,
     process::{self, Child, ChildStdin, Command, Stdio},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use rustix::process::Pid;
 
 /// A line `KEY GROUP` adds a group, and a line `KEY` removes it. In the end it adds the groups that descendants have made.
@@ -60,7 +61,7 @@ impl Watchdog {
 }
 
 fn new_entry() -> io::Result<Entry> {
-    let mut watchdog = WATCHDOG.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut watchdog = WATCHDOG.lock();
     let watchdog = match &mut *watchdog {
         Some(watchdog) => watchdog,
         none => none.insert(Watchdog::start()?),

@@ -2,13 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -201,7 +199,7 @@ impl Health {
         let active = active.filter(|generation| generation.blocked.is_none());
         let waits = active.clone().any(|generation| generation.behind > 0);
         let sum = active.map(|generation| generation.checkpoint).sum();
-        let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut progress = self.progress.lock();
         if !waits || progress.0 != sum {
             *progress = (sum, now);
         }

@@ -14,10 +14,11 @@ mod verify;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::{
     runtime::Handle,
@@ -193,10 +194,6 @@ impl Node {
     ) -> Result<T, StorageError> {
         let result = self.store.reader().read(read);
         result.inspect_err(|error| self.fail_reading(error))
-    }
-
-    fn checks(&self) -> MutexGuard<'_, BTreeMap<ViewTable, ViewTable>> {
-        self.checks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn store_decision(&self, decision: &Decision) -> Result<ViewPlan, DecisionError> {

@@ -1,13 +1,6 @@
 //! Exports the spans and metrics of a run by OTLP over HTTP.
 
-use std::{
-    env,
-    fmt::Display,
-    mem,
-    path::Path,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{env, fmt::Display, mem, path::Path, sync::Arc, time::Duration};
 
 use opentelemetry::{
     KeyValue,
@@ -22,6 +15,7 @@ use opentelemetry_sdk::{
     metrics::{PeriodicReader, SdkMeterProvider},
     trace::SpanExporter as _,
 };
+use parking_lot::Mutex;
 use readable::NodeUrl;
 use tokio::{runtime::Handle, task::spawn_blocking};
 use trellis_macros::async_trait;
@@ -128,13 +122,7 @@ fn follow(url: NodeUrl, only: Option<&str>, mut events: EventReader) -> Result<(
         }
         if is_last {
             // The error of the SDK does not say why.
-            let why = || {
-                client
-                    .refusal
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .take()
-            };
+            let why = || client.refusal.lock().take();
             return metrics.shutdown().map_err(|error| match why() {
                 Some(why) => {
                     format!("{why}; for a receiver of traces alone, end the address with {TRACES}")
@@ -207,7 +195,7 @@ impl HttpClient for Client {
             Ok(it) => format!("{} answered {}", head.uri.path(), it.status()),
             Err(error) => readable::in_one_line(&**error),
         };
-        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = Some(why);
+        *self.refusal.lock() = Some(why);
         answer
     }
 }

@@ -11,15 +11,13 @@ use std::{
     collections::BTreeMap,
     iter,
     ops::Range,
-    sync::{
-        PoisonError, RwLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD_NO_PAD};
 use serde_json::Value;
 
+use parking_lot::RwLock;
 use received::{ends_in_label, found_after_names, is_in_word, variable_of};
 use trie::{State, Trie};
 use unquote::{Rewritten, unescaped, without_quotes};
@@ -44,7 +42,7 @@ static HAS_SECRETS: AtomicBool = AtomicBool::new(false);
 
 /// Keeps `secret` out of all later output of this process.
 pub fn conceal(secret: &str) {
-    let mut secrets = SECRETS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut secrets = SECRETS.write();
     secrets.add(secret);
     HAS_SECRETS.store(true, Ordering::Release);
 }
@@ -201,7 +199,7 @@ impl Secrets {
 }
 
 fn found_by(secrets: &RwLock<Secrets>, text: &str) -> Vec<Range<usize>> {
-    let secrets = secrets.read().unwrap_or_else(PoisonError::into_inner);
+    let secrets = secrets.read();
     if secrets.anywhere.is_empty() && secrets.labelled.is_empty() {
         return Vec::new();
     }

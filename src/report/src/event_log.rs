@@ -4,10 +4,11 @@ use std::{
     fs::{File, OpenOptions},
     io::{self, BufRead as _, BufReader, Write as _},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Instant,
 };
 
+use parking_lot::Mutex;
 use thiserror::Error;
 
 use crate::{Attempt, Event, RecordedEvent, version};
@@ -70,12 +71,12 @@ impl EventLog {
     /// Writes an event of `attempt`, or of the whole run, and returns it. Secrets are masked in both, and so in all reports.
     pub fn record(&self, attempt: Option<&Attempt>, mut event: Event) -> RecordedEvent {
         event.mask();
-        self.state().record(attempt.cloned(), event)
+        self.0.lock().record(attempt.cloned(), event)
     }
 
     /// Fails if events are missing in the file.
     pub fn check(&self) -> Result<(), EventLogError> {
-        let state = self.state();
+        let state = self.0.lock();
         let Some(error) = &state.first_error else {
             return Ok(());
         };
@@ -88,12 +89,8 @@ impl EventLog {
 
     /// The run folder, and the moment from which the times of events count.
     pub(crate) fn origin(&self) -> (PathBuf, Instant) {
-        let state = self.state();
+        let state = self.0.lock();
         (state.path.with_file_name(""), state.begun)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -283,9 +280,9 @@ mod tests {
         log.record(None, Event::AttemptStarted);
         // `/dev/full` behaves like a full disk.
         let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
-        let file = std::mem::replace(&mut log.state().file, full);
+        let file = std::mem::replace(&mut log.0.lock().file, full);
         log.record(None, Event::AttemptStarted);
-        log.state().file = file;
+        log.0.lock().file = file;
         log.record(None, Event::AttemptStarted);
         let error = log.check().unwrap_err();
         assert_eq!(error.lost, 1);

@@ -2,12 +2,13 @@
 
 use std::{
     path::Path,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use futures::FutureExt as _;
 use opaque::Opaque;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{

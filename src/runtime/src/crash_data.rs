@@ -2,11 +2,9 @@
 //!
 //! The recovery changes those files, so they are copied just before the next start.
 
-use std::{
-    path::PathBuf,
-    sync::{MutexGuard, PoisonError},
-};
+use std::path::PathBuf;
 
+use parking_lot::MutexGuard;
 use trellis_bootstrap::{in_one_line, log_file};
 use trellis_domain::{NodeName, OwnedNode};
 
@@ -124,7 +122,6 @@ impl Cluster {
     }
 
     fn locked_crash_records(&self) -> MutexGuard<'_, CrashRecords> {
-        let records = self.inner.crash_records.lock();
-        records.unwrap_or_else(PoisonError::into_inner)
+        self.inner.crash_records.lock()
     }
 }

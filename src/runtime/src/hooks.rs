@@ -1,6 +1,6 @@
 //! Hooks that run before each operation on a node, so that observers can take a last look and expect its silence.
 
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use trellis_domain::{Impact, NodeName, Operation};
 use trellis_macros::async_trait;
@@ -18,8 +18,7 @@ impl Cluster {
     /// Calls `hook` before each operation, for as long as it exists.
     #[doc(hidden)]
     pub fn add_hook(&self, hook: Weak<dyn OperationHook>) {
-        let hooks = self.inner.hooks.lock();
-        let mut hooks = hooks.unwrap_or_else(PoisonError::into_inner);
+        let mut hooks = self.inner.hooks.lock();
         hooks.retain(|it| it.strong_count() > 0);
         hooks.push(hook);
     }
@@ -39,7 +38,6 @@ impl Cluster {
 
     fn hooks(&self) -> Vec<Arc<dyn OperationHook>> {
         let hooks = self.inner.hooks.lock();
-        let hooks = hooks.unwrap_or_else(PoisonError::into_inner);
         hooks.iter().filter_map(Weak::upgrade).collect()
     }
 }

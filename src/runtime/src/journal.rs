@@ -6,10 +6,11 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
     fmt,
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 use trellis_domain::{Evidence, NodeName, Operation};
@@ -166,7 +167,7 @@ impl Journal {
         let Some((log, attempt)) = &self.0.log else {
             return;
         };
-        let mut known = self.0.facts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.facts.lock();
         for fact in facts() {
             let key = (fact.kind.clone(), fact.node.clone());
             if known.get(&key) != Some(&fact.value) {
@@ -234,8 +235,7 @@ impl Journal {
     /// Drops all incidents, for a scenario that goes back to a time before them. Each fact is then written once more.
     pub(crate) fn forget_incidents(&self) {
         self.0.state.send_modify(|state| state.incidents.clear());
-        let facts = self.0.facts.lock();
-        facts.unwrap_or_else(PoisonError::into_inner).clear();
+        self.0.facts.lock().clear();
     }
 
     /// The summaries of the nodes' logs.

@@ -12,10 +12,11 @@ use std::{
     fs::{self, File},
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 use trellis_bootstrap::{
     LogAlarms, Provisioning, backend::node_log::Marker, is_disk_full, log_file,
@@ -84,10 +85,6 @@ impl NodeLogs {
         of_kind.map_or_else(|| Arc::clone(&self.alarms), |it| Arc::new(it.alarms))
     }
 
-    fn readers(&self) -> MutexGuard<'_, BTreeMap<NodeName, LogReader>> {
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the logs and records alarms until the future is dropped.
     pub(crate) async fn follow(self, journal: Journal) {
         let mut ticks = interval(READ_EVERY);
@@ -109,7 +106,7 @@ impl NodeLogs {
         self.catch_up().await;
         let node = node.clone();
         self.blocking(move |logs| {
-            let mut readers = logs.readers();
+            let mut readers = logs.readers.lock();
             let reader = readers.entry(node.clone()).or_default();
             logs.read_unnamed(&node, reader);
             reader.is_excused = is_excused;
@@ -120,7 +117,8 @@ impl NodeLogs {
     /// Drops the alarms of nodes that have all ended.
     pub(crate) async fn forget_alarms(&self) {
         self.catch_up().await;
-        self.readers()
+        self.readers
+            .lock()
             .values_mut()
             .for_each(LogReader::forget_alarms);
     }
@@ -128,7 +126,7 @@ impl NodeLogs {
     /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
     pub(crate) async fn note_teardown(&self, nodes: &[NodeHandle]) {
         self.catch_up().await;
-        for (node, reader) in self.readers().iter_mut() {
+        for (node, reader) in self.readers.lock().iter_mut() {
             if nodes.iter().any(|it| it.name() == node) {
                 reader.note_teardown();
             }
@@ -137,7 +135,7 @@ impl NodeLogs {
 
     /// Records new alarms. An alarm that may still get lines waits, unless this `is_last`.
     fn record_alarms(&self, journal: &Journal, is_last: bool) {
-        for (node, reader) in self.readers().iter_mut() {
+        for (node, reader) in self.readers.lock().iter_mut() {
             let alarms = &reader.digest.alarms;
             let complete = alarms.len() - usize::from(reader.is_open && !is_last);
             for lines in &alarms[reader.recorded..complete] {
@@ -194,7 +192,7 @@ impl NodeLogs {
             // Only once: the times do not fit a log that was shortened.
             let is_first = logs.finished.set(()).is_ok();
             let record = journal.event_log().filter(|_| is_first);
-            for (node, reader) in logs.readers().iter_mut() {
+            for (node, reader) in logs.readers.lock().iter_mut() {
                 let path = log_file(&logs.folder, node);
                 reader.find_hidden_alarms(&path, &logs.alarms_of(node), &allowed);
                 if is_first {
@@ -240,14 +238,14 @@ impl NodeLogs {
             };
             let path = log_file(&self.folder, &node);
             let alarms = self.alarms_of(&node);
-            let mut readers = self.readers();
+            let mut readers = self.readers.lock();
             let reader = readers.entry(node).or_default();
             reader.update(&path, &alarms, is_last);
         }
     }
 
     fn digests(&self) -> BTreeMap<NodeName, LogDigest> {
-        let readers = self.readers();
+        let readers = self.readers.lock();
         let digests = readers.iter();
         digests
             .map(|(node, reader)| (node.clone(), reader.digest.clone()))

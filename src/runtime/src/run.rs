@@ -4,13 +4,9 @@ mod attached;
 mod clusters;
 mod single;
 
-use std::{
-    io,
-    path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::SystemTime,
-};
+use std::{io, path::PathBuf, sync::Arc, time::SystemTime};
 
+use parking_lot::{Mutex, MutexGuard};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
@@ -155,7 +151,7 @@ impl Run {
 
     /// Its reports, locked.
     pub fn reports(&self) -> MutexGuard<'_, Reports> {
-        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reports.lock()
     }
 
     /// Adds an event of `attempt`, or of the whole run, to the log and the reports.

@@ -1,10 +1,8 @@
 //! The running nodes of a cluster as sources of an observer.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_macros::async_trait;
@@ -39,7 +37,7 @@ where
 
     /// The client of `node`. It is reused while the node has the same process and endpoints.
     pub fn client(&self, node: &NodeHandle) -> Option<S> {
-        let mut clients = self.clients();
+        let mut clients = self.clients.lock();
         if let Some(clients) = clients.get(node.name())
             && is_same(&clients.node, node)
         {
@@ -52,10 +50,6 @@ where
         };
         clients.insert(node.name().clone(), new);
         Some(client)
-    }
-
-    fn clients(&self) -> MutexGuard<'_, BTreeMap<NodeName, CachedClient<S>>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -75,7 +69,8 @@ where
         let inventory = self.inventory.snapshot();
         let running: Vec<&NodeHandle> = inventory.running().collect();
         // Drop the clients of nodes that are gone, to close their connections.
-        self.clients()
+        self.clients
+            .lock()
             .retain(|name, _| running.iter().any(|node| node.name() == name));
         let sources = running.into_iter().filter_map(|node| {
             let source = self.client(node)?;

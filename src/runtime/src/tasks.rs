@@ -1,14 +1,11 @@
 //! Background tasks of a scenario. They are cancelled together, and their panics fail the scenario.
 
 use std::{
-    collections::BTreeMap,
-    future::Future,
-    panic::AssertUnwindSafe,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
+    collections::BTreeMap, future::Future, panic::AssertUnwindSafe, sync::Arc, time::Duration,
 };
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use thiserror::Error;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::timeout;
@@ -82,7 +79,7 @@ impl Tasks {
     ) {
         let name = name.into();
         let id = {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.next += 1;
             let id = state.next;
             state.running.insert(id, name.clone());
@@ -91,7 +88,7 @@ impl Tasks {
         let tasks = self.clone();
         self.tracker.spawn(async move {
             let result = AssertUnwindSafe(task).catch_unwind().await;
-            let mut state = tasks.state();
+            let mut state = tasks.state.lock();
             state.running.remove(&id);
             if let Err(panic) = result {
                 let message = readable::panic_text(&*panic).to_owned();
@@ -102,12 +99,12 @@ impl Tasks {
 
     /// The names of running tasks, in the order of their start.
     pub fn names(&self) -> Vec<String> {
-        self.state().running.values().cloned().collect()
+        self.state.lock().running.values().cloned().collect()
     }
 
     /// The panics so far. Each of them fails the scenario.
     pub fn panics(&self) -> Vec<TaskFailure> {
-        self.state().panics.clone()
+        self.state.lock().panics.clone()
     }
 
     /// Cancels all tasks and waits up to `within` for their end.
@@ -124,10 +121,6 @@ impl Tasks {
                 waited: within,
             }),
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as NodeLock, OwnedMutexGuard};
 use trellis_domain::NodeName;
 
@@ -53,14 +54,14 @@ impl Arbiter {
     /// All nodes that a fault has asked for, when they are free. Cancel-safe.
     pub(crate) async fn all(&self) -> Lease {
         let nodes: Vec<NodeName> = {
-            let locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+            let locks = self.locks.lock();
             locks.keys().cloned().collect()
         };
         self.all_of(&nodes).await
     }
 
     fn lock_of(&self, node: &NodeName) -> Arc<NodeLock<()>> {
-        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.locks.lock();
         Arc::clone(locks.entry(node.clone()).or_default())
     }
 }

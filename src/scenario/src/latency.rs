@@ -9,7 +9,7 @@ mod tests;
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -24,6 +24,7 @@ pub(crate) use tally::Tally;
 
 use crate::share::Share;
 use lag::{Lag, Mark, Timing};
+use parking_lot::Mutex;
 use summary::{LATENCY_MAX, Lateness, Measured, Recent};
 use tally::{NodeTally, Outcome};
 
@@ -145,23 +146,23 @@ impl Default for State {
 impl Latencies {
     /// All requests that have ended or were not sent.
     pub fn summary(&self) -> RequestSummary {
-        self.state().all.summary()
+        self.state.lock().all.summary()
     }
 
     /// The number of requests that wait for their answers.
     pub fn waiting(&self) -> usize {
-        let state = self.state();
+        let state = self.state.lock();
         state.slots.len() - state.free.len()
     }
 
     /// Why the last failed request failed.
     pub fn last_error(&self) -> Option<String> {
-        self.state().last_error.clone()
+        self.state.lock().last_error.clone()
     }
 
     /// The share of all requests that were due and have been answered within `latency`, from 0 to 1; none without requests.
     pub fn share_within(&self, latency: Duration) -> Option<f64> {
-        let tally = self.state().tally(latency, None);
+        let tally = self.state.lock().tally(latency, None);
         let (in_time, all) = (tally.in_time(), tally.due());
         #[expect(clippy::cast_precision_loss, reason = "a share needs no exact counts")]
         (all > 0).then(|| in_time as f64 / all as f64)
@@ -169,40 +170,41 @@ impl Latencies {
 
     /// Declares that the load may fail until the end: no workload needs successes in the end, and a fault that stays open explains failures of all nodes.
     pub fn allow_lasting_failure(&self) {
-        self.state().may_keep_failing = true;
+        self.state.lock().may_keep_failing = true;
     }
 
     pub(crate) fn may_keep_failing(&self) -> bool {
-        self.state().may_keep_failing
+        self.state.lock().may_keep_failing
     }
 
     pub(crate) fn answer_within(&self) -> Duration {
-        self.state().answer_within
+        self.state.lock().answer_within
     }
 
     /// A workload sends a request that has no time limit of its own.
     pub(crate) fn note_default_limit(&self) {
-        self.state().has_default_limit = true;
+        self.state.lock().has_default_limit = true;
     }
 
     /// A workload reports that the rate was not kept, so an expectation need not.
     pub(crate) fn note_missed_rate(&self) {
-        self.state().is_rate_reported = true;
+        self.state.lock().is_rate_reported = true;
     }
 
     /// A workload does not ask these nodes.
     pub(crate) fn leave_out(&self, nodes: &BTreeSet<NodeName>) {
-        self.state().left_out.extend(nodes.iter().cloned());
+        self.state.lock().left_out.extend(nodes.iter().cloned());
     }
 
     /// Whether any workload is meant to ask `node`.
     pub(crate) fn is_target(&self, node: &NodeName) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         state.indices.contains_key(node) || !state.left_out.contains(node)
     }
 
     pub(crate) fn waits_for(&self, node: NodeIndex) -> bool {
-        self.state()
+        self.state
+            .lock()
             .slots
             .iter()
             .flatten()
@@ -210,7 +212,7 @@ impl Latencies {
     }
 
     pub(crate) fn index_of(&self, node: &NodeName) -> NodeIndex {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let State { nodes, indices, .. } = &mut *state;
         *indices.entry(node.clone()).or_insert_with(|| {
             nodes.push(Node {
@@ -224,7 +226,7 @@ impl Latencies {
 
     /// Enters a request that is sent to `node` now, and that was due at `due`.
     pub(crate) fn enter(&self, node: NodeIndex, due: Instant) -> Entry {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.first_due.get_or_insert(due);
         let slot = state.free.pop().unwrap_or_else(|| {
             state.slots.push(None);
@@ -241,7 +243,7 @@ impl Latencies {
 
     /// Enters `count` requests that were due from `due` on, and that cannot be sent.
     pub(crate) fn enter_unsent(&self, count: u64, due: Instant, reason: String) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.first_due.get_or_insert(due);
         state.unsent += count;
         state.all.fail(count);
@@ -251,14 +253,14 @@ impl Latencies {
 
     /// Enters `count` requests that were due from `due` on, and that the harness is too late for.
     pub(crate) fn enter_skipped(&self, count: u64, due: Instant) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.first_due.get_or_insert(due);
         state.skip(count);
     }
 
     /// The requests since the last call that returned some; none if that is less than a second ago.
     pub(crate) fn take_recent(&self) -> Option<Recent> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.recorded.elapsed() < RECORD_EVERY {
             return None;
         }
@@ -273,7 +275,7 @@ impl Latencies {
 
     /// The slowest answer of each node that has answered since the last call.
     pub(crate) fn take_slowest(&self) -> Vec<(NodeName, Duration)> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let slowest = std::mem::take(&mut state.recent_slowest);
         let of_node = |(node, index): (&NodeName, &NodeIndex)| {
             Some((node.clone(), (*slowest.get(index.0)?)?))
@@ -283,36 +285,32 @@ impl Latencies {
 
     /// The share of its requests that each workload must get answered: half, or the lowest that an expectation has stated.
     pub(crate) fn required(&self) -> Share {
-        self.state().required
+        self.state.lock().required
     }
 
     pub(crate) fn accept(&self, share: Share) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.required = state.required.min(share);
     }
 
     /// Lets later requests wait at least this long.
     pub(crate) fn wait_at_least(&self, limit: Duration) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.answer_within = state.answer_within.max(limit.min(LATENCY_MAX));
     }
 
     /// The time after which Trellis has given up requests, unless all have limits of their own.
     pub(crate) fn default_limit(&self) -> Option<Duration> {
-        let state = self.state();
+        let state = self.state.lock();
         state.has_default_limit.then_some(state.answer_within)
     }
 
     pub(crate) fn unknown(&self) -> u64 {
-        self.state().unknown
+        self.state.lock().unknown
     }
 
     pub(crate) fn first_failure(&self) -> Option<FirstFailure> {
-        self.state().first_failure.clone()
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().first_failure.clone()
     }
 }
 

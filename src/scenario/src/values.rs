@@ -1,12 +1,9 @@
 //! The watched values of a running cluster, for steps and expectations.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use trellis_apps::{AppFile, FileApp, NodeClient, nodes_variable};
 use trellis_clock::timeout;
 use trellis_domain::{Impact, KindName, NodeName, Operation};
@@ -38,15 +35,11 @@ struct Invariants {
 
 impl Invariants {
     async fn check(&self, within: Duration, awaited: &Awaited) {
-        let guards = self.guards().clone();
+        let guards = self.guards.lock().clone();
         let checks = guards
             .iter()
             .map(|(_, guard)| guard.look_before_action(awaited));
         let _ = timeout(within, join_all(checks)).await;
-    }
-
-    fn guards(&self) -> MutexGuard<'_, Vec<(String, Guard)>> {
-        self.guards.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -102,7 +95,7 @@ impl NodeValues {
     /// Makes `claim` an invariant called `name`: it is checked all the time, and before each node is taken down.
     pub fn add_invariant(&self, name: String, claim: Claim, silence_max: Duration) -> Guard {
         let guard = self.watcher().guard(claim, silence_max);
-        self.invariants.guards().push((name, guard.clone()));
+        self.invariants.guards.lock().push((name, guard.clone()));
         guard
     }
 
@@ -120,7 +113,7 @@ impl NodeValues {
 
     /// Removes the first invariant called `name`. It is checked until its last guard is dropped.
     pub fn take_invariant(&self, name: &str) -> Option<Guard> {
-        let mut guards = self.invariants.guards();
+        let mut guards = self.invariants.guards.lock();
         let index = guards.iter().position(|(known, _)| known == name)?;
         Some(guards.remove(index).1)
     }

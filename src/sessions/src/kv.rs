@@ -26,8 +26,6 @@ mod view;
 mod voters;
 pub(crate) mod writer;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use file::FileKv;
 pub use observer::ReplicaObserver;
 pub use port::{KvError, KvFeature, Read, ReplicatedKv};
@@ -39,8 +37,3 @@ pub use writer::WriteCounts;
 
 /// Histories of clients, and their checkers.
 pub use trellis_consistency as consistency;
-
-/// A panic fails its scenario anyway, and the report still needs the value.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

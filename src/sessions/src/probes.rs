@@ -2,13 +2,10 @@
 //!
 //! The inventory has only the result of the last operation, so it also lists a node that hangs as running.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use trellis_bootstrap::{Probe, probe_within};
 use trellis_clock::{Instant, sleep, timeout};
@@ -77,7 +74,7 @@ impl<'a> Probes<'a> {
         let names = || nodes.iter().map(|node| node.name().clone());
         let pending = names().map(|name| (name, "no answer".to_owned()));
         let pending: Mutex<BTreeMap<NodeName, String>> = Mutex::new(pending.collect());
-        let pending = || pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let pending = || pending.lock();
         let probes = nodes.iter().map(|node| async move {
             while let Err(seen) = self.probe(node, wanted).await {
                 pending().insert(node.name().clone(), seen);

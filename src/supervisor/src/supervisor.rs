@@ -6,10 +6,11 @@ use std::{
     os::unix::net::UnixStream,
     path::{self, PathBuf},
     process::{Child, Command, ExitStatus},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::{
@@ -186,8 +187,7 @@ impl Supervisor {
         action: &str,
         request: &Request,
     ) -> Result<T, SupervisorError> {
-        let connection = self.connection.lock();
-        let mut connection = connection.unwrap_or_else(PoisonError::into_inner);
+        let mut connection = self.connection.lock();
         connection.exchange(request).during(action)?
     }
 }

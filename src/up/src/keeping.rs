@@ -1,4 +1,4 @@
-//! The server: brings a cluster up, keeps it until its end is requested, and ends it.
+//! The supervisor, which is the process of `trellis up`: it brings a cluster up, keeps it until its end is requested, and ends it.
 
 use std::{
     fs, io,
@@ -31,7 +31,7 @@ use crate::{
 /// How long clients may take to receive their last response.
 pub(crate) const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
-/// The arguments of a server.
+/// The arguments of a supervisor.
 pub struct UpRequest {
     /// The name of the cluster.
     pub name: ClusterName,
@@ -55,7 +55,7 @@ pub struct UpRequest {
 
 type OnReady = Box<dyn FnOnce(&Cluster) + Send>;
 
-/// Further arguments of a server.
+/// Further arguments of a supervisor.
 #[derive(Default)]
 pub struct UpOptions {
     /// The folder that gets the run folder; by default `history` in the state folder.
@@ -136,7 +136,7 @@ async fn open(request: &UpRequest, out: Option<PathBuf>, id: RunId) -> Result<Ar
     let killed = known_clusters(&request.state)?.killed;
     if killed.iter().any(|(name, _)| *name == request.name) {
         request.progress.note(&format!(
-            "an earlier server of {} was killed; `trellis clean` removes its leftovers",
+            "an earlier supervisor of {} was killed; `trellis clean` removes its leftovers",
             request.name
         ));
     }

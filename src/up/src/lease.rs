@@ -1,11 +1,8 @@
 //! A scenario's side of a lease of a cluster of `trellis up`.
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
+use parking_lot::Mutex;
 use reqwest::Response;
 use trellis_bootstrap::{DynError, Lease, Lender, NetworkControl, Terms, in_one_line};
 use trellis_domain::{ClusterName, NodeName};
@@ -71,11 +68,7 @@ impl Lease for UpLease {
     }
 
     async fn end(&self, sequence: u64) -> Result<(), DynError> {
-        let response = self
-            .response
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let response = self.response.lock().take();
         // A second call must not end the lease of another scenario.
         let Some(_open) = response else {
             return Ok(());

@@ -2,13 +2,7 @@
 //!
 //! A lease lasts as long as the response that grants it, so it also ends when the scenario's process is killed.
 
-use std::{
-    collections::BTreeMap,
-    convert::Infallible,
-    fs,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, convert::Infallible, fs, sync::Arc, time::Duration};
 
 use axum::{
     Json, Router,
@@ -18,6 +12,7 @@ use axum::{
     routing::post,
 };
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::{
     sync::{RwLock, oneshot},
     time::timeout,
@@ -113,7 +108,7 @@ async fn hold(
     let wanted: Vec<NodeName> = wanted.iter().map(|it| it.name().clone()).collect();
     let terms = prepare(&cluster, &wanted, may_change, *sequence).await;
     let (end, ended) = oneshot::channel();
-    *lock(&lending.end) = Some(end);
+    *lending.end.lock() = Some(end);
     let terms = terms.map_err(|error| in_one_line(&*error));
     let is_lent = terms.is_ok();
     // The scenario may be gone.
@@ -123,7 +118,7 @@ async fn hold(
     }
     let ended = over.run_until_cancelled(ended).await.and_then(Result::ok);
     let _no_operations = lending.operations.write().await;
-    let network = lock(&lending.network).take();
+    let network = lending.network.lock().take();
     let restored = async {
         if let Some(network) = network {
             network.apply(&NetworkState::default()).await?;
@@ -279,20 +274,16 @@ async fn apply(State(server): Shared, Json(state): Json<NetworkState>) -> ApiRes
             "it has a fault of `trellis network`, which this one would replace; heal that first",
         ));
     }
-    *lock(&lending.network) = Some(Arc::clone(&network));
+    *lending.network.lock() = Some(Arc::clone(&network));
     let applied = network.apply(&state).await;
     applied.map(Json).map_err(|error| refuse(error.to_string()))
 }
 
 async fn end(State(server): Shared, Json(sequence): Json<u64>) -> ApiResult<()> {
     let (report, restored) = oneshot::channel();
-    let end = lock(&server.lending.end).take();
+    let end = server.lending.end.lock().take();
     // Without a lease, the report is dropped.
     let _ = end.map(|end| end.send((sequence, report)));
     let restored = restored.await.map_err(|_| refuse("its lease has ended"))?;
     restored.map(Json).map_err(refuse)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! The HTTP interface of a server, on a Unix socket that only its user can open.
+//! The HTTP interface of a supervisor, on a Unix socket that only its user can open.
 
 use std::{process, sync::Arc, time::Instant};
 
@@ -320,6 +320,6 @@ async fn down(State(server): Shared, headers: HeaderMap) -> Json<Released> {
     }
     let mut released = server.released.subscribe();
     let released = released.wait_for(Option::is_some).await;
-    let released = released.expect("the server owns the sender").clone();
+    let released = released.expect("the supervisor owns the sender").clone();
     Json(released.unwrap_or_default())
 }

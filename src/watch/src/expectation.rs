@@ -5,13 +5,11 @@ mod streams;
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use trellis_apps::{Call, NodeClient, Response, Section};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
@@ -79,12 +77,12 @@ impl Expectation {
 
     /// The last request whose response has met it.
     pub fn take_met(&self) -> Option<Polled> {
-        lock(&self.met_by).take()
+        self.met_by.lock().take()
     }
 
     /// The last request to each node whose response has not met it.
     pub fn take_unmet(&self) -> Vec<Polled> {
-        std::mem::take(&mut *lock(&self.polled))
+        std::mem::take(&mut *self.polled.lock())
             .into_values()
             .collect()
     }
@@ -92,10 +90,10 @@ impl Expectation {
     /// Asks a node. The answer is a success if the response meets the expectation, and its text says what was seen.
     pub(super) async fn poll(&self, client: &NodeClient, reading: &Reading) -> Outcome {
         let node = client.node().name();
-        if let Some(outcome) = lock(&self.settled).get(node) {
+        if let Some(outcome) = self.settled.lock().get(node) {
             return outcome.clone();
         }
-        let open = lock(&self.streams).remove(node);
+        let open = self.streams.lock().remove(node);
         let mut followed = match open {
             Some(open) => open,
             None => Followed::new(client, reading)?,
@@ -103,7 +101,8 @@ impl Expectation {
         let call = followed.call.clone();
         let begun = Instant::now();
         // The wait may end before any response.
-        lock(&self.polled)
+        self.polled
+            .lock()
             .entry(node.clone())
             .or_insert_with(|| Polled {
                 call: call.clone(),
@@ -147,10 +146,10 @@ impl Expectation {
             took,
         };
         if self.is_met(call.request(), &outcome) {
-            lock(&self.polled).remove(node);
-            *lock(&self.met_by) = Some(polled);
+            self.polled.lock().remove(node);
+            *self.met_by.lock() = Some(polled);
         } else {
-            lock(&self.polled).insert(node.clone(), polled);
+            self.polled.lock().insert(node.clone(), polled);
         }
         outcome
     }
@@ -324,8 +323,4 @@ fn unknown(seen: String) -> Tested {
 
 pub(super) fn problem(error: RequestError) -> Problem {
     (error.verdict_kind(), readable::in_one_line(&error))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

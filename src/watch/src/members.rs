@@ -1,10 +1,8 @@
 //! Members: the nodes of a cluster, and whether an answer is expected of each.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use trellis_apps::{FileApp, NodeClient};
 use trellis_bootstrap::SharedInventory;
 use trellis_domain::{NodeInventory, NodeName, NodeState};
@@ -62,7 +60,7 @@ impl Membership {
 
     /// The members as they are now, as the same `Arc` while they are unchanged.
     pub(super) fn current(&self) -> Arc<Members> {
-        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached.lock();
         let nodes = self.inventory.snapshot();
         let excuses = self.host.excuses();
         if let Some((source, known, members)) = &*cached

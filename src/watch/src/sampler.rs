@@ -4,10 +4,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use trellis_apps::NodeClient;
 use trellis_clock::{Instant, timeout};
@@ -101,7 +102,7 @@ impl Sampler {
             inbox: sender,
         };
         let begun = Instant::now();
-        let mut state = self.state();
+        let mut state = self.0.state.lock();
         state.next_id += 1;
         let id = state.next_id;
         state.subscribers.insert(id, subscriber);
@@ -121,16 +122,12 @@ impl Sampler {
 
     /// The latest answers of the nodes that are polled.
     pub(crate) fn latest(&self) -> ValuesView {
-        self.state().latest.clone()
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock().latest.clone()
     }
 
     /// The members as they are now; the pollers follow a change.
     fn members(&self) -> Arc<Members> {
-        let mut state = self.state();
+        let mut state = self.0.state.lock();
         let members = self.0.membership.current();
         if !Arc::ptr_eq(&state.members, &members) {
             state.members = Arc::clone(&members);
@@ -225,7 +222,7 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
                 .map_err(problem),
         };
         drop(turn);
-        sampler.state().publish(Sample {
+        sampler.0.state.lock().publish(Sample {
             node: client.node().name().clone(),
             incarnation: client.node().incarnation,
             key: Arc::clone(&reading.key),
@@ -264,13 +261,13 @@ impl Feed {
 
     /// Asks all nodes again without waiting for the interval.
     pub(super) fn ask_again(&self) {
-        self.sampler.state().ask_now(self.id);
+        self.sampler.0.state.lock().ask_now(self.id);
     }
 }
 
 impl Drop for Feed {
     fn drop(&mut self) {
-        let mut state = self.sampler.state();
+        let mut state = self.sampler.0.state.lock();
         state.subscribers.remove(&self.id);
         self.sampler.adjust_pollers(&mut state);
     }

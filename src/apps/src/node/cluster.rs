@@ -4,13 +4,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64},
     },
 };
 
 use minijinja::Value;
 use opaque::Opaque;
+use parking_lot::{Mutex, MutexGuard};
 use trellis_bootstrap::{DynError, NodePlan, SharedInventory};
 use trellis_clock::Instant;
 use trellis_domain::{ClusterContext, Endpoint, NodeHandle, NodeInventory, NodeName};
@@ -116,7 +117,7 @@ impl ClusterState {
     }
 
     pub(crate) fn strict_consoles(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
-        lock(&self.strict_consoles)
+        self.strict_consoles.lock()
     }
 
     /// Links the nodes of `inventory` to this state.
@@ -126,14 +127,14 @@ impl ClusterState {
             Ok::<_, std::convert::Infallible>(())
         });
         let Ok(()) = linked;
-        *lock(&self.inventory) = Some(inventory.clone());
+        *self.inventory.lock() = Some(inventory.clone());
         if self.lent.get().is_some() {
             return;
         }
         // An earlier attempt to start the cluster may have set them.
-        lock(&self.setups).clear();
-        lock(&self.results).clear();
-        for node in lock(&self.nodes).values_mut() {
+        self.setups.lock().clear();
+        self.results.lock().clear();
+        for node in self.nodes.lock().values_mut() {
             node.after_start = None;
         }
     }
@@ -152,7 +153,7 @@ impl ClusterState {
 
     /// The named results of `setup` so far.
     pub(crate) fn results(&self) -> MutexGuard<'_, Variables> {
-        lock(&self.results)
+        self.results.lock()
     }
 
     /// `setup` in requests, once it has a result.
@@ -163,7 +164,7 @@ impl ClusterState {
 
     /// Whether this is the first call for a list of `setup`.
     pub(crate) fn begin_setup(&self, origin: Option<usize>) -> bool {
-        lock(&self.setups).insert(origin)
+        self.setups.lock().insert(origin)
     }
 
     /// Reads or changes the state of `node`.
@@ -172,7 +173,7 @@ impl ClusterState {
         node: &NodeName,
         work: impl FnOnce(&mut NodeState) -> T,
     ) -> T {
-        work(lock(&self.nodes).entry(node.clone()).or_default())
+        work(self.nodes.lock().entry(node.clone()).or_default())
     }
 
     pub(crate) fn traits(&self, node: &NodeName) -> Traits {
@@ -193,25 +194,26 @@ impl ClusterState {
 
     /// Its nodes as they are now, once it has started.
     pub(crate) fn inventory(&self) -> Option<Arc<NodeInventory>> {
-        lock(&self.inventory)
+        self.inventory
+            .lock()
             .as_ref()
             .map(SharedInventory::snapshot)
     }
 
     pub(crate) fn lookalikes(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
-        lock(&self.lookalikes)
+        self.lookalikes.lock()
     }
 
     pub(crate) fn missing_keys(&self) -> MutexGuard<'_, MissingKeys> {
-        lock(&self.missing_keys)
+        self.missing_keys.lock()
     }
 
     pub(crate) fn guess(&self) -> MutexGuard<'_, Guess> {
-        lock(&self.guess)
+        self.guess.lock()
     }
 
     pub(crate) fn last_busy(&self) -> MutexGuard<'_, Option<Instant>> {
-        lock(&self.last_busy)
+        self.last_busy.lock()
     }
 
     pub(crate) fn release(&self) {
@@ -253,7 +255,7 @@ impl ClusterState {
         let Some(inventory) = self.inventory() else {
             return self.tls_variable().into_iter().collect();
         };
-        let mut shared = lock(&self.shared);
+        let mut shared = self.shared.lock();
         if let Some((source, variables)) = &*shared
             && Arc::ptr_eq(source, &inventory)
         {
@@ -270,7 +272,7 @@ impl ClusterState {
             .map(|(name, node)| (name, node_variable(node)));
         variables.insert("needs".to_owned(), variables::table(needs));
         variables.extend(self.tls_variable());
-        let states = lock(&self.nodes);
+        let states = self.nodes.lock();
         let mut plans = states.values().filter_map(|it| it.configured.as_ref());
         let cluster = plans
             .next()
@@ -295,8 +297,4 @@ pub(crate) fn needed_variable(node: &NodeHandle) -> Value {
     let cluster = node.context.get::<ClusterState>();
     let traits = cluster.map_or_default(|it| it.traits(node.name()));
     variables::of_running(node, None, &traits, Endpoint::peer_address)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

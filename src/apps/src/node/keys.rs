@@ -11,12 +11,10 @@ pub(crate) mod operands;
 pub(crate) mod padding;
 mod requests;
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use node_http::Connections;
+use parking_lot::Mutex;
 use serde_json::Value;
 use thiserror::Error;
 use trellis_clock::timeout;

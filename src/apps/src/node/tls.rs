@@ -5,10 +5,10 @@ use std::{
     fs::{self, File, Permissions},
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
 };
 
 use opaque::Opaque;
+use parking_lot::Mutex;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -110,7 +110,7 @@ impl ClusterTls {
         let identity = match &self.nodes {
             NodeIdentities::Shared(identity) => identity.clone(),
             NodeIdentities::Issued(issuer, issued) => {
-                let mut issued = issued.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut issued = issued.lock();
                 if !issued.contains_key(&node.name) {
                     let hosts = node.ports.values().map(|port| port.address.host.as_str());
                     let identity = issue(issuer, node.name.as_str(), hosts)?;
@@ -125,7 +125,7 @@ impl ClusterTls {
 
     /// Removes the files of the harness.
     pub(crate) fn release(&self) {
-        *self.removal.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.removal.lock() = None;
     }
 }
 

@@ -3,11 +3,12 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
@@ -118,12 +119,8 @@ impl Node {
         self.backend.process().run()
     }
 
-    fn config(&self) -> MutexGuard<'_, NodeConfig> {
-        self.config.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn start(self: Arc<Self>, is_launch: bool, lock: NodeLock) -> Result<Instance, DynError> {
-        let NodeConfig { command, files } = self.config().clone();
+        let NodeConfig { command, files } = self.config.lock().clone();
         let request = StartRequest {
             is_launch,
             command: command.ok_or("it was never launched")?,
@@ -274,7 +271,7 @@ impl NodeControl for ContainerControl {
         check_paths(name, files)?;
         let store = |node: Arc<Node>, _| async move {
             node.backend.check_files(files)?;
-            node.config().files = files.to_vec();
+            node.config.lock().files = files.to_vec();
             Ok(())
         };
         self.nodes.locked(NodeAction::Configure, name, store).await
@@ -345,10 +342,10 @@ impl NodeControl for ContainerControl {
     ) -> Result<Instance, ProviderError> {
         let launch = |node: Arc<Node>, lock| async move {
             // A refused second launch must not replace the command.
-            if node.config().command.is_some() {
+            if node.config.lock().command.is_some() {
                 node.run().check_stopped()?;
             }
-            node.config().command = Some(command.clone());
+            node.config.lock().command = Some(command.clone());
             node.start(true, lock).await
         };
         self.nodes.locked(NodeAction::Launch, name, launch).await
@@ -423,7 +420,7 @@ impl NodeControl for ContainerControl {
 
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
         let (action, name) = (NodeAction::Collect, node.name());
-        let files = self.nodes.find(action, name)?.config().files.clone();
+        let files = self.nodes.find(action, name)?.config.lock().files.clone();
         let folder = target.join("config");
         let written = write_public(&folder, &files).await;
         written.map_err(|error| action.failed(name, format!("{}: {error}", folder.display())))?;

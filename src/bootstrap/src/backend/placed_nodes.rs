@@ -1,11 +1,9 @@
 //! The nodes of a cluster, each with a lock that serializes its operations.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use trellis_domain::{NodeName, Permit};
 
@@ -47,7 +45,7 @@ impl<N> PlacedNodes<N> {
     /// # Errors
     /// A closed cluster, or a name that is in use.
     pub fn insert(&self, name: &NodeName, node: N) -> Result<(), ProviderError> {
-        let mut nodes = self.nodes();
+        let mut nodes = self.0.lock();
         if nodes.is_closed {
             return Err(NodeAction::Place.failed(name, CLOSED));
         }
@@ -61,13 +59,13 @@ impl<N> PlacedNodes<N> {
 
     /// Removes a node whose placement has failed.
     pub fn remove(&self, name: &NodeName) {
-        self.nodes().by_name.remove(name);
+        self.0.lock().by_name.remove(name);
     }
 
     /// All nodes, in the order of their names.
     pub fn all(&self) -> Vec<Arc<N>> {
-        let nodes = self.nodes();
-        nodes
+        self.0
+            .lock()
             .by_name
             .values()
             .map(|(node, _)| node.clone())
@@ -92,7 +90,7 @@ impl<N> PlacedNodes<N> {
         let (node, lock) = self.entry(action, name)?;
         let lock = Arc::new(lock.lock_owned().await);
         // After the lock, because the cluster may have been closed in the meantime.
-        if self.nodes().is_closed {
+        if self.0.lock().is_closed {
             return Err(action.failed(name, CLOSED));
         }
         let result = work(node, lock.clone()).await;
@@ -114,8 +112,8 @@ impl<N> PlacedNodes<N> {
         &self,
         end: impl Fn(Arc<N>) -> F + Copy,
     ) -> Vec<String> {
-        self.nodes().is_closed = true;
-        let entries = self.nodes().by_name.clone();
+        self.0.lock().is_closed = true;
+        let entries = self.0.lock().by_name.clone();
         let mut ends = Vec::new();
         for (name, (node, lock)) in entries {
             ends.push(async move {
@@ -132,12 +130,8 @@ impl<N> PlacedNodes<N> {
     }
 
     fn entry(&self, action: NodeAction, name: &NodeName) -> Result<Entry<N>, ProviderError> {
-        let found = self.nodes().by_name.get(name).cloned();
+        let found = self.0.lock().by_name.get(name).cloned();
         found.ok_or_else(|| action.failed(name, "it is not part of this cluster"))
-    }
-
-    fn nodes(&self) -> MutexGuard<'_, Nodes<N>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

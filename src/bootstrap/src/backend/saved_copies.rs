@@ -1,10 +1,8 @@
 //! The saved data of stopped nodes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use trellis_domain::NodeName;
 
 use crate::ProviderError;
@@ -20,13 +18,9 @@ impl<C> Default for SavedCopies<C> {
 }
 
 impl<C: Clone> SavedCopies<C> {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, BTreeMap<NodeName, C>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a copy and returns the replaced one.
     pub fn insert(&self, label: &str, node: &NodeName, copy: C) -> Option<C> {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         let of_label = all.entry(label.to_owned()).or_default();
         of_label.insert(node.clone(), copy)
     }
@@ -36,7 +30,7 @@ impl<C: Clone> SavedCopies<C> {
     /// # Errors
     /// An unknown copy; the error lists the known ones.
     pub fn find(&self, label: &str, source: &NodeName) -> Result<C, ProviderError> {
-        let all = self.all();
+        let all = self.0.lock();
         let found = all.get(label).and_then(|nodes| nodes.get(source));
         found.cloned().ok_or_else(|| {
             let saved = all.iter().map(|(label, nodes)| {

@@ -3,7 +3,7 @@
 use trellis_domain::NodeName;
 use trellis_network::NamedPort;
 
-use super::{Fleet, lock};
+use super::Fleet;
 use crate::{NodeAction, Placement, ProviderError, Transport};
 
 impl Fleet {
@@ -18,14 +18,14 @@ impl Fleet {
         for node in self.placed_early() {
             if self.record(&node).is_err() {
                 let placement = self.placement(&node).await?;
-                lock(&self.reserved).insert(node, placement);
+                self.reserved.lock().insert(node, placement);
             }
         }
         Ok(())
     }
 
     pub(super) async fn placement(&self, node: &NodeName) -> Result<Placement, ProviderError> {
-        if let Some(reserved) = lock(&self.reserved).remove(node) {
+        if let Some(reserved) = self.reserved.lock().remove(node) {
             return Ok(reserved);
         }
         let ports = self.profile(node).ports;

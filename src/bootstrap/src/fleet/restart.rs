@@ -50,7 +50,9 @@ impl Fleet {
             self.announce(node, inventory, opt_ins).await?;
             self.update(node, |record| record.is_removed = false);
         }
-        if let Some(files) = super::lock(&self.program_files)
+        if let Some(files) = self
+            .program_files
+            .lock()
             .get_mut(node)
             .filter(|_| self.is_local())
         {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs::File, sync::Arc};
 
 use trellis_domain::{NodeName, NodeState, Operation, OptIns, Permit};
 
-use super::{Fleet, lock};
+use super::Fleet;
 use crate::{BootstrapError, NodeAction, SharedInventory};
 
 /// The named outputs of the initialisation of a node. They may be secret.
@@ -54,13 +54,15 @@ impl Fleet {
         let archive = data.reader().map_err(failed)?;
         self.control.import_data(label, source, archive).await?;
         let key = (label.clone(), source.clone());
-        lock(&self.imported).insert(key, data.outputs.clone());
+        self.imported.lock().insert(key, data.outputs.clone());
         Ok(())
     }
 
     /// Records that `node` has saved its own data as `label`, in place of any imported data.
     pub fn saved(&self, label: &str, node: &NodeName) {
-        lock(&self.imported).remove(&(label.to_owned(), node.clone()));
+        self.imported
+            .lock()
+            .remove(&(label.to_owned(), node.clone()));
     }
 
     /// The outputs of the initialisation of `node`.
@@ -74,7 +76,11 @@ impl Fleet {
         let Some(provisioning) = self.provisioning() else {
             return;
         };
-        match lock(&self.imported).get(&(label.to_owned(), source.clone())) {
+        match self
+            .imported
+            .lock()
+            .get(&(label.to_owned(), source.clone()))
+        {
             Some(outputs) => provisioning.inherit_outputs(node, outputs),
             None => provisioning.inherit(node, source),
         }

@@ -2,9 +2,10 @@
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::Mutex;
 use tokio::{sync::watch, task};
 
 use crate::MaterializeError;
@@ -90,7 +91,7 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
     where
         F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static,
     {
-        let mut demand = self.0.demand();
+        let mut demand = self.0.demand.lock();
         let finished = self.0.finished.subscribe();
         let runs_before = {
             let last = finished.borrow();
@@ -127,7 +128,7 @@ impl<T> Shared<T> {
     fn run(&self, make: impl Fn() -> (u64, Result<T, MaterializeError>)) {
         loop {
             let (version, made) = make();
-            let mut demand = self.demand();
+            let mut demand = self.demand.lock();
             let run = self.finished.borrow().as_ref().map_or(0, |last| last.run) + 1;
             self.finished.send_replace(Some(Finished {
                 version,
@@ -139,10 +140,6 @@ impl<T> Shared<T> {
                 return;
             }
         }
-    }
-
-    fn demand(&self) -> MutexGuard<'_, Demand> {
-        self.demand.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

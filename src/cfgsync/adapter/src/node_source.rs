@@ -1,14 +1,12 @@
 //! The source for a materializer of single nodes.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
 use cfgsync_core::{
     ConfigResolution, NodeArtifactsPayload, NodeConfigSource, NodeRegistration, RegisterError,
     RegisterOutcome, RegistrationLimits, RegistrationOverview, RegistrationStore,
 };
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use trellis_macros::async_trait;
 
@@ -48,7 +46,7 @@ impl MaterializingConfigSource {
 
     /// Only registered nodes have one, so the store limits their number.
     fn flight(&self, identifier: &str) -> Arc<NodeFlight> {
-        let mut flights = self.flights.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut flights = self.flights.lock();
         if let Some(flight) = flights.get(identifier) {
             return Arc::clone(flight);
         }

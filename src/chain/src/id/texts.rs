@@ -2,11 +2,9 @@
 //!
 //! Such an id is the hash of its text, so that all ids can be copied and compared as 32 bytes. The text is kept for requests and messages.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::RwLock;
 use sha2::{Digest as _, Sha256};
 
 use super::IdError;
@@ -20,7 +18,7 @@ static TEXTS: RwLock<BTreeMap<[u8; 32], Arc<str>>> = RwLock::new(BTreeMap::new()
 
 /// The text of the id with these bytes; `None` for an id of 64 hexadecimal digits.
 pub fn text_of(bytes: &[u8; 32]) -> Option<Arc<str>> {
-    let texts = TEXTS.read().unwrap_or_else(PoisonError::into_inner);
+    let texts = TEXTS.read();
     texts.get(bytes).cloned()
 }
 
@@ -37,7 +35,7 @@ pub(super) fn hash(text: &str) -> Result<[u8; 32], IdError> {
 /// The hash of `text`, from which [`text_of`] leads back to it.
 pub(super) fn keep(text: &str) -> Result<[u8; 32], IdError> {
     let bytes = hash(text)?;
-    let mut texts = TEXTS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut texts = TEXTS.write();
     texts.entry(bytes).or_insert_with(|| text.into());
     Ok(bytes)
 }

@@ -2,11 +2,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use trellis_clock::timeout;
 use trellis_observation::ObservedSource;
 
@@ -46,18 +47,14 @@ struct Watched {
 impl ReportedWallets {
     /// Adds an owner, from the next cycle on.
     pub fn watch(&self, owner: Owner) {
-        self.watched().owners.insert(owner);
+        self.0.lock().owners.insert(owner);
     }
 
     /// Declares that `node` has the keys of all owners, so that its errors for which `means_empty` holds are reports of no outputs.
     ///
     /// Other nodes may give the same error for a key that they do not know.
     pub fn add_keeper(&self, node: &str, means_empty: fn(&SourceError) -> bool) {
-        self.watched().keepers.insert(node.to_owned(), means_empty);
-    }
-
-    fn watched(&self) -> MutexGuard<'_, Watched> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().keepers.insert(node.to_owned(), means_empty);
     }
 
     /// Replaces the reports of `state` by those for its present heads.
@@ -66,7 +63,7 @@ impl ReportedWallets {
             owners,
             keepers,
             resume_at,
-        } = self.watched().clone();
+        } = self.0.lock().clone();
         let (served, waiting): (Vec<_>, Vec<_>) = owners
             .into_iter()
             .partition(|it| Some(it) < resume_at.as_ref());
@@ -96,7 +93,7 @@ impl ReportedWallets {
         };
         if timeout(REPORTED_WITHIN, collected).await.is_err() {
             tracing::debug!("not all wallets were reported in this cycle");
-            self.watched().resume_at = last;
+            self.0.lock().resume_at = last;
         }
         state.reports = Some(Arc::new(reports));
     }
@@ -152,7 +149,7 @@ mod tests {
         let wallets = ReportedWallets::default();
         wallets.add_keeper("EMPTY", |_| true);
         wallets.add_keeper("FAILING", |_| false);
-        let keepers = wallets.watched().keepers.clone();
+        let keepers = wallets.0.lock().keepers.clone();
         let is_empty = async |names: [&'static str; 2]| {
             let nodes = names.map(|name| MemoryNode::new(name) as Arc<dyn ChainSource>);
             let key = (BlockId::from_bytes([1; 32]), "key".to_owned().into());

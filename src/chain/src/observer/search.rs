@@ -6,11 +6,12 @@
 use std::{
     collections::{BTreeSet, HashSet},
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use trellis_clock::{Instant, timeout};
 
 use super::{ChainObserverConfig, ChainState, fetch::Source};
@@ -59,19 +60,19 @@ impl TransactionSearch {
 
     /// Searches for this transaction from the next cycle on.
     pub fn add(&self, transaction: TxId) {
-        self.ids().wanted.insert(transaction);
+        self.0.lock().wanted.insert(transaction);
     }
 
     /// Follows a transaction that was just sent, and so is in no old block. A cycle costs no more for many of these.
     pub fn add_sent(&self, transaction: TxId) {
-        let mut ids = self.ids();
+        let mut ids = self.0.lock();
         ids.first_sent.get_or_insert(transaction);
         ids.just_sent.insert(transaction);
     }
 
     /// A transaction of a load, if no block has had any of them.
     pub fn unconfirmed_sample(&self) -> Option<TxId> {
-        let ids = self.ids();
+        let ids = self.0.lock();
         ids.first_sent.filter(|_| !ids.has_found_sent)
     }
 
@@ -83,12 +84,12 @@ impl TransactionSearch {
 
     /// Whether the transaction was added.
     pub fn contains(&self, transaction: &TxId) -> bool {
-        self.ids().wanted.contains(transaction)
+        self.0.lock().wanted.contains(transaction)
     }
 
     /// Whether a block or a mempool has had the transaction since it was added.
     pub fn has_found(&self, transaction: &TxId) -> bool {
-        self.ids().found.contains(transaction)
+        self.0.lock().found.contains(transaction)
     }
 
     /// Whether any block in `view` has listed a transaction, which shows that their list can be read.
@@ -118,8 +119,8 @@ impl TransactionSearch {
     }
 
     pub(super) async fn advance(&self, sources: &[Source], state: &mut ChainState) {
-        let wanted = self.ids().wanted.clone();
-        let mut named = mem::take(&mut self.ids().just_sent);
+        let wanted = self.0.lock().wanted.clone();
+        let mut named = mem::take(&mut self.0.lock().just_sent);
         state.search.sent.extend(&named);
         if wanted.is_empty() && state.search.sent.is_empty() {
             return;
@@ -161,16 +162,15 @@ impl TransactionSearch {
             finals.update_sent(sent, node, graph, inclusions);
         }
         if self.unconfirmed_sample().is_some() && sent.iter().any(|it| inclusions.has_seen(it)) {
-            self.ids().has_found_sent = true;
+            self.0.lock().has_found_sent = true;
         }
         let is_shown = |id: &TxId| {
             state.inclusions.has_seen(id) || view.running().any(|node| node.has_pending(id))
         };
-        self.ids().found.extend(wanted.into_iter().filter(is_shown));
-    }
-
-    fn ids(&self) -> MutexGuard<'_, Ids> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0
+            .lock()
+            .found
+            .extend(wanted.into_iter().filter(is_shown));
     }
 }
 

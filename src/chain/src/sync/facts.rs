@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -203,7 +204,7 @@ impl SharedFacts {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Facts> {
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.facts.lock()
     }
 
     pub(super) fn locals(&self) -> Vec<Arc<Local>> {
@@ -252,7 +253,7 @@ impl SharedFacts {
     }
 
     fn listed(&self) -> MutexGuard<'_, BTreeMap<usize, Arc<Local>>> {
-        self.locals.lock().unwrap_or_else(PoisonError::into_inner)
+        self.locals.lock()
     }
 
     /// Wakes the judge, because the check may be decided before its next report.

@@ -1,12 +1,8 @@
 //! The observer: keeps a task for each source, and turns what those have learnt into a verdict.
 
-use std::{
-    ops::Deref,
-    panic::resume_unwind,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{ops::Deref, panic::resume_unwind, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
     task::{AbortHandle, JoinSet},
@@ -110,12 +106,12 @@ impl SyncObserver {
 
     /// Replaces its rules. If they differ, it forgets what it has learnt.
     pub fn set_rules(&self, rules: SyncRules) {
-        self.orders().0 = rules;
+        self.0.orders.lock().0 = rules;
     }
 
     /// Has it confirm all nodes anew, and conclude after `within` at the latest. Returns the number of that question.
     pub(super) fn ask(&self, within: Duration) -> u64 {
-        let (_, question) = &mut *self.orders();
+        let (_, question) = &mut *self.0.orders.lock();
         *question = Question {
             number: question.number + 1,
             began: Instant::now(),
@@ -126,13 +122,9 @@ impl SyncObserver {
     }
 
     fn current_orders(&self) -> (SyncRules, Question) {
-        let (mut rules, question) = *self.orders();
+        let (mut rules, question) = *self.0.orders.lock();
         rules.interval = rules.interval.min(WAIT_MAX);
         (rules, question)
-    }
-
-    fn orders(&self) -> MutexGuard<'_, (SyncRules, Question)> {
-        self.0.orders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,8 @@
 //! A node in memory that can fail, hang and report false data.
 
-use std::{
-    collections::HashMap,
-    future::pending,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::HashMap, future::pending, sync::Arc};
 
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use trellis_macros::async_trait;
 
@@ -91,17 +88,13 @@ impl MemoryNode {
         })
     }
 
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().expect("no test panics with the lock")
-    }
-
     pub(crate) fn tip(&self) -> BlockId {
-        self.inner().tip
+        self.inner.lock().tip
     }
 
     /// Adds a block and makes it the tip.
     pub(crate) fn take(&self, block: Block) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.tip = block.id;
         inner.blocks.insert(block.id, block);
     }
@@ -119,27 +112,27 @@ impl MemoryNode {
         if std::ptr::eq(self, other) {
             return;
         }
-        let blocks = other.inner().blocks.clone();
+        let blocks = other.inner.lock().blocks.clone();
         let tip = other.tip();
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.blocks.extend(blocks);
         inner.tip = tip;
     }
 
     pub(crate) fn set_fault(&self, fault: Fault) {
-        self.inner().fault = fault;
+        self.inner.lock().fault = fault;
     }
 
     pub(crate) fn set_mode(&self, mode: Mode) {
-        self.inner().mode = mode;
+        self.inner.lock().mode = mode;
     }
 
     pub(crate) fn set_mempool(&self, mempool: Vec<TxId>) {
-        self.inner().mempool = mempool;
+        self.inner.lock().mempool = mempool;
     }
 
     async fn read<T>(&self, read: impl FnOnce(&Inner) -> T) -> Result<T, SourceError> {
-        let fault = self.inner().fault;
+        let fault = self.inner.lock().fault;
         match fault {
             Fault::Refuses => Err(SourceError {
                 node: self.name.into(),
@@ -147,12 +140,12 @@ impl MemoryNode {
                 kind: SourceErrorKind::Unsupported,
             }),
             Fault::Hangs => pending().await,
-            _ => Ok(read(&self.inner())),
+            _ => Ok(read(&self.inner.lock())),
         }
     }
 
     async fn read_blocks<T>(&self, read: impl FnOnce(&Inner) -> T) -> Result<T, SourceError> {
-        let fault = self.inner().fault;
+        let fault = self.inner.lock().fault;
         if fault == Fault::HangsOnBlocks {
             pending::<()>().await;
         }

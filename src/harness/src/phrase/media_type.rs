@@ -2,9 +2,8 @@
 //!
 //! The `Step` of cucumber has no field for one, and the steps of users read all of its texts. So its unused `span` has the number of the type.
 
-use std::sync::{Mutex, PoisonError};
-
 use cucumber::gherkin::{Span, Step};
+use parking_lot::Mutex;
 
 static KNOWN: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -13,7 +12,7 @@ pub(super) fn span_for(media_type: Option<&str>) -> Span {
     let Some(media_type) = media_type.map(str::trim).filter(|it| it.contains('/')) else {
         return Span::default();
     };
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut known = KNOWN.lock();
     let index = known
         .iter()
         .position(|it| it == media_type)
@@ -29,6 +28,6 @@ pub(super) fn span_for(media_type: Option<&str>) -> Span {
 
 /// The media type after the opening quotes of the doc string of `step`.
 pub fn media_type_of(step: &Step) -> Option<String> {
-    let known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = KNOWN.lock();
     known.get(step.span.start.checked_sub(1)?).cloned()
 }

@@ -5,10 +5,10 @@
 use std::{
     collections::VecDeque,
     fmt, mem,
-    sync::{Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use trellis_report::Totals;
 
 use super::{hooks::AttemptKey, screen::Screen};
@@ -92,15 +92,15 @@ impl Board {
 
     /// Counts an attempt as queued during `wait`.
     pub(super) async fn queued<T>(&self, wait: impl Future<Output = T>) -> T {
-        self.state().queued += 1;
+        self.state.lock().queued += 1;
         let result = wait.await;
-        self.state().queued -= 1;
+        self.state.lock().queued -= 1;
         result
     }
 
     /// Begins an attempt with its own heading, below those of its feature and rule.
     pub(super) fn begin(&self, key: AttemptKey, headings: Vec<String>, heading: String) {
-        self.state().running.push(Entry {
+        self.state.lock().running.push(Entry {
             key,
             headings,
             held: vec![heading],
@@ -114,7 +114,7 @@ impl Board {
 
     /// Sets what an attempt does now.
     pub(super) fn set_step(&self, key: &AttemptKey, step: String) {
-        if let Some(entry) = self.state().entry(key) {
+        if let Some(entry) = self.state.lock().entry(key) {
             entry.step = step;
             entry.waits.clear();
         }
@@ -122,7 +122,7 @@ impl Board {
 
     /// Adds lines to an attempt.
     pub(super) fn add(&self, key: &AttemptKey, text: String) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let is_shown = state.show(key, &self.screen);
         match state.entry(key).filter(|_| !is_shown) {
             Some(entry) if entry.held.len() < HELD_MAX => entry.held.push(text),
@@ -134,7 +134,7 @@ impl Board {
     /// Notes that an attempt waits. Without status lines, a long wait is reported in the lines of an attempt that runs alone.
     pub(super) fn waiting(&self, key: &AttemptKey, wait: (&str, &str, Duration), now: Instant) {
         let (goal, seen, left) = (wait.0, wait.1, wait.2.as_secs());
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Some(entry) = state.entry(key) else {
             return;
         };
@@ -161,7 +161,7 @@ impl Board {
 
     /// Ends an attempt, and prints it unless another one is being printed.
     pub(super) fn end(&self, key: &AttemptKey, has_failed: bool) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Some(index) = state.running.iter().position(|entry| entry.key == *key) else {
             return;
         };
@@ -176,7 +176,7 @@ impl Board {
 
     /// Prints all that is held back, also of attempts that never ended.
     pub(super) fn close(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let running = mem::take(&mut state.running);
         state.ended.extend(running);
         state.print_ended(&self.screen);
@@ -185,7 +185,7 @@ impl Board {
 
     /// Renews the status lines. A log gets them after a silence. `repeat` is the number of attempts of each scenario in a repeated run.
     pub(super) fn refresh(&self, totals: &Totals, repeat: Option<usize>, now: Instant) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let is_silent = now.duration_since(state.printed_at) >= SILENT_FOR
             && !state.running.iter().any(|entry| entry.is_shown);
         if !self.screen.is_live() && !is_silent {
@@ -211,10 +211,6 @@ impl Board {
             self.screen.error_line(lines.join("\n"));
             state.printed_at = now;
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

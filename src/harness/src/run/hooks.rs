@@ -6,10 +6,11 @@ use std::{
     collections::HashMap,
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use trellis_domain::VerdictKind;
 use trellis_report::{Attempt, Event, FailedStep, FailureReport, LogLine};
 use trellis_runtime::Journal;
@@ -109,7 +110,7 @@ impl Context {
         step: Option<FailedStep>,
         error: String,
     ) -> (FailureReport, Option<VerdictKind>, Evidence) {
-        let mut evidence = self.evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut evidence = self.evidence.lock();
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
             bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
@@ -177,7 +178,7 @@ impl Context {
 
     /// Counts a new attempt of the scenario and returns its number.
     fn next_attempt(&self, scenario: &ScenarioKey) -> usize {
-        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut begun = self.begun.lock();
         let attempt = begun.entry(scenario.clone()).or_default();
         *attempt += 1;
         *attempt

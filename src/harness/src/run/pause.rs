@@ -4,12 +4,12 @@ use std::{
     collections::HashMap,
     io::{self, BufRead as _},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
     thread,
     time::{Duration, Instant},
 };
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{DynError, in_one_line};
@@ -85,7 +85,7 @@ impl Pauser {
         report: &FailureReport,
     ) -> Option<Withdrawal> {
         let began = Instant::now();
-        self.pauses().insert(key.clone(), None);
+        self.pauses.lock().insert(key.clone(), None);
         let mut lines = self.lines.clone();
         lines.mark_unchanged();
         let end = suite.cancel.child_token();
@@ -114,20 +114,18 @@ impl Pauser {
         cluster.journal().note("paused after the failure");
         end.run_until_cancelled(lines.changed()).await;
         end.cancel();
-        self.pauses().insert(key.clone(), Some(began.elapsed()));
+        self.pauses
+            .lock()
+            .insert(key.clone(), Some(began.elapsed()));
         shared?.ok().map(|(_, withdrawal)| withdrawal)
     }
 
     pub(super) fn is_waiting(&self) -> bool {
-        self.pauses().values().any(Option::is_none)
+        self.pauses.lock().values().any(Option::is_none)
     }
 
     /// How long an attempt was paused, if it was.
     pub(super) fn length(&self, key: &AttemptKey) -> Option<Duration> {
-        *self.pauses().get(key)?
-    }
-
-    fn pauses(&self) -> MutexGuard<'_, HashMap<AttemptKey, Option<Duration>>> {
-        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.pauses.lock().get(key)?
     }
 }

@@ -3,10 +3,11 @@
 use std::{
     env, fmt,
     io::{self, Write},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use console::{Term, truncate_str};
+use parking_lot::Mutex;
 use readable::masked_own;
 use trellis_report::fit_tables;
 
@@ -69,7 +70,7 @@ impl Screen {
 
     /// Prints lines that programs read, unchanged and without masking.
     pub(crate) fn totals(&self, text: impl fmt::Display) {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.erase_status();
         let _ = writeln!(state.out, "{text}");
         let _ = state.out.flush();
@@ -78,14 +79,14 @@ impl Screen {
     /// Prints lines to standard error.
     pub(crate) fn error_line(&self, text: impl fmt::Display) {
         let text = masked(&text.to_string());
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.erase_status();
         let _ = writeln!(state.err, "{text}");
     }
 
     /// Replaces the status lines, which the next output erases. They are cut to the terminal, since wrapped or scrolled lines could not be erased.
     pub(crate) fn status(&self, lines: &[String]) {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         if !state.is_live {
             return;
         }
@@ -104,17 +105,13 @@ impl Screen {
 
     /// Whether it shows status lines.
     pub(crate) fn is_live(&self) -> bool {
-        self.state().is_live
+        self.0.lock().is_live
     }
 
     /// The columns of the terminal, if standard output is one.
     pub(crate) fn width(&self) -> Option<usize> {
-        let size = self.state().size;
+        let size = self.0.lock().size;
         size().map(|(_, columns)| columns.into())
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -161,7 +158,7 @@ pub(super) mod tests {
 
     impl Write for Output {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().extend_from_slice(bytes);
+            self.0.lock().extend_from_slice(bytes);
             Ok(bytes.len())
         }
 
@@ -176,7 +173,7 @@ pub(super) mod tests {
         let size: Size = if is_live { || Some((6, 60)) } else { || None };
         let (out, err) = (Box::new(output.clone()), Box::new(output.clone()));
         (Screen::new(out, err, size, is_live), move || {
-            String::from_utf8(output.0.lock().unwrap().clone()).unwrap()
+            String::from_utf8(output.0.lock().clone()).unwrap()
         })
     }
 

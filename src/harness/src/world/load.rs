@@ -3,10 +3,11 @@
 mod restart;
 
 use std::sync::{
-    Arc, Mutex, MutexGuard, PoisonError,
+    Arc,
     atomic::{AtomicUsize, Ordering},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_macros::async_trait;
@@ -96,7 +97,7 @@ impl BackgroundLoad {
     }
 
     pub fn senders(&self) -> MutexGuard<'_, Vec<RunningSender>> {
-        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
+        self.senders.lock()
     }
 
     pub fn report<T>(&self, result: StepResult<T>) -> StepResult<T> {

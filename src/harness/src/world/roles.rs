@@ -1,11 +1,8 @@
 //! Roles: finds the node that a phrase names, or that has the role which it names.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName};
 use trellis_scenario::NodeValues;
@@ -220,8 +217,7 @@ impl TrellisWorld {
     }
 
     fn holders(&self) -> StepResult<MutexGuard<'_, BTreeMap<String, LastHolders>>> {
-        let holders = self.session::<Holders>("role")?.0.lock();
-        Ok(holders.unwrap_or_else(PoisonError::into_inner))
+        Ok(self.session::<Holders>("role")?.0.lock())
     }
 }
 

@@ -7,11 +7,9 @@ mod restore;
 mod save;
 mod store;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use trellis_domain::NodeName;
 
 pub use manifest::SnapshotName;
@@ -37,10 +35,4 @@ struct Snapshot {
     is_in_cluster: bool,
     /// Its file, or why it has none.
     file: Option<Result<Stored, String>>,
-}
-
-impl Snapshots {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }

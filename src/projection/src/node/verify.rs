@@ -78,7 +78,7 @@ struct Guard<'n> {
 
 impl Drop for Guard<'_> {
     fn drop(&mut self) {
-        self.node.checks().remove(&self.table);
+        self.node.checks.lock().remove(&self.table);
         self.node.changed.notify_one();
     }
 }
@@ -96,7 +96,7 @@ impl Node {
             return Ok(Verified::nothing(served));
         }
         let check = {
-            let mut checks = self.checks();
+            let mut checks = self.checks.lock();
             let last = checks.keys().map(|table| table.generation).max();
             let check = ViewTable::new(view_type, last.map_or(CHECKS_FROM, |last| last + 1));
             checks.insert(check.clone(), served.clone());
@@ -135,7 +135,7 @@ impl Node {
 
     /// Adds the generations that are built for verification.
     pub(super) fn add_checks(&self, wanted: &mut Vec<Assignment>) {
-        for (check, served) in &*self.checks() {
+        for (check, served) in &*self.checks.lock() {
             let served = wanted.iter().find(|one| one.projection.table == *served);
             if let Some(mut one) = served.cloned() {
                 one.projection.table = check.clone();

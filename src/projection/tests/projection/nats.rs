@@ -15,11 +15,12 @@ use std::{
     io::{self, Write as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+    sync::LazyLock,
     time::{Duration, Instant},
 };
 
 use async_nats::jetstream::{self, Context, stream};
+use parking_lot::{Mutex, MutexGuard};
 
 /// Far longer than a server needs, so running out of it means that it does not start.
 const STARTS_WITHIN: Duration = Duration::from_secs(20);
@@ -103,7 +104,7 @@ impl Nats {
                 url: url.to_owned(),
                 host: Host::External {
                     // Each test recreates the stream, so a failed test does not affect the next.
-                    _turn: TURN.lock().unwrap_or_else(PoisonError::into_inner),
+                    _turn: TURN.lock(),
                 },
             },
             _ => Self::start_with(program, &[]),

@@ -88,7 +88,7 @@ pub(crate) struct Node {
     helper: OnceCell<()>,
     supervisor: OnceCell<Arc<Supervisor>>,
     is_preparing: AtomicBool,
-    data: std::sync::Mutex<DataState>,
+    data: parking_lot::Mutex<DataState>,
 }
 
 impl Cluster {
@@ -193,7 +193,7 @@ impl Node {
             helper: OnceCell::new(),
             supervisor: OnceCell::new(),
             is_preparing: AtomicBool::new(false),
-            data: std::sync::Mutex::default(),
+            data: parking_lot::Mutex::default(),
         }
     }
 

@@ -5,11 +5,12 @@ mod reader;
 use std::{
     collections::BTreeMap,
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
 use futures::future;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::fs::File;
 use trellis_bootstrap::{
@@ -94,10 +95,6 @@ impl Node {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the ports at the address of the service, which peers can use without DNS.
     async fn create_service(&self) -> Result<BTreeMap<EndpointName, NodePort>, DynError> {
         if self.specs.is_empty() {
@@ -132,7 +129,7 @@ impl Node {
 
     /// The addresses for the harness, which stay the same for all starts. Only TCP can be forwarded.
     async fn addresses(&self) -> Result<BTreeMap<EndpointName, Address>, DynError> {
-        let mut addresses = self.state().addresses.clone();
+        let mut addresses = self.state.lock().addresses.clone();
         let placed = self.ports.get().cloned().unwrap_or_default();
         let forwarded = self.specs.iter();
         for spec in forwarded.filter(|spec| spec.transport == Transport::Tcp) {
@@ -151,7 +148,7 @@ impl Node {
             };
             addresses.insert(spec.endpoint.clone(), address);
         }
-        self.state().addresses.clone_from(&addresses);
+        self.state.lock().addresses.clone_from(&addresses);
         Ok(addresses)
     }
 
@@ -175,7 +172,7 @@ impl ContainerNode for Node {
 
     /// Creates the service and the data volume.
     async fn place(&self) -> Result<Placement, DynError> {
-        let claim = self.state().claim.clone();
+        let claim = self.state.lock().claim.clone();
         let data = self.cluster.create_claim(&claim);
         let (ports, ()) = future::try_join(self.create_service(), data).await?;
         Ok(Placement {
@@ -207,7 +204,7 @@ impl ContainerNode for Node {
     }
 
     fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
-        self.state().new_data.extend_from_slice(files);
+        self.state.lock().new_data.extend_from_slice(files);
         Ok(())
     }
 
@@ -223,7 +220,7 @@ impl ContainerNode for Node {
         let program = self.cluster.images.of_command(&command).await?;
         let tools = self.cluster.tools(&program).await;
         let (number, claim, new_data) = {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             // The files of a pod that could not start are sent again.
             if self.pod.has_started(&self.pod_name(state.starts)) {
                 let sent = state.sent;
@@ -276,7 +273,7 @@ impl ContainerNode for Node {
     /// Copies the data to another claim.
     async fn save_data(self: Arc<Self>, label: String, _: NodeLock) -> Result<(), DynError> {
         let (program, claim) = {
-            let state = self.state();
+            let state = self.state.lock();
             (state.program.clone(), state.claim.clone())
         };
         let program = program.ok_or("it was never launched")?;
@@ -306,8 +303,8 @@ impl ContainerNode for Node {
         let restored = self.cluster.next_name(&self.host);
         let copied = self.cluster.copy_data(&data, &restored);
         copied.await?;
-        self.state().restored = Some(data.program);
-        let replaced = std::mem::replace(&mut self.state().claim, restored);
+        self.state.lock().restored = Some(data.program);
+        let replaced = std::mem::replace(&mut self.state.lock().claim, restored);
         self.remove_claim(&replaced).await
     }
 }

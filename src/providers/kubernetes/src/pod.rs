@@ -6,7 +6,7 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr},
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -19,6 +19,7 @@ use kube::{
     Api,
     api::{AttachParams, LogParams},
 };
+use parking_lot::Mutex;
 use tokio::{
     fs::File,
     io::AsyncReadExt as _,
@@ -95,17 +96,13 @@ impl NodePod {
         })
     }
 
-    fn current(&self) -> MutexGuard<'_, Current> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn name(&self) -> String {
-        self.current().name.clone()
+        self.current.lock().name.clone()
     }
 
     /// Whether the pod `name` is the current one, and all its init containers have succeeded.
     pub(crate) fn has_started(&self, name: &str) -> bool {
-        let current = self.current();
+        let current = self.current.lock();
         current.name == name && current.has_started
     }
 
@@ -116,7 +113,7 @@ impl NodePod {
         claim: String,
         tools: Tools,
     ) -> Result<(), DynError> {
-        *self.current() = Current {
+        *self.current.lock() = Current {
             name: name.to_owned(),
             claim,
             tools,
@@ -150,7 +147,7 @@ impl NodePod {
     /// The events and the state of the current pod while it starts, in `lines` lines at most.
     pub(crate) async fn pending(&self, lines: usize) -> Option<LogTail> {
         let pod = self.name();
-        let claim = self.current().claim.clone();
+        let claim = self.current.lock().claim.clone();
         if !self.run.is_running() || !self.pods.is_starting(&pod) {
             return None;
         }
@@ -195,13 +192,13 @@ impl NodePod {
 
     async fn until_ended(&self, pod: &str) -> RunEnd {
         let Err(reason) = self.pods.started(pod).await else {
-            self.current().has_started = !self.pods.is_removed(pod);
+            self.current.lock().has_started = !self.pods.is_removed(pod);
             let end = self.pods.ended(pod).await;
             if !self.pods.is_removed(pod) {
                 return end;
             }
             // An eviction may fail a claim, and so begin the teardown, before the watch reports it.
-            let is_evicted = !self.current().is_deleted;
+            let is_evicted = !self.current.lock().is_deleted;
             if is_evicted {
                 self.run.forget_end_request().await;
             }
@@ -275,7 +272,7 @@ impl NodePod {
             return Ok(false);
         }
         let detail = detail.unwrap_or_default();
-        let advice = self.current().tools.advice();
+        let advice = self.current.lock().tools.advice();
         Err(
             format!("cannot run `sh` in its container, which sends the signal: {detail}{advice}")
                 .into(),
@@ -291,7 +288,7 @@ impl NodePod {
     ) -> kube::Result<Option<Status>> {
         let is_inside = self.shell == CONTAINER;
         let tools = if is_inside {
-            self.current().tools.clone()
+            self.current.lock().tools.clone()
         } else {
             Tools::Own
         };
@@ -349,7 +346,7 @@ impl NodeProcess for NodePod {
         if !self.run.is_running() || self.pods.is_starting(&pod) {
             return Err(NOT_RUNNING.into());
         }
-        let tools = self.current().tools.clone();
+        let tools = self.current.lock().tools.clone();
         tokio::select! {
             done = download(&self.api, &pod, &tools, path, names, archive) => done,
             _ = self.pods.ended(&pod) => Err(NOT_RUNNING.into()),
@@ -368,7 +365,7 @@ impl NodeProcess for NodePod {
                 return Ok(false);
             }
         } else if self.pods.is_starting(&pod) {
-            self.current().is_deleted = true;
+            self.current.lock().is_deleted = true;
             let deleted = api::delete(&self.api, &pod).await;
             deleted.map_err(failed("cannot delete its pod"))?;
             return Ok(true);

@@ -5,11 +5,12 @@
 use std::{
     collections::{BTreeMap, HashMap},
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use k8s_openapi::api::core::v1::Pod;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::OnceCell;
 use trellis_docker::ContainerProgram;
@@ -107,8 +108,7 @@ impl Cluster {
             );
         }
         let known = {
-            let known = self.images.known.tools.0.lock();
-            let mut known = known.unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.images.known.tools.0.lock();
             known.entry(program.image.clone()).or_default().clone()
         };
         let tools = known.get_or_init(|| Box::pin(self.choose_tools(program)));

@@ -1,11 +1,6 @@
 //! Controls the nodes of one cluster on this machine, and removes the cluster. `reap` does the latter for killed runs.
 
-use std::{
-    fs::File,
-    path::Path,
-    sync::{Arc, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{fs::File, path::Path, sync::Arc, time::Duration};
 
 use tokio::{sync::Mutex, task::spawn_blocking};
 use tracing::warn;
@@ -50,7 +45,7 @@ pub(crate) struct LocalControl {
     pool: Arc<PortPool>,
     spawner: Spawner,
     /// The namespaces, if faults need them. Released by the teardown.
-    sandbox: std::sync::Mutex<Option<Arc<Sandbox>>>,
+    sandbox: parking_lot::Mutex<Option<Arc<Sandbox>>>,
     supervision: Option<Supervision>,
     nodes: PlacedNodes<Node>,
     /// Whether the cluster is removed; locked during the removal, and while an archive is read or written.
@@ -179,13 +174,9 @@ impl LocalControl {
         left
     }
 
-    fn sandbox(&self) -> MutexGuard<'_, Option<Arc<Sandbox>>> {
-        self.sandbox.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Ends the relays and frees the disks, also if a report keeps the cluster.
     async fn release_namespaces(&self) {
-        let Some(sandbox) = self.sandbox().take() else {
+        let Some(sandbox) = self.sandbox.lock().take() else {
             return;
         };
         let nodes = self.nodes.all();
@@ -278,7 +269,11 @@ impl NodeControl for LocalControl {
         let label = self.label.clone().node(name);
         let node = Node::new(name.clone(), self.folder.node(name), label);
         self.nodes.insert(name, node)?;
-        let (pool, ports, sandbox) = (self.pool.clone(), ports.to_vec(), self.sandbox().clone());
+        let (pool, ports, sandbox) = (
+            self.pool.clone(),
+            ports.to_vec(),
+            self.sandbox.lock().clone(),
+        );
         let supervision = self.supervision;
         let placed = self.while_stopped(NodeAction::Place, name, move |node| {
             node.create(sandbox.as_deref(), supervision)?;
@@ -401,7 +396,7 @@ impl NodeControl for LocalControl {
     }
 
     fn network(&self) -> Option<Arc<dyn NetworkControl>> {
-        self.sandbox().as_ref()?.network()
+        self.sandbox.lock().as_ref()?.network()
     }
 
     async fn change_disk(&self, permit: &Permit, change: DiskChange) -> Result<(), ProviderError> {

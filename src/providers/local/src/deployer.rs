@@ -1,7 +1,8 @@
 //! The deployer for processes on this machine.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
@@ -64,7 +65,7 @@ impl LocalDeployer {
     }
 
     fn spawner(&self) -> Result<Spawner, ProviderError> {
-        let mut spawner = self.spawner.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spawner = self.spawner.lock();
         if let Some(spawner) = &*spawner {
             return Ok(spawner.clone());
         }

@@ -2,20 +2,19 @@
 //!
 //! A child process has copies of all sockets until it runs its program, so a closed socket may stay open in the child of another test.
 
-use std::{
-    process::{Child, Command},
-    sync::{PoisonError, RwLock, RwLockReadGuard},
-};
+use std::process::{Child, Command};
+
+use parking_lot::{RwLock, RwLockReadGuard};
 
 static FORKS: RwLock<()> = RwLock::new(());
 
 /// No process can be started while this is held.
 pub(crate) fn none() -> RwLockReadGuard<'static, ()> {
-    FORKS.read().unwrap_or_else(PoisonError::into_inner)
+    FORKS.read()
 }
 
 /// Starts a process and waits until it runs its program.
 pub(crate) fn spawn(command: &mut Command) -> Child {
-    let _one = FORKS.write().unwrap_or_else(PoisonError::into_inner);
+    let _one = FORKS.write();
     command.spawn().unwrap()
 }

@@ -6,14 +6,11 @@ mod exit;
 mod stop;
 
 use std::{
-    collections::BTreeMap,
-    net::SocketAddr,
-    path::PathBuf,
-    process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    collections::BTreeMap, net::SocketAddr, path::PathBuf, process::Command, sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
@@ -109,10 +106,6 @@ impl Node {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Creates its folders, its namespaces in `sandbox`, and its supervisor. Blocks.
     pub(crate) fn create(
         &self,
@@ -122,18 +115,18 @@ impl Node {
         self.folder.create()?;
         std::fs::create_dir_all(trellis_bootstrap::shared_folder(&self.folder.data()))?;
         let own = sandbox.map(|sandbox| sandbox.add(&self.name, &self.folder.data()));
-        self.state().sandbox = own.transpose()?.map(Arc::new);
+        self.state.lock().sandbox = own.transpose()?.map(Arc::new);
         let supervisor = supervision.map(|it| {
             let mut scope = it.scope(self.folder.data());
             scope.has_home = true;
             Supervisor::start(scope)
         });
-        self.state().supervisor = supervisor.transpose()?.map(Arc::new);
+        self.state.lock().supervisor = supervisor.transpose()?.map(Arc::new);
         Ok(())
     }
 
     pub(crate) fn supervisor(&self) -> Option<Arc<Supervisor>> {
-        self.state().supervisor.clone()
+        self.state.lock().supervisor.clone()
     }
 
     /// Makes all its writes so far durable. Blocks.
@@ -142,12 +135,12 @@ impl Node {
     }
 
     pub(crate) fn sandbox(&self) -> Option<Arc<NodeSandbox>> {
-        self.state().sandbox.clone()
+        self.state.lock().sandbox.clone()
     }
 
     /// Releases its namespaces. Blocks.
     pub(crate) fn leave_sandbox(&self) {
-        self.state().sandbox = None;
+        self.state.lock().sandbox = None;
     }
 
     /// Its data folder, as a path for the harness.
@@ -184,13 +177,13 @@ impl Node {
             held.insert(spec.endpoint.clone(), port);
         }
         // The old ports are released after the new ones are reserved, so that none is reused.
-        self.state().ports = held;
+        self.state.lock().ports = held;
         Ok(placed)
     }
 
     /// Releases the ports, the supervisor and the shared memory of a node that never starts again.
     pub(crate) fn release(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.ports.clear();
         state.supervisor = None;
         segments::remove(&std::mem::take(&mut state.segments));
@@ -198,7 +191,7 @@ impl Node {
 
     /// The current or last process.
     pub(crate) fn process(&self) -> Option<Arc<Process>> {
-        self.state().process.clone()
+        self.state.lock().process.clone()
     }
 
     fn running(&self) -> Option<Arc<Process>> {
@@ -227,7 +220,7 @@ impl Node {
         check_program(&command)?;
         // A refused launch must not replace the command.
         self.check_stopped().await?;
-        self.state().command = Some(command);
+        self.state.lock().command = Some(command);
         self.start(spawner).await
     }
 
@@ -235,7 +228,7 @@ impl Node {
     pub(crate) async fn start(self: Arc<Self>, spawner: &Spawner) -> Result<Instance, DynError> {
         self.check_stopped().await?;
         let (command, number) = {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             let command = state.command.clone();
             state.starts += 1;
             (command, state.starts)
@@ -288,7 +281,7 @@ impl Node {
         };
         debug!(node = %self.name, instance = %instance.label, "node process started");
         self.report.send_replace(None);
-        self.state().process = Some(process);
+        self.state.lock().process = Some(process);
         // Ends with the process, which the teardown ends.
         tokio::spawn(self.clone().watch(watched, is_init));
         if !is_init {
@@ -300,7 +293,7 @@ impl Node {
     async fn spawn(self: &Arc<Self>, spawner: &Spawner, start: Start) -> Result<Watched, DynError> {
         self.log_files.skip_existing(&**self).await;
         self.log_files.open().await;
-        self.state().hand_over_ports();
+        self.state.lock().hand_over_ports();
         let (node, command) = (self.clone(), start.command.clone());
         let watched = spawner
             .spawn(self.label.mark(), move || node.assemble(&start))
@@ -355,7 +348,7 @@ impl Node {
     /// Another process that listens on one of its ports.
     pub(crate) async fn foreign_listener(self: Arc<Self>) -> Option<ForeignListener> {
         let leader = self.running()?.pid();
-        let ports = self.state().tcp_ports.clone();
+        let ports = self.state.lock().tcp_ports.clone();
         let found = self.blocking(move |node| Ok(listeners::foreign(&ports, leader, &node.label)));
         found.await.ok()?
     }
@@ -363,7 +356,7 @@ impl Node {
     /// Where it listens instead of on its ports.
     pub(crate) async fn stray_listeners(self: Arc<Self>) -> Option<Vec<SocketAddr>> {
         let leader = self.running()?.pid();
-        let ports = self.state().tcp_ports.clone();
+        let ports = self.state.lock().tcp_ports.clone();
         let found =
             self.blocking(move |node| Ok(listeners::elsewhere(&ports, leader, &node.label)));
         found.await.ok()

@@ -13,7 +13,6 @@ use std::{
     io,
     net::{IpAddr, SocketAddr, TcpStream},
     ops::RangeInclusive,
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -22,6 +21,7 @@ use trellis_bootstrap::{PortSpec, Transport};
 use trellis_os::is_portable;
 
 use claim::Claim;
+use parking_lot::Mutex;
 
 /// How many numbers are tried for a port that is both TCP and UDP, or that has no claim.
 const TRIES_MAX: usize = 100;
@@ -139,7 +139,7 @@ impl PortPool {
     }
 
     fn next_in(&self, range: &RangeInclusive<u16>) -> u16 {
-        let mut tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tried = self.tried.lock();
         let offset = *tried % range.len();
         *tried += 1;
         range

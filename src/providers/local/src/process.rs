@@ -4,10 +4,11 @@
 
 use std::{
     process::ExitStatus,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
 };
@@ -90,13 +91,14 @@ impl Watched {
 
     /// Kills the rest of the group of the ended leader, and reaps the leader.
     pub(crate) async fn reap(&mut self) -> std::io::Result<ExitStatus> {
-        self.process.signal(&self.process.lock(), Signal::KILL);
+        self.process
+            .signal(&self.process.leader.lock(), Signal::KILL);
         // Killed processes need a moment to release their ports and files. Until the leader is reaped, the id of its group cannot be reused.
         let pid = self.process.pid;
         let others = tokio::task::spawn_blocking(move || wait_for_others(pid, OTHERS_END_WITHIN));
         others.await.map_err(std::io::Error::other)?;
         self.tether = None;
-        let mut leader = self.process.lock();
+        let mut leader = self.process.leader.lock();
         let collected = self.child.try_wait();
         leader.is_reaped = true;
         collected?.ok_or_else(|| {
@@ -127,17 +129,13 @@ fn has_ended(pid: Pid) -> std::io::Result<bool> {
 
 impl Drop for Watched {
     fn drop(&mut self) {
-        let mut leader = self.process.lock();
+        let mut leader = self.process.leader.lock();
         self.process.signal(&leader, Signal::KILL);
         leader.is_reaped = true;
     }
 }
 
 impl Process {
-    fn lock(&self) -> std::sync::MutexGuard<'_, Leader> {
-        self.leader.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The name for display.
     pub(crate) fn label(&self) -> String {
         format!("pid {}", self.pid)
@@ -152,7 +150,7 @@ impl Process {
 
     /// Sends `signal` to the leader only, like container runtimes do. Resumes a paused group first, because it could not react.
     pub(crate) fn terminate(&self, signal: Signal, grace: Duration) {
-        let mut leader = self.lock();
+        let mut leader = self.leader.lock();
         self.mark_end_requested(&mut leader);
         leader.grace = Some((Instant::now(), grace));
         if !leader.is_reaped {
@@ -163,12 +161,12 @@ impl Process {
 
     /// Counts a later end as requested.
     pub(crate) fn expect_end(&self) {
-        self.mark_end_requested(&mut self.lock());
+        self.mark_end_requested(&mut self.leader.lock());
     }
 
     /// Kills the whole group.
     pub(crate) fn kill(&self) {
-        let mut leader = self.lock();
+        let mut leader = self.leader.lock();
         self.mark_end_requested(&mut leader);
         leader.grace = None;
         self.signal(&leader, Signal::KILL);
@@ -176,7 +174,7 @@ impl Process {
 
     /// Whether a stop was requested, and its processes may still end by themselves.
     pub(crate) fn is_in_grace(&self) -> bool {
-        let grace = self.lock().grace;
+        let grace = self.leader.lock().grace;
         grace.is_some_and(|(begun, length)| begun.elapsed() < length)
     }
 
@@ -188,7 +186,7 @@ impl Process {
 
     /// Whether the harness requested its end.
     pub(crate) fn is_end_requested(&self) -> bool {
-        self.lock().is_end_requested
+        self.leader.lock().is_end_requested
     }
 
     /// Publishes the end, after the process was reaped and its children have ended.
@@ -213,7 +211,7 @@ impl Process {
 
     /// Sends `signal` to the group, and returns its running processes. Blocks.
     pub(crate) fn signal_group(&self, signal: Signal) -> Vec<Pid> {
-        let leader = self.lock();
+        let leader = self.leader.lock();
         if leader.is_reaped {
             return Vec::new();
         }
@@ -224,7 +222,7 @@ impl Process {
 
     /// Whether the leader has ended, even if that was not published yet.
     pub(crate) fn has_ended(&self) -> bool {
-        let leader = self.lock();
+        let leader = self.leader.lock();
         leader.is_reaped || has_ended(self.pid).unwrap_or(true)
     }
 

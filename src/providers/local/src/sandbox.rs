@@ -5,9 +5,10 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     process::Command,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use trellis_bootstrap::{DiskChange, DynError, FaultSupport, NodePort, PortSpec, ProviderError};
 use trellis_domain::{EndpointName, NodeName};
 use trellis_network::{Disk, Host, LocalNetwork, Namespaces, NetworkControl, NetworkError};
@@ -122,8 +123,7 @@ impl NodeSandbox {
     }
 
     fn disk(&self) -> Option<MutexGuard<'_, Disk>> {
-        let disk = self.disk.as_ref()?.lock();
-        Some(disk.unwrap_or_else(PoisonError::into_inner))
+        Some(self.disk.as_ref()?.lock())
     }
 }
 

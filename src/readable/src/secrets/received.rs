@@ -1,10 +1,8 @@
 //! The values of cookies, recorded headers and environment variables. They may be as common as `en` or `1`, so they are masked by where they stand.
 
-use std::{
-    borrow::Cow,
-    ops::Range,
-    sync::{PoisonError, RwLock, atomic::Ordering},
-};
+use std::{borrow::Cow, ops::Range, sync::atomic::Ordering};
+
+use parking_lot::RwLock;
 
 use super::{HAS_SECRETS, RECEIVED, SECRETS, found_by, starred};
 
@@ -24,7 +22,7 @@ static VARIABLES: RwLock<Vec<(String, String)>> = RwLock::new(Vec::new());
 ///
 /// A [distinct](is_distinct) value is masked everywhere.
 pub fn conceal_after(before: &str, value: &str) {
-    let mut received = RECEIVED.write().unwrap_or_else(PoisonError::into_inner);
+    let mut received = RECEIVED.write();
     let label = label_of(before);
     if is_distinct(value) {
         received.add(value);
@@ -38,17 +36,14 @@ pub fn conceal_after(before: &str, value: &str) {
 pub fn conceal_variable(name: &str, value: &str) {
     if variable_of(value).is_none() {
         conceal_after("", value);
-        let mut variables = VARIABLES.write().unwrap_or_else(PoisonError::into_inner);
+        let mut variables = VARIABLES.write();
         variables.push((value.to_owned(), name.to_owned()));
     }
 }
 
 /// Masks the short values of variables after the words that precede them in `rendered`.
 pub fn conceal_variables_in(rendered: &str) {
-    let variables = VARIABLES
-        .read()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone();
+    let variables = VARIABLES.read().clone();
     for (value, _) in variables.iter().filter(|(value, _)| !is_distinct(value)) {
         for (start, _) in rendered.match_indices(value) {
             conceal_after(&rendered[..start], value);
@@ -58,7 +53,7 @@ pub fn conceal_variables_in(rendered: &str) {
 
 /// The name of the variable that has `value`.
 pub(super) fn variable_of(value: &str) -> Option<String> {
-    let variables = VARIABLES.read().unwrap_or_else(PoisonError::into_inner);
+    let variables = VARIABLES.read();
     let found = variables.iter().find(|(known, _)| known == value);
     found.map(|(_, name)| name.clone())
 }
@@ -73,8 +68,8 @@ pub fn conceal_named(name: &str, value: &str) {
 /// Masks each distinct value after `name=`. Load may get a new value of a cookie with each response.
 pub fn conceal_all_of(name: &str) {
     let is_new = |names: &[String]| names.len() < NAMES_MAX && !names.iter().any(|it| it == name);
-    if is_new(&NAMES.read().unwrap_or_else(PoisonError::into_inner)) {
-        let mut names = NAMES.write().unwrap_or_else(PoisonError::into_inner);
+    if is_new(&NAMES.read()) {
+        let mut names = NAMES.write();
         names.push(name.to_owned());
         HAS_SECRETS.store(true, Ordering::Release);
     }
@@ -84,7 +79,7 @@ pub fn conceal_all_of(name: &str) {
 pub(super) fn found_after_names(text: &str) -> Vec<Range<usize>> {
     let is_end = |it: char| it.is_whitespace() || ";,\"'\\]}<&".contains(it);
     let mut found = Vec::new();
-    for name in NAMES.read().unwrap_or_else(PoisonError::into_inner).iter() {
+    for name in NAMES.read().iter() {
         for (start, _) in text.match_indices(name) {
             let rest = text[start + name.len()..].strip_prefix('=').unwrap_or("");
             let value = rest.split(is_end).next().unwrap_or("");
@@ -99,7 +94,7 @@ pub(super) fn found_after_names(text: &str) -> Vec<Range<usize>> {
 
 /// Whether `value` is that of a known cookie or a recorded header.
 pub fn is_received(value: &str) -> bool {
-    let received = RECEIVED.read().unwrap_or_else(PoisonError::into_inner);
+    let received = RECEIVED.read();
     received.anywhere.contains(value) || received.labelled.contains(value)
 }
 

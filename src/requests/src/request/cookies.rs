@@ -3,14 +3,10 @@
 //! The nodes of a cluster count as one site, because their addresses depend on the backend. So `Domain` and `Secure` are ignored for them.
 //! An external node is a site of its own.
 
-use std::{
-    borrow::Cow,
-    cmp::Reverse,
-    fmt,
-    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
-};
+use std::{borrow::Cow, cmp::Reverse, fmt, sync::LazyLock};
 
 use cookie_store::{CookieStore, RawCookie};
+use parking_lot::Mutex;
 use readable::{conceal_after, conceal_named, is_distinct, without_values};
 use regex::Regex;
 use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
@@ -38,7 +34,7 @@ impl CookieJar {
     #[must_use]
     pub fn snapshot(&self) -> Self {
         Self {
-            cookies: Mutex::new(self.cookies().clone()),
+            cookies: Mutex::new(self.cookies.lock().clone()),
             is_snapshot: true,
         }
     }
@@ -50,7 +46,7 @@ impl CookieJar {
         }
         conceal_cookies(headers);
         let site = site_of(node, url);
-        let mut cookies = self.cookies();
+        let mut cookies = self.cookies.lock();
         for mut cookie in cookies_in(headers) {
             if !is_external(node) {
                 cookie.unset_domain();
@@ -63,16 +59,12 @@ impl CookieJar {
     }
 
     fn header_for(&self, site: &Url) -> Option<HeaderValue> {
-        let cookies = self.cookies();
+        let cookies = self.cookies.lock();
         let mut sent = cookies.matches(site);
         sent.sort_by_key(|it| (Reverse(it.path.len()), it.name()));
         let pairs = sent.iter().map(|it| it.stripped().to_string());
         let all = pairs.reduce(|all, pair| all + "; " + &pair)?;
         HeaderValue::from_bytes(all.as_bytes()).ok()
-    }
-
-    fn cookies(&self) -> MutexGuard<'_, CookieStore> {
-        self.cookies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,10 +1,8 @@
 //! Reads values from answers. A value can be missing only from an answer that could have had it.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeSet;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::{
@@ -45,7 +43,7 @@ impl ValueReader {
         if (found.is_none() || value.pointer().is_none()) && cannot_have(answer, value) {
             return Err(NoAnswer);
         }
-        let mut json = self.json.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut json = self.json.lock();
         if answer.text.trim_start().starts_with(['{', '[']) {
             json.insert(key.to_owned());
         } else if found.is_none() && json.contains(key) {

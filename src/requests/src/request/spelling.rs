@@ -1,10 +1,8 @@
 //! Which keys of filters may be misspelt: those that a filter has needed, and that no answer has had there.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
+
+use parking_lot::Mutex;
 
 use super::{Request, answer::Received};
 use crate::data::{
@@ -84,7 +82,7 @@ impl Spelling {
     /// Such a key, if `value` in the result of `request` is computed from one.
     pub fn suspect(&self, request: &str, value: &ValueRef) -> Option<String> {
         let pointer = value.pointer()?;
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let Shown { reported, suspects } = all.get(request)?;
         let mut suspects = suspects.iter();
         let suspect = suspects.find(|it| it.affects(pointer) && !reported.contains(it));
@@ -92,7 +90,7 @@ impl Spelling {
     }
 
     fn with<T>(&self, request: &str, action: impl FnOnce(&mut Shown) -> T) -> T {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         action(all.entry(request.to_owned()).or_default())
     }
 }

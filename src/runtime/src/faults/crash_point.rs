@@ -3,11 +3,12 @@
 use std::{
     fmt,
     path::{Path, PathBuf},
-    sync::{Arc, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use futures::future::join_all;
+use parking_lot::MutexGuard;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{CrashPoint, FileCall, Loss, PointAction, Supervisor, Syncs};
 use trellis_clock::{sleep, timeout};
@@ -404,7 +405,6 @@ impl Cluster {
     }
 
     fn armed(&self) -> MutexGuard<'_, ArmedFaults> {
-        let armed = self.inner.armed.lock();
-        armed.unwrap_or_else(PoisonError::into_inner)
+        self.inner.armed.lock()
     }
 }

@@ -1,11 +1,8 @@
 //! Damage to the files of a node.
 
-use std::{
-    collections::BTreeSet,
-    fmt,
-    sync::{MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, fmt};
 
+use parking_lot::MutexGuard;
 use trellis_bootstrap::Damage;
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
@@ -104,7 +101,6 @@ impl Cluster {
     }
 
     fn damaged(&self) -> MutexGuard<'_, Damaged> {
-        let damaged = self.inner.damaged.lock();
-        damaged.unwrap_or_else(PoisonError::into_inner)
+        self.inner.damaged.lock()
     }
 }

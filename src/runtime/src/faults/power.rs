@@ -1,9 +1,6 @@
 //! Power loss: a kill that also takes the writes that were not synced.
 
-use std::{
-    fmt, slice,
-    sync::{MutexGuard, PoisonError},
-};
+use std::{fmt, slice};
 
 use futures::future::{join_all, try_join_all};
 use trellis_bootstrap::{Loss, backend::supervision, incomplete_files};
@@ -121,7 +118,7 @@ impl Cluster {
             self.node(&loss.node)
                 .is_ok_and(|node| node.incarnation == loss.incarnation)
         };
-        let losses = self.incomplete_losses();
+        let losses = self.inner.incomplete_losses.lock();
         if let Some(IncompleteLoss { node, files, .. }) =
             losses.iter().find(|it| !has_stayed_down(it))
         {
@@ -130,13 +127,6 @@ impl Cluster {
             );
             self.journal().failed(VerdictKind::Inconclusive, text);
         }
-    }
-
-    fn incomplete_losses(&self) -> MutexGuard<'_, Vec<IncompleteLoss>> {
-        self.inner
-            .incomplete_losses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Ends a frozen node, which its supervisor may hold at a `place`. Returns whether it had written.
@@ -174,7 +164,7 @@ impl Cluster {
         self.record_crash(name, format!("{text}\n{result}"));
         self.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
-            self.incomplete_losses().push(IncompleteLoss {
+            self.inner.incomplete_losses.lock().push(IncompleteLoss {
                 node: name.clone(),
                 incarnation: permit.node().incarnation,
                 files,

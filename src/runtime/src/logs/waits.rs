@@ -35,7 +35,7 @@ impl NodeLogs {
     ) -> BootstrapError {
         let find = || {
             let allowed = journal.all_allowed_alarms()?;
-            let readers = self.readers();
+            let readers = self.readers.lock();
             let mut meant = readers
                 .iter()
                 .filter(|(name, _)| node.is_none_or(|it| it == *name));

@@ -67,12 +67,17 @@ impl Entry {
 
     /// Its answer looks like an error, and may be a success.
     pub(crate) fn note_unknown(&self) {
-        self.latencies.state().unknown += 1;
+        self.latencies.state.lock().unknown += 1;
     }
 
     /// Whether stalls of the harness can explain that there was no answer `within` this time.
     pub(crate) fn is_excused(&self, within: Duration) -> bool {
-        self.latencies.state().lag.excuse(self.mark, Instant::now()) >= within
+        self.latencies
+            .state
+            .lock()
+            .lag
+            .excuse(self.mark, Instant::now())
+            >= within
     }
 
     /// Completes the request: it was answered with a success, or has failed.
@@ -83,7 +88,7 @@ impl Entry {
     /// Completes the request as one that says nothing about its node, because of this `error` of the harness.
     pub(crate) fn skip(mut self, error: String) {
         if let Some(slot) = self.slot.take() {
-            let mut state = self.latencies.state();
+            let mut state = self.latencies.state.lock();
             state.last_error = Some(error);
             state.complete(slot, End::Skipped);
         }
@@ -92,7 +97,7 @@ impl Entry {
     fn end(&mut self, result: Result<(), String>) {
         let Some(slot) = self.slot.take() else { return };
         let answered = self.answered.unwrap_or_else(Instant::now);
-        let mut state = self.latencies.state();
+        let mut state = self.latencies.state.lock();
         let left_late_us = &mut state.recent_lateness.left_late_us;
         *left_late_us = micros(self.left - self.mark.due).max(*left_late_us);
         let end = match result {
@@ -117,7 +122,7 @@ impl Drop for Entry {
 impl Latencies {
     /// Adds a sender of `per_second` requests.
     pub(crate) fn pace(&self, per_second: u32) -> Pace {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.per_second += u64::from(per_second);
         Pace {
             latencies: self.clone(),
@@ -133,7 +138,7 @@ impl Pace {
     }
 
     fn turn(&self, next: Option<Instant>) {
-        let mut state = self.latencies.state();
+        let mut state = self.latencies.state.lock();
         state.lag.turn(self.sender, Instant::now(), next);
     }
 }

@@ -91,7 +91,7 @@ impl Latencies {
         let (begun, oldest) = (Instant::now(), tally.oldest_undecided);
         // A request that still waits then is late, whatever the harness has added.
         let deadline = || {
-            let excuse = self.state().lag.excuse(oldest, Instant::now());
+            let excuse = self.state.lock().lag.excuse(oldest, Instant::now());
             begun + within.min(LATENCY_MAX) + excuse
         };
         let mut until = deadline();
@@ -102,13 +102,13 @@ impl Latencies {
                 _ => break,
             }
         }
-        tally.longest_stall = self.state().lag.longest(Instant::now());
+        tally.longest_stall = self.state.lock().lag.longest(Instant::now());
         tally
     }
 
     fn begin_tally(&self, within: Duration) -> (Tally, UnboundedReceiver<Outcome>) {
         let (sender, outcomes) = mpsc::unbounded_channel();
-        (self.state().tally(within, Some(&sender)), outcomes)
+        (self.state.lock().tally(within, Some(&sender)), outcomes)
     }
 }
 

@@ -259,7 +259,7 @@ async fn memory_does_not_grow_with_requests_that_have_ended() {
         answer(&latencies, "A", 3, ms(1)).await;
     }
     answer(&latencies, "A", 1, Duration::from_hours(9)).await;
-    let state = latencies.state();
+    let state = latencies.state.lock();
     assert_eq!((state.slots.len(), state.nodes.len()), (3, 1));
     assert_eq!(state.all.summary().answered, 301);
 }

@@ -1,11 +1,8 @@
 //! The nodes that get the requests of a workload.
 
-use std::{
-    collections::BTreeSet,
-    str::FromStr,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeSet, str::FromStr};
 
+use parking_lot::Mutex;
 use trellis_apps::NodeClient;
 use trellis_domain::{KindName, NodeName};
 use trellis_requests::Request;
@@ -66,7 +63,7 @@ impl Selector {
 
     /// The targets of `request` in any state.
     pub(super) fn targets(&self, values: &NodeValues, request: &Request) -> Vec<NodeClient> {
-        let mut matched = self.matched.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut matched = self.matched.lock();
         values
             .clients()
             .into_iter()

@@ -3,11 +3,7 @@
 mod ledger;
 mod parts;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::{sync::broadcast::Receiver, time::Instant};
@@ -26,6 +22,7 @@ use crate::{
     share::Share,
 };
 use ledger::Ledger;
+use parking_lot::Mutex;
 
 /// The pause between two attempts in the end.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
@@ -103,19 +100,19 @@ impl Delivery {
         members: &[&NodeHandle],
         targets: &BTreeSet<NodeName>,
     ) -> BTreeSet<NodeName> {
-        let parts = &mut self.ledger().parts;
+        let parts = &mut self.ledger.lock().parts;
         parts.update(members, targets);
         parts.left_out.clone()
     }
 
     pub(super) fn has_success_of(&self, node: &NodeName) -> bool {
-        self.ledger().has_success_of(node)
+        self.ledger.lock().has_success_of(node)
     }
 
     /// Adds a success of something that began, or was due, at `since`. `node` is none where the workload does not choose it.
     pub(super) fn succeed(&self, node: Option<&NodeName>, amount: u64, since: Instant) {
         let since_us = self.timeline.time_us(since);
-        let mut ledger = self.ledger();
+        let mut ledger = self.ledger.lock();
         ledger.succeed(node, amount, since_us);
         ledger.note_wait(since.elapsed());
     }
@@ -123,13 +120,13 @@ impl Delivery {
     /// Adds a failure in the same way.
     pub(super) fn fail(&self, node: Option<&NodeName>, amount: u64, since: Instant) {
         let (since_us, now_us) = (self.timeline.time_us(since), self.timeline.now_us());
-        self.ledger().fail(node, amount, since_us, now_us);
+        self.ledger.lock().fail(node, amount, since_us, now_us);
     }
 
     /// Notes that a failure of `node` rests on a guess, so that no lack of successes is blamed on it.
     pub(super) fn note_unknown(&self, node: &NodeName, since: Instant, text: String) {
         let since_us = self.timeline.time_us(since);
-        self.ledger().note_unknown(node, since_us, text);
+        self.ledger.lock().note_unknown(node, since_us, text);
     }
 
     /// Adds the time from `since` until now, and moves `since` there.
@@ -167,7 +164,7 @@ impl Delivery {
 
     /// A success after the last failure.
     pub(super) fn after_failures(&self) -> Recovery {
-        Recovery::since(self.ledger().last_failure_us())
+        Recovery::since(self.ledger.lock().last_failure_us())
     }
 
     /// Waits until fault workloads have healed their nodes. Then calls `attempt` for each success that is still missing, with its node if that matters.
@@ -222,14 +219,14 @@ impl Delivery {
         recovery: Recovery,
         attempt: impl Fn(Option<NodeName>) -> F,
     ) {
-        self.ledger().suspend(self.timeline.now_us());
-        let waiting = std::mem::take(&mut *self.waiting());
+        self.ledger.lock().suspend(self.timeline.now_us());
+        let waiting = std::mem::take(&mut *self.waiting.lock());
         waiting.close();
         let settled = async {
             if !self.latencies.may_keep_failing()
                 && let Err(outage) = self.await_successes(recovery, attempt).await
             {
-                self.ledger().outages.push(outage);
+                self.ledger.lock().outages.push(outage);
             }
             // The fault would excuse these, so they are awaited if the result depends on them.
             while !self.is_certain(self.latencies.required(), waiting.len() as u64) {
@@ -237,21 +234,21 @@ impl Delivery {
             }
         };
         checkpoint.attend(settled).await;
-        self.ledger().resume(self.timeline.now_us());
+        self.ledger.lock().resume(self.timeline.now_us());
     }
 
     /// To be held by a request until it has ended.
     pub(super) fn token(&self) -> TaskTrackerToken {
-        self.waiting().token()
+        self.waiting.lock().token()
     }
 
     pub(super) fn overdue_after(&self) -> Duration {
-        self.ledger().overdue_after()
+        self.ledger.lock().overdue_after()
     }
 
     /// A node with an open fault is not tried in the end, so what it did before that fault decides.
     fn refuse_hidden_outage(&self, recovery: Recovery) -> StepResult {
-        let (view, ledger) = (self.timeline.view(), self.ledger());
+        let (view, ledger) = (self.timeline.view(), self.ledger.lock());
         if let Some(outage) = ledger.unsettled(&view, recovery) {
             return Err(outage
                 .error
@@ -283,7 +280,7 @@ impl Delivery {
         let deadline = trellis_clock::Instant::now() + recovery.within;
         let mut last_error = None;
         loop {
-            let missing = self.ledger().missing(&self.timeline.view(), recovery);
+            let missing = self.ledger.lock().missing(&self.timeline.view(), recovery);
             if missing.is_empty() {
                 return Ok(());
             }
@@ -291,7 +288,7 @@ impl Delivery {
             if trellis_clock::Instant::now() >= deadline {
                 let text = self.describe(&missing, recovery, last_error);
                 let view = self.timeline.view();
-                let ledger = self.ledger();
+                let ledger = self.ledger.lock();
                 let from_us = ledger.needed_from_us(&view, recovery);
                 // One node without a possible success is enough for a violation.
                 let unknown = missing
@@ -336,7 +333,7 @@ impl Delivery {
             nodes => format!(" on {}", nodes.join(", ")),
         };
         let view = self.timeline.view();
-        let fault = self.ledger().last_fault(&view);
+        let fault = self.ledger.lock().last_fault(&view);
         let fault = fault.map(|it| format!(" after the last fault ({it})"));
         let seen = last_error.map_or_else(|| "no answer".to_owned(), |it| it.to_string());
         format!(
@@ -349,18 +346,10 @@ impl Delivery {
     /// The successes, and the failures that no fault explains.
     fn counts(&self) -> (u64, u64) {
         let may_keep_failing = self.latencies.may_keep_failing();
-        let (view, ledger) = (self.timeline.view(), self.ledger());
+        let (view, ledger) = (self.timeline.view(), self.ledger.lock());
         (
             ledger.succeeded(),
             ledger.unexplained(&view, may_keep_failing),
         )
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, TaskTracker> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

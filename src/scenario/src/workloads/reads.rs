@@ -1,12 +1,9 @@
 //! Reads that must see every acknowledged write.
 
-use std::{
-    fmt,
-    pin::pin,
-    sync::{Mutex, PoisonError},
-};
+use std::{fmt, pin::pin};
 
 use futures::{FutureExt as _, future::join_all};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use trellis_clock::timeout;
 use trellis_macros::async_trait;
@@ -49,9 +46,8 @@ impl Workload for Reads {
         let kv = context.kv()?;
         let keys = Mutex::new(Vec::new());
         let read = |_| {
-            let (key, keys) = (kv.next_key(), keys.lock());
-            keys.unwrap_or_else(PoisonError::into_inner)
-                .push(key.clone());
+            let key = kv.next_key();
+            keys.lock().push(key.clone());
             self.write_and_read(kv, key)
         };
         let began = trellis_clock::Instant::now();
@@ -73,7 +69,7 @@ impl Workload for Reads {
                 .await;
             confirmed.map_err(|error| kv.too_few_successes(ended, error.to_string()))?;
             // A stale read is no failure to try again.
-            for key in keys.into_inner().unwrap_or_else(PoisonError::into_inner) {
+            for key in keys.into_inner() {
                 kv.check_linearizable(Some(&key))?;
             }
             let journal = context.cluster.journal();

@@ -4,11 +4,12 @@ use std::{
     collections::BTreeMap,
     convert::Infallible,
     fmt,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures::{FutureExt as _, future::select_ok};
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::interval};
 use tokio_util::sync::CancellationToken;
 use trellis_apps::{AppFile, NodeClient, RepeatedRequest};
@@ -311,7 +312,7 @@ impl Requests {
     }
 
     fn blame(&self) -> Blame {
-        *self.blame.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.blame.lock()
     }
 
     fn checked_rate(&self) -> Result<u32, String> {

@@ -1,12 +1,8 @@
 //! The sender of one workload of requests: enters each request when it is due, and sends it if it can.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::{JoinSet, yield_now},
@@ -267,7 +263,7 @@ impl Sender {
             }) => {
                 // No later failure rules out that an unknown response was a success.
                 if self.unknown == 0 {
-                    *self.blame() = blame;
+                    *self.job.blame.lock() = blame;
                 }
                 if blame == Blame::Unknown {
                     self.unknown += 1;
@@ -325,7 +321,7 @@ impl Sender {
                     .may_be_met(required, self.unknown, skipped)
             };
             let kind = match (is_kept, self.answered) {
-                (true, 0) => self.blame().kind(),
+                (true, 0) => self.job.blame.lock().kind(),
                 (true, _) if may_be_met(0) => VerdictKind::Inconclusive,
                 // The skipped requests might all have succeeded.
                 (false, answered) if answered == 0 || may_be_met(skipped) => {
@@ -372,13 +368,6 @@ impl Sender {
         seen.iter()
             .map(|(node, seen)| format!("no request to {node} has succeeded: {seen}"))
             .collect()
-    }
-
-    fn blame(&self) -> MutexGuard<'_, Blame> {
-        self.job
-            .blame
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn describe_failures(&self, required: Share) -> Vec<String> {

@@ -1,10 +1,8 @@
 //! What became of the requests of a workload, with those that confirm it at a checkpoint or in the end.
 
-use std::sync::{
-    Mutex, PoisonError,
-    atomic::{AtomicU64, Ordering},
-};
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use trellis_apps::Items;
 
 /// The requests of a workload so far.
@@ -43,10 +41,7 @@ impl Tally {
     }
 
     pub(super) fn succeed(&self, response: String) {
-        let mut successes = self
-            .successes
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut successes = self.successes.lock();
         successes.count += 1;
         // Even an empty response takes its quotes and a comma.
         successes.bytes += response.len().max(2) + 1;
@@ -63,10 +58,7 @@ impl Tally {
 
     /// Moves it into `all`.
     pub(super) fn add_to(&self, all: &mut LoadOutcome) {
-        let mut successes = self
-            .successes
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut successes = self.successes.lock();
         let sent = self.sent.load(Ordering::Relaxed);
         all.sent += sent;
         all.succeeded += successes.count;

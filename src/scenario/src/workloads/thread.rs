@@ -2,13 +2,9 @@
 //!
 //! There no other work of the harness delays a request, no request crosses between threads, and the lateness of one timer shows that of all requests.
 
-use std::{
-    cell::Cell,
-    future::pending,
-    sync::{Mutex, PoisonError},
-    thread,
-};
+use std::{cell::Cell, future::pending, thread};
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -42,7 +38,7 @@ pub(super) async fn run<T: Send + 'static>(
 
 impl Lease {
     fn take() -> StepResult<Self> {
-        if let Some(idle) = IDLE.lock().unwrap_or_else(PoisonError::into_inner).pop() {
+        if let Some(idle) = IDLE.lock().pop() {
             return Ok(Self(idle));
         }
         let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -55,7 +51,7 @@ impl Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        let mut idle = IDLE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = IDLE.lock();
         idle.push(self.0.clone());
     }
 }

@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use trellis_chain::ChainView;
 use trellis_domain::{Impact, NodeHandle, NodeName, Operation, VerdictKind};
 use trellis_macros::async_trait;
@@ -60,12 +61,8 @@ impl FinalityGuard {
         }
     }
 
-    fn hidden(&self) -> MutexGuard<'_, BTreeMap<NodeName, StepError>> {
-        self.hidden.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn check(&self, view: &ChainView) {
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.recorded.lock();
         for replaced in view.replaced_finals().iter().skip(*recorded) {
             self.journal.violated(replaced.to_string());
             *recorded += 1;
@@ -102,7 +99,7 @@ impl ChainSession {
         let Ok(unchecked) = self.waiter().interruptible(checked).await else {
             return;
         };
-        let hidden = std::mem::take(&mut *self.finality().hidden());
+        let hidden = std::mem::take(&mut *self.finality().hidden.lock());
         for error in hidden.values() {
             fail_in_background(cluster.journal(), error);
         }
@@ -172,7 +169,7 @@ impl ChainSession {
         let goal = "each node to show that it still has its final block";
         let waited = self.wait_for(Needs::Nothing, goal, within, is_checked);
         let waited = waited.await;
-        let mut hidden = self.finality().hidden();
+        let mut hidden = self.finality().hidden.lock();
         hidden.retain(|node, _| !asked.contains(node));
         let (Err(mut error), None) = (waited, background_failure(cluster.journal())) else {
             return;

@@ -1,11 +1,8 @@
 //! The invariants of a ledger: no lost final transaction, and on a chain with wallets no double spend and no overpayment.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
+use parking_lot::Mutex;
 use trellis_chain::{BlockRef, ChainView, FinalTransaction, Mode, NodeView, TransactionSearch};
 use trellis_domain::{Evidence, NodeHandle, Operation, VerdictKind};
 use trellis_runtime::Journal;
@@ -32,7 +29,7 @@ struct Seen {
 impl LedgerGuard {
     pub(super) fn check(&self, view: &ChainView, journal: &Journal) {
         self.note_times(view, journal);
-        let mut seen = self.seen();
+        let mut seen = self.0.lock();
         for violation in view.ledger_violations().iter().skip(seen.violations) {
             let has_block = |node: &&NodeView| {
                 let on_chain =
@@ -54,7 +51,7 @@ impl LedgerGuard {
     }
 
     pub(super) fn note_times(&self, view: &ChainView, journal: &Journal) {
-        let mut seen = self.seen();
+        let mut seen = self.0.lock();
         if view.final_transactions() > 0 {
             seen.first_final_us.get_or_insert(journal.elapsed_us());
         }
@@ -66,13 +63,9 @@ impl LedgerGuard {
 
     /// The best height that was seen before `at_us`.
     fn height_before(&self, at_us: u64) -> Option<u64> {
-        let heights = &self.seen().heights;
+        let heights = &self.0.lock().heights;
         let earlier = &heights[..heights.partition_point(|(_, seen_us)| *seen_us < at_us)];
         earlier.last().map(|(height, _)| *height)
-    }
-
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -159,7 +152,7 @@ impl ChainSession {
             error => error,
         })?;
         let last_begin_us = faults.iter().map(|it| it.begin_us).max();
-        if last_begin_us.is_some() && guard.seen().first_final_us > last_begin_us {
+        if last_begin_us.is_some() && guard.0.lock().first_final_us > last_begin_us {
             return Err(StepError::inconclusive(
                 "too little evidence: no transaction was final before a fault; wait for one first, as with `1 more transaction is final within 60 seconds`",
             ));

@@ -2,9 +2,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use trellis_bootstrap::SharedInventory;
 use trellis_chain::{
     ChainSource,
@@ -60,7 +61,7 @@ impl ChainSession {
     /// Sets the peers with which its nodes are compared, and the `rules` of their chain.
     pub fn set_public_peers(&self, peers: PublicPeers, rules: SyncRules) {
         self.comparison().observer.set_rules(rules);
-        *lock(&self.comparison().peers) = peers;
+        *self.comparison().peers.lock() = peers;
     }
 
     /// The comparison of its nodes with the public peers; it starts with the first call.
@@ -74,7 +75,7 @@ impl ChainSession {
             watch,
             ..
         } = self.comparison();
-        if lock(peers).clients.is_empty() {
+        if peers.lock().clients.is_empty() {
             return Err(StepError::mistake(
                 "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
             ));
@@ -102,7 +103,7 @@ impl ChainSession {
     /// The nodes that should follow the public chain now.
     pub fn followers(&self) -> Vec<NodeHandle> {
         let nodes = self.cluster().inventory().snapshot();
-        let peers = lock(&self.comparison().peers);
+        let peers = self.comparison().peers.lock();
         followers(&nodes, &peers.listed).cloned().collect()
     }
 }
@@ -111,7 +112,7 @@ impl ChainSession {
 impl SourceProvider<SyncSource> for Sources {
     async fn sources(&self) -> Result<Vec<ObservedSource<SyncSource>>, DynError> {
         let nodes = self.inventory.snapshot();
-        let peers = lock(&self.peers);
+        let peers = self.peers.lock();
         let local = followers(&nodes, &peers.listed).filter_map(|it| self.clients.client(it));
         Ok(SyncSource::all(local.collect(), peers.clients.clone()))
     }
@@ -172,7 +173,7 @@ fn followers<'a>(
 
 /// The state of each node that was ever compared. `known` keeps their names.
 fn facts(view: &SyncView, known: &Mutex<BTreeSet<Arc<str>>>) -> Vec<Fact> {
-    let mut known = lock(known);
+    let mut known = known.lock();
     known.extend(view.locals.iter().map(|it| Arc::clone(&it.name)));
     let fact = |name: &Arc<str>| {
         let node = view.locals.iter().find(|it| it.name == *name);
@@ -183,8 +184,4 @@ fn facts(view: &SyncView, known: &Mutex<BTreeSet<Arc<str>>>) -> Vec<Fact> {
         Fact::new("sync", Some(name), fact)
     };
     known.iter().map(fact).collect()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,11 +2,12 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use opaque::Opaque;
+use parking_lot::{Mutex, MutexGuard};
 use trellis_chain::{
     ChainEvent, ChainObserver, ChainSource, ChainView, NodeView, Owner, Reorg, Submitted,
     TransactionSearch,
@@ -391,7 +392,7 @@ impl ChainSession {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     fn node_names(&self) -> Vec<NodeName> {

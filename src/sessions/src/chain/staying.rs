@@ -1,7 +1,6 @@
 //! The claims that the nodes of a cluster stay synced to the public chain.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{
     mpsc::{UnboundedSender, unbounded_channel},
     oneshot,
@@ -94,7 +93,6 @@ impl ChainSession {
     }
 
     fn claims(&self) -> MutexGuard<'_, Vec<UnboundedSender<Checkpoint>>> {
-        let claims = self.comparison().claims.0.lock();
-        claims.unwrap_or_else(PoisonError::into_inner)
+        self.comparison().claims.0.lock()
     }
 }

@@ -9,7 +9,7 @@ use trellis_consistency::Gap;
 use trellis_domain::NodeName;
 use trellis_runtime::{Excuses, FaultPeriod};
 
-use super::{KvSession, locked};
+use super::KvSession;
 use crate::{StepError, StepResult};
 
 /// What checkpoints have waited for in vain.
@@ -28,7 +28,7 @@ impl KvSession {
             return;
         }
         let (written, silent) = tokio::join!(self.confirm_writer_works(), self.await_answers());
-        let mut state = locked(&self.unsettled);
+        let mut state = self.unsettled.lock();
         state.writer = written.err().map(|error| (error, self.acknowledgements()));
         let asked = self.store.healthy_nodes();
         state.silent.retain(|it| !asked.contains(it));
@@ -37,7 +37,7 @@ impl KvSession {
 
     /// Fails if the writer did not work at the last checkpoint, nor since.
     pub(super) fn confirm_writer_worked(&self) -> StepResult {
-        match &locked(&self.unsettled).writer {
+        match &self.unsettled.lock().writer {
             Some((error, count)) if *count == self.acknowledgements() => Err(error.clone()),
             _ => Ok(()),
         }
@@ -46,7 +46,7 @@ impl KvSession {
     /// A node that did not answer the clients before its fault.
     pub(super) fn unsettled_gap(&self) -> Option<Gap> {
         let healthy = self.store.healthy_nodes();
-        let state = locked(&self.unsettled);
+        let state = self.unsettled.lock();
         let node = state.silent.iter().find(|it| !healthy.contains(it))?;
         self.store.history().set_silent(node.as_str(), true);
         Some(Gap::SilentNode(node.to_string()))

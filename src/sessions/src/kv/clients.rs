@@ -1,12 +1,9 @@
 //! The clients of a history: starts and stops them, and follows their progress.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_clock::{Instant, timeout};
@@ -17,7 +14,6 @@ use trellis_settings::Limit;
 use super::{
     KvError, KvSession,
     client::Client,
-    locked,
     models::{ClientModel, Keys, model_of},
     preflight::preflight,
 };
@@ -83,11 +79,11 @@ impl Layout {
 
 impl Clients {
     pub(super) fn give_up_after(&self) -> Duration {
-        self.state().give_up_after.unwrap_or(GIVE_UP_AFTER)
+        self.state.lock().give_up_after.unwrap_or(GIVE_UP_AFTER)
     }
 
     pub(super) fn layout(&self) -> Option<Layout> {
-        self.state().layout.clone()
+        self.state.lock().layout.clone()
     }
 
     /// Returns to an earlier `layout`, whose clients forget what they have seen.
@@ -95,7 +91,7 @@ impl Clients {
         if let Some(layout) = &layout {
             layout.model.forget();
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.layout = layout;
         state.last_errors.clear();
     }
@@ -131,12 +127,8 @@ impl Clients {
     }
 
     pub(super) fn note_error(&self, node: &NodeName, error: &KvError) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.last_errors.insert(node.clone(), error.to_string());
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        locked(&self.state)
     }
 }
 
@@ -174,7 +166,7 @@ impl KvSession {
         if self.had_clients() {
             self.require_kind(kind)?;
         }
-        if self.clients.state().running.is_some() {
+        if self.clients.state.lock().running.is_some() {
             return Err(StepError::mistake("clients are running already"));
         }
         let nodes = self.store.members().len().max(1);
@@ -186,7 +178,7 @@ impl KvSession {
         let model = model_of(&self.store, kind, keys);
         self.store.connect(kind).await?;
         preflight(&self.store, &*model).await?;
-        self.clients.state().layout = Some(Layout {
+        self.clients.state.lock().layout = Some(Layout {
             clients,
             nodes,
             kind,
@@ -204,17 +196,17 @@ impl KvSession {
 
     /// Sets how long clients wait for an answer. The first client of each node, and the one that only writes, wait longer while that node is paused.
     pub fn give_up_after(&self, limit: Duration) {
-        self.clients.state().give_up_after = Some(limit);
+        self.clients.state.lock().give_up_after = Some(limit);
     }
 
     /// Whether clients were started, even if they have stopped.
     pub fn had_clients(&self) -> bool {
-        self.clients.state().layout.is_some()
+        self.clients.state.lock().layout.is_some()
     }
 
     /// The model of the clients. Without clients, steps can only have written keys.
     pub(super) fn model(&self) -> Arc<dyn ClientModel> {
-        match &self.clients.state().layout {
+        match &self.clients.state.lock().layout {
             Some(layout) => Arc::clone(&layout.model),
             None => Arc::new(Keys::default()),
         }
@@ -222,7 +214,7 @@ impl KvSession {
 
     /// Fails unless there were clients, and of this kind.
     pub(super) fn require_kind(&self, kind: ClientKind) -> StepResult {
-        let (doing, _) = match &self.clients.state().layout {
+        let (doing, _) = match &self.clients.state.lock().layout {
             None => return Err(no_clients()),
             Some(layout) if layout.kind == kind => return Ok(()),
             Some(layout) => layout.kind.words(),
@@ -234,7 +226,7 @@ impl KvSession {
 
     /// Starts the last clients again, unless they run.
     pub(super) fn resume_clients(&self) -> StepResult {
-        let mut state = self.clients.state();
+        let mut state = self.clients.state.lock();
         let layout = state.layout.clone().ok_or_else(no_clients)?;
         if state.running.is_some() {
             return Ok(());
@@ -284,7 +276,7 @@ impl KvSession {
     pub async fn stop_clients(&self) {
         // The recorder learns of it under the lock, so that no start can come between.
         let note_stop = |_: &_| self.store.recorder.clients_stopped();
-        let running = self.clients.state().running.take().inspect(note_stop);
+        let running = self.clients.state.lock().running.take().inspect(note_stop);
         if let Some((stop, tracker)) = running {
             stop.cancel();
             tracker.close();
@@ -359,7 +351,7 @@ impl KvSession {
     /// The number of successes, and the last error of each node.
     pub(super) fn progress(&self) -> String {
         let successes = self.clients.successes();
-        let state = self.clients.state();
+        let state = self.clients.state.lock();
         let errors = state.last_errors.iter();
         let errors = errors.map(|(node, text)| format!("\n  the last error of {node}: {text}"));
         errors.fold(
@@ -370,7 +362,7 @@ impl KvSession {
 
     /// Returns the token that a client cancels if it cannot go on.
     pub(super) fn require_running(&self) -> StepResult<CancellationToken> {
-        let state = self.clients.state();
+        let state = self.clients.state.lock();
         match &state.running {
             Some((stop, _)) => Ok(stop.clone()),
             None if state.layout.is_none() => Err(no_clients()),

@@ -3,11 +3,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use trellis_apps::{
     FileApp, ImpliedKeys, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState,
 };
@@ -66,7 +67,7 @@ impl FileKv {
     }
 
     fn view_of(&self, mut states: States) -> ReplicaView {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         seen.update(&mut states);
         let reports = |field| self.app.file().reports(field) && !seen.implied.is_dropped(field);
         let shows_followers = reports(ReplicaField::Leader);
@@ -119,7 +120,7 @@ impl ReplicatedKv for FileKv {
 
     fn lacks(&self, feature: KvFeature) -> Option<&'static str> {
         let file = self.app.file();
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = self.seen.lock();
         let reports = |field| file.reports(field) && !seen.implied.is_dropped(field);
         let (has, needed) = match feature {
             KvFeature::Keys if file.has_client() => (

@@ -6,7 +6,7 @@ use trellis_apps::with_answerers;
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeHandle, NodeName};
 
-use super::{KvError, locked, retry::Retry, store::Store, unreadable::Attempts};
+use super::{KvError, retry::Retry, store::Store, unreadable::Attempts};
 use crate::{StepError, StepResult};
 
 /// Earlier reads may use up the time of a step, which is no fault of the nodes that are read later. They get this much of it back: enough for a poll.
@@ -53,7 +53,7 @@ impl Purpose {
 
 impl<'a> FinalReads<'a> {
     pub(super) fn new(store: &'a Store, purpose: Purpose, within: Duration) -> Self {
-        *locked(&store.attempts) = Attempts::default();
+        *store.attempts.lock() = Attempts::default();
         Self {
             store,
             purpose,

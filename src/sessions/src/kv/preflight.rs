@@ -1,12 +1,13 @@
 //! The preflight of clients: shows that each operation does what it is taken for, before any verdict rests on it.
 
-use std::{fmt::Display, sync::Mutex, time::Duration};
+use std::{fmt::Display, time::Duration};
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use trellis_clock::timeout;
 
 use super::{
-    KvError, locked,
+    KvError,
     models::ClientModel,
     store::{Store, no_node},
 };
@@ -38,7 +39,7 @@ pub(super) async fn preflight(store: &Store, model: &dyn ClientModel) -> StepRes
         }
     });
     let seen = || {
-        let last = locked(&problem.0).clone();
+        let last = problem.0.lock().clone();
         let statements = store.port.last_statements().into_iter();
         statements.fold(last, |all, sent| format!("{all}\n  sent: {sent}"))
     };
@@ -89,7 +90,7 @@ impl Problem {
         if matches!(error, KvError::Client(_)) {
             return Err(error.into());
         }
-        *locked(&self.0) = format!("{place}: {error}");
+        *self.0.lock() = format!("{place}: {error}");
         Ok(())
     }
 }

@@ -1,11 +1,12 @@
 //! The evidence that a missing key needs. A misspelt read also finds nothing, so the same read must have given a value.
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
 
-use super::{ClientKind, KvSession, Read, locked, store::Store};
+use super::{ClientKind, KvSession, Read, store::Store};
 use crate::{Needs, StepError, StepResult};
 
 /// It is in no history, so no claim depends on which nodes have it.
@@ -47,7 +48,7 @@ impl KvSession {
 impl Store {
     pub(super) fn note_working_read(&self, node: &NodeHandle, read: Read) {
         if !self.is_working_read(node, read) {
-            locked(&self.working_reads).push((node.name().clone(), read));
+            self.working_reads.lock().push((node.name().clone(), read));
         }
     }
 
@@ -66,7 +67,9 @@ impl Store {
     }
 
     fn is_working_read(&self, node: &NodeHandle, read: Read) -> bool {
-        locked(&self.working_reads).contains(&(node.name().clone(), read))
+        self.working_reads
+            .lock()
+            .contains(&(node.name().clone(), read))
     }
 
     fn may_probe(&self) -> bool {
@@ -99,11 +102,11 @@ impl Store {
                     (Ok(None), Some(error)) => format!("its write failed: {error}"),
                     (Err(error), _) => format!("{node}: {error}"),
                 };
-                *locked(&last) = problem;
+                *last.lock() = problem;
                 self.await_leader().await;
             }
         });
-        let seen = || locked(&last).clone();
+        let seen = || last.lock().clone();
         let waiter = &self.waiter;
         let probed = waiter.supervised(Needs::AnyNode, GOAL, READ_WITHIN, &seen, tries);
         probed.await?.map_err(|_| {

@@ -7,11 +7,12 @@ use std::{
     ops::Range,
     path::Path,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use trellis_apps::with_answerers;
 use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
 use trellis_domain::NodeHandle;
@@ -19,7 +20,7 @@ use trellis_observation::ObservationHandle;
 use trellis_report::{ClusterEvent, Fact, OperationRecord};
 use trellis_runtime::{Cluster, Excuses, FaultKind, Journal, Symptom, Timeline, TimelineView};
 
-use super::{KvError, ReplicaObserver, locked};
+use super::{KvError, ReplicaObserver};
 
 /// How much of an error the history keeps.
 const ERROR_BYTES_MAX: usize = 300;
@@ -72,7 +73,7 @@ impl Recorder {
 
     /// The history, with the faults so far.
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
-        let mut history = locked(&self.0.history);
+        let mut history = self.0.history.lock();
         let view = self.0.timeline.view();
         if self.0.version.swap(view.version(), Ordering::Relaxed) != view.version() {
             history.replace_faults(self.faults(&view));
@@ -84,22 +85,22 @@ impl Recorder {
     pub(super) fn rewind(&self, mut history: History) {
         self.0.rewound_us.store(self.now_us(), Ordering::Relaxed);
         history.replace_faults(self.faults(&self.0.timeline.view()));
-        *locked(&self.0.history) = history;
+        *self.0.history.lock() = history;
     }
 
     pub(super) fn clients_started(&self) {
         assert!(!self.has_running_clients(), "clients start twice");
-        locked(&self.0.runs_us).push(self.now_us()..u64::MAX);
+        self.0.runs_us.lock().push(self.now_us()..u64::MAX);
     }
 
     pub(super) fn clients_stopped(&self) {
-        let mut runs_us = locked(&self.0.runs_us);
+        let mut runs_us = self.0.runs_us.lock();
         let open = runs_us.last_mut().filter(|run| run.end == u64::MAX);
         open.expect("only running clients are stopped").end = self.now_us();
     }
 
     pub(super) fn has_running_clients(&self) -> bool {
-        let runs_us = locked(&self.0.runs_us);
+        let runs_us = self.0.runs_us.lock();
         runs_us.last().is_some_and(|run| run.end == u64::MAX)
     }
 
@@ -108,12 +109,12 @@ impl Recorder {
     }
 
     pub(super) fn leader_changes(&self) -> usize {
-        locked(&self.0.leaders).len().saturating_sub(1)
+        self.0.leaders.lock().len().saturating_sub(1)
     }
 
     /// The leaders from `begin_us` to `end_us`.
     pub(super) fn leaders(&self, begin_us: u64, end_us: u64) -> Vec<String> {
-        let all = locked(&self.0.leaders);
+        let all = self.0.leaders.lock();
         let [first, last] = [begin_us, end_us].map(|at_us| all.partition_point(|it| it.0 <= at_us));
         all[first.saturating_sub(1)..last]
             .iter()
@@ -174,7 +175,7 @@ impl Recorder {
     }
 
     fn faults(&self, view: &TimelineView) -> Vec<FaultSpan> {
-        let runs_us = locked(&self.0.runs_us);
+        let runs_us = self.0.runs_us.lock();
         let rewound_us = self.0.rewound_us.load(Ordering::Relaxed);
         let faults = view.faults().iter().filter(|it| it.kind != FaultKind::Join);
         let spans = faults.map(|it| {
@@ -196,7 +197,7 @@ impl Recorder {
     async fn follow_leaders(self, replicas: ObservationHandle<ReplicaObserver>) {
         let mut views = replicas.snapshots();
         while let Some(view) = views.changed().await {
-            let mut all = locked(&self.0.leaders);
+            let mut all = self.0.leaders.lock();
             if let Some(leader) = &view.snapshot.leader
                 && all.last().is_none_or(|it| it.1 != leader.as_str())
             {

@@ -5,7 +5,7 @@ use trellis_clock::timeout;
 use trellis_consistency::{History, Operation};
 use trellis_domain::NodeHandle;
 
-use super::{KvSession, Read, checkpoint::Unsettled, clients::Layout, locked, writer::Overwrites};
+use super::{KvSession, Read, checkpoint::Unsettled, clients::Layout, writer::Overwrites};
 use crate::StepResult;
 
 /// The number of concurrent reads.
@@ -58,8 +58,8 @@ impl Past {
         }
         self.kv.store.recorder.rewind(history);
         self.kv.clients.rewind(self.layout.clone());
-        *locked(&self.kv.store.lasting_error) = None;
-        *locked(&self.kv.unsettled) = Unsettled::default();
+        *self.kv.store.lasting_error.lock() = None;
+        *self.kv.unsettled.lock() = Unsettled::default();
     }
 
     /// Reads the shared keys of the clients from `node`, before a write can hide a value that the crash has taken back.

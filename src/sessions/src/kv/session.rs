@@ -2,11 +2,12 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use opaque::Opaque;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, watch};
 use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
@@ -18,7 +19,6 @@ use super::{
     KvError, KvFeature, Read, ReplicaView, ReplicatedKv, WriteCounts,
     checkpoint::Unsettled,
     clients::Clients,
-    locked,
     store::Store,
     writer::{Overwrites, Writer},
 };
@@ -145,32 +145,38 @@ impl KvSession {
         work: impl Future<Output = ()>,
     ) -> StepResult {
         // An error from before this wait does not decide its kind.
-        self.state()
+        self.state
+            .lock()
             .last_error
             .take_if(|it| it.kind() == Some(VerdictKind::Mistake));
         let seen = || {
-            let error = self.state().last_error.clone();
+            let error = self.state.lock().last_error.clone();
             let error = error.map(|text| format!("; the last failed write: {text}"));
             self.store.describe(&self.latest()) + &error.unwrap_or_default()
         };
         let began = Instant::now();
         let acknowledged = self.acknowledgements();
-        let failed = self.state().failed_writes;
+        let failed = self.state.lock().failed_writes;
         let work = timeout(within, work);
         let waiter = &self.store.waiter;
         let done = waiter.watched(Needs::AnyNode, goal, within, seen, work);
         done.await?.map_err(|_| {
             // The writes of a broken driver say nothing about the nodes.
-            let cause = self.state().last_error.as_ref().and_then(StepError::kind);
+            let cause = self
+                .state
+                .lock()
+                .last_error
+                .as_ref()
+                .and_then(StepError::kind);
             let within = readable::rounded(within);
             let mut text = format!("waited {within:?} for {goal}; last seen: {}", seen());
             // With leaders, the view names the trouble.
             if !self.has(KvFeature::Leader)
                 && self.acknowledgements() == acknowledged
-                && self.state().failed_writes > failed
+                && self.state.lock().failed_writes > failed
             {
                 text.insert_str(0, "writes keep failing: ");
-                if let Some(error) = self.state().last_error.clone() {
+                if let Some(error) = self.state.lock().last_error.clone() {
                     self.store.note_lasting_error(&error);
                 }
             }
@@ -192,9 +198,9 @@ impl KvSession {
         work: impl Future<Output = ()>,
     ) -> StepResult<Evidence> {
         let began = Instant::now();
-        let before = self.state().acknowledgements.clone();
+        let before = self.state.lock().acknowledgements.clone();
         self.complete_within(goal, within, work).await?;
-        let now = self.state().acknowledgements.clone();
+        let now = self.state.lock().acknowledgements.clone();
         let new = now
             .iter()
             .map(|(node, count)| (node, count - before.get(node).unwrap_or(&0)));
@@ -203,7 +209,7 @@ impl KvSession {
 
     /// How many writes were acknowledged, repeated keys included.
     pub fn acknowledgements(&self) -> u64 {
-        self.state().acknowledgements.values().sum()
+        self.state.lock().acknowledgements.values().sum()
     }
 
     /// Every acknowledged key with its last value.
@@ -228,12 +234,12 @@ impl KvSession {
 
     /// Like [`KvSession::put`]. Without a value, it deletes the key.
     pub(super) async fn change(&self, key: &str, value: Option<&str>) -> Result<(), KvError> {
-        let turn = self.state().failed_writes;
+        let turn = self.state.lock().failed_writes;
         let result = match self.store.leader_or(turn) {
             Some(node) => self.change_through(node, key, value).await,
             None => Err(KvError::Unreachable("no node is running".to_owned())),
         };
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match &result {
             Ok(node) => *state.acknowledgements.entry(node.clone()).or_default() += 1,
             Err(error) => {
@@ -273,7 +279,7 @@ impl KvSession {
 
     /// Keeps `error` for the message of a missed deadline, and waits before a retry.
     pub(super) async fn pause_after(&self, error: &StepError) {
-        self.state().last_error = Some(error.clone());
+        self.state.lock().last_error = Some(error.clone());
         self.store.await_leader().await;
     }
 
@@ -286,7 +292,7 @@ impl KvSession {
     }
 
     pub(super) fn start_writer(&self, overwrites: Overwrites) -> StepResult {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.writer.is_some() {
             return Err(StepError::mistake("a background writer is running already"));
         }
@@ -296,32 +302,32 @@ impl KvSession {
 
     /// Stops the background writer after its current write; `None` if there is none.
     pub async fn stop_writing(&self) -> Option<WriteCounts> {
-        let writer = self.state().writer.take();
+        let writer = self.state.lock().writer.take();
         Some(writer?.stop().await)
     }
 
     /// Declares that the background writer needs no success in the end.
     #[doc(hidden)]
     pub fn allow_lasting_failure(&self) {
-        self.state().may_keep_failing = true;
+        self.state.lock().may_keep_failing = true;
     }
 
     pub(super) fn may_keep_failing(&self) -> bool {
-        self.state().may_keep_failing
+        self.state.lock().may_keep_failing
     }
 
     /// Those of the background writer; `None` if there is none.
     pub(super) fn overwrites(&self) -> Option<Overwrites> {
-        self.state().writer.as_ref().map(|it| it.overwrites)
+        self.state.lock().writer.as_ref().map(|it| it.overwrites)
     }
 
     pub(super) fn hold_writer(&self) -> Option<OwnedRwLockReadGuard<()>> {
-        self.state().writer.as_ref()?.hold()
+        self.state.lock().writer.as_ref()?.hold()
     }
 
     /// The counts of the background writer; `None` if there is none.
     pub(super) fn write_counts(&self) -> Option<watch::Receiver<WriteCounts>> {
-        let state = self.state();
+        let state = self.state.lock();
         state.writer.as_ref().map(|writer| writer.counts.clone())
     }
 
@@ -349,9 +355,5 @@ impl KvSession {
         };
         self.store.record(&leader, key, action()).await?;
         Ok(leader.name().clone())
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        locked(&self.state)
     }
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
@@ -11,6 +11,7 @@ use std::{
 
 use futures::future::join_all;
 use opaque::Opaque;
+use parking_lot::{Mutex, MutexGuard};
 use readable::counted;
 use trellis_consistency::{Action, ClientKind, History};
 use trellis_domain::{Evidence, NoEvidence, NodeHandle, NodeName};

@@ -11,7 +11,7 @@ use trellis_report::Fact;
 use trellis_requests::response_in;
 use trellis_runtime::FaultKind;
 
-use super::{KvSession, locked, store::Store};
+use super::{KvSession, store::Store};
 
 /// What a search wants from a run of the command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,14 +92,14 @@ impl KvSession {
     /// The error that the store has kept giving, if that has failed a step.
     #[doc(hidden)]
     pub fn lasting_error(&self) -> Option<String> {
-        locked(&self.store.lasting_error).clone()
+        self.store.lasting_error.lock().clone()
     }
 }
 
 impl Store {
     pub(super) fn note_lasting_error(&self, error: &impl Display) {
         let text = readable::masked(response_in(&error.to_string())).into_owned();
-        *locked(&self.lasting_error) = Some(text.clone());
+        *self.lasting_error.lock() = Some(text.clone());
         if self.trial.is_some() {
             let fact = || vec![Fact::new(LASTING_ERROR, None, text)];
             self.cluster.journal().observe(fact);

@@ -12,7 +12,6 @@ use trellis_domain::{NodeHandle, NodeName, VerdictKind};
 use super::{
     KvError, Read,
     final_reads::{FinalReads, Purpose},
-    locked,
     port::perform,
     store::Store,
 };
@@ -72,7 +71,7 @@ impl Query {
     /// Sends it as one of the final reads, and returns its action with the result.
     pub(super) async fn attempt(self, store: &Store, node: &NodeHandle) -> Result<Action, KvError> {
         let result = self.send(store, node).await;
-        let mut attempts = locked(&store.attempts);
+        let mut attempts = store.attempts.lock();
         match &result {
             Ok(done) => {
                 attempts.failed = None;
@@ -150,7 +149,7 @@ pub(super) async fn explained<T>(
     if has_fault {
         return Err(error);
     }
-    let suspects = locked(&store.attempts).suspects(reads.nodes(), first);
+    let suspects = store.attempts.lock().suspects(reads.nodes(), first);
     let explanation = Box::pin(async {
         for (node, query) in suspects {
             if query.send(store, &node).await.is_err() {
@@ -205,7 +204,7 @@ impl Unread<'_> {
     /// Another query that should work, and whether the store refuses writes. If the node has given no key, this writes one, which is no part of the history.
     async fn control(&self) -> (Option<Query>, bool) {
         let store = self.reads.store;
-        let served = locked(&store.attempts).served.remove(self.node.name());
+        let served = store.attempts.lock().served.remove(self.node.name());
         let served = served.filter(|it| *it != self.query);
         let needs_key = served.is_none() && self.is_of_key();
         let Some(writer) = store.leader_or(0).filter(|_| needs_key) else {
@@ -234,7 +233,7 @@ impl Unread<'_> {
     /// The error of the query, if it lasts and the node has not asked for patience.
     async fn lasting_error(&self, is_enough: bool) -> Option<KvError> {
         let began = Instant::now();
-        let served_at = locked(&self.reads.store.attempts).served_at;
+        let served_at = self.reads.store.attempts.lock().served_at;
         let failing_since = served_at.unwrap_or(self.reads.began);
         let mut patience = FAILS_FOR;
         let mut rounds = 0;
@@ -288,7 +287,7 @@ impl Unread<'_> {
     fn has_served_before(&self) -> bool {
         let store = self.reads.store;
         let name = self.node.name();
-        let serves_some = locked(&store.attempts).served.contains_key(name);
+        let serves_some = store.attempts.lock().served.contains_key(name);
         let counts = |it: Operation| {
             let has_key = it.action.is_read() && it.key.as_str() == self.query.key;
             it.outcome == Outcome::Ok && it.answerer() == name.as_str() && (has_key || !serves_some)
@@ -312,7 +311,7 @@ impl Unread<'_> {
         let has_value = |it: Operation| {
             it.outcome == Outcome::Ok && matches!(it.action, Action::Read { value: Some(_) })
         };
-        let has_working_read = !locked(&store.working_reads).is_empty();
+        let has_working_read = !store.working_reads.lock().is_empty();
         !self.is_of_key() || has_working_read || store.history().operations().any(has_value)
     }
 }

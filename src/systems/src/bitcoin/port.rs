@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use trellis_bootstrap::Application;
@@ -175,7 +176,7 @@ impl ChainDeployment for Bitcoin {
         let source = self.app.source(node)?;
         let rpc = source.rpc();
         if others.is_empty() {
-            let again = self.lock().remove(node.name()).unwrap_or_default();
+            let again = self.refused.lock().remove(node.name()).unwrap_or_default();
             for address in again {
                 rpc.keep_connected(&address).await?;
                 // The node itself would reconnect much later.
@@ -191,7 +192,7 @@ impl ChainDeployment for Bitcoin {
         let added = added.into_iter().map(|added| added.addednode);
         for address in added.filter(|address| others.contains(address)) {
             rpc.forget_peer(&address).await?;
-            let mut refused = self.lock();
+            let mut refused = self.refused.lock();
             let refused = refused.entry(node.name().clone()).or_default();
             refused.insert(address);
         }
@@ -208,12 +209,6 @@ impl ChainDeployment for Bitcoin {
     async fn chain_info(&self, node: &NodeHandle) -> StepResult<String> {
         let info = self.app.source(node)?.rpc().blockchain_info().await?;
         Ok(format!("{info:?}"))
-    }
-}
-
-impl Bitcoin {
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeName, BTreeSet<String>>> {
-        self.refused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

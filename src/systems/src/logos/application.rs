@@ -12,10 +12,11 @@ mod releases;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::SystemTime,
 };
 
+use parking_lot::Mutex;
 use thiserror::Error;
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::{

@@ -1,7 +1,6 @@
 //! The providers of the Blend service that a genesis block declares.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use trellis_apps::AppFile;
 use trellis_bootstrap::{Address, Document, DynError, NodePort, Placement, Transport};
@@ -51,13 +50,13 @@ impl Provider {
             .ports
             .get(&"blend".parse()?)
             .ok_or("a Blend provider needs the port `blend`; add it to the application file")?;
-        *self.address.lock().unwrap_or_else(PoisonError::into_inner) = port.address.clone();
+        *self.address.lock() = port.address.clone();
         Ok(())
     }
 
     /// Its entry in the operation `genesis`. It locks the note with the index `output`.
     pub(super) fn for_driver(&self, output: usize) -> Value {
-        let address = self.address.lock().unwrap_or_else(PoisonError::into_inner);
+        let address = self.address.lock();
         json!({
             "locator": multiaddress::text(&address, Transport::Udp),
             "provider_id": hex::encode(self.id),
@@ -67,11 +66,7 @@ impl Provider {
 
     /// `zk_id` owns the note.
     pub(super) fn declaration(&self, zk_id: Bytes32, locked_note: Bytes32, note_field: &str) -> Op {
-        let locator = self
-            .address
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let locator = self.address.lock().clone();
         Op::Declaration {
             locator,
             provider: self.id,

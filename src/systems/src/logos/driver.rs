@@ -1,10 +1,8 @@
 //! What a Logos chain tells the program of `[chain_driver]`: the content of its genesis block, and its keys.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use trellis_apps::ChainProgram;
@@ -43,7 +41,7 @@ impl GenesisBlocks {
             "outputs": outputs.collect::<Value>(),
             "providers": providers.collect::<Value>(),
         });
-        let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut blocks = self.0.lock();
         let block = blocks.entry(operation.to_string()).or_insert_with(|| {
             operation["deployment"] = deployment()?.into();
             let made: Made = program.ask_before_start(&operation, r#"{"block": "YAML"}"#)?;
@@ -61,7 +59,7 @@ pub(super) fn with_keys(
 ) -> ProgramDriver {
     let deployments = Mutex::new(BTreeMap::new());
     ProgramDriver::new(program, move |cluster, node, inputs| {
-        let mut deployments = deployments.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut deployments = deployments.lock();
         let deployment = deployments
             .entry(node.kind.clone())
             .or_insert_with(|| app.for_kind(node.kind.as_ref()).deployment(cluster).ok());

@@ -5,9 +5,9 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use parking_lot::Mutex;
 use ring::{
     rand::SystemRandom,
     signature::{Ed25519KeyPair, KeyPair as _},
@@ -115,7 +115,7 @@ impl KeySupply {
         file: &AppFile,
         holders: BTreeSet<Holder>,
     ) -> StepResult<ChainKeys> {
-        let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut keys = self.0.lock();
         if keys.is_empty() {
             *keys = listed(file)?;
         }
@@ -207,13 +207,9 @@ impl ChainKeys {
         Ok(Self(Mutex::new(assigned)))
     }
 
-    fn assigned(&self) -> MutexGuard<'_, Assigned> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The public key of `holder`, which gets a spare one if it has none.
     pub(super) fn public(&self, holder: &Holder) -> StepResult<String> {
-        let Assigned { held, spare, .. } = &mut *self.assigned();
+        let Assigned { held, spare, .. } = &mut *self.0.lock();
         if !held.contains_key(&holder.name) {
             let key = spare.pop().ok_or_else(|| {
                 StepError::mistake(format!(
@@ -228,7 +224,7 @@ impl ChainKeys {
 
     /// The secret key that belongs to `public`, if that has a holder.
     pub(super) fn secret(&self, public: &str) -> Option<String> {
-        let assigned = self.assigned();
+        let assigned = self.0.lock();
         let pair = assigned.held.values().find(|it| it.public == public)?;
         Some(pair.secret.clone())
     }
@@ -239,7 +235,7 @@ impl ChainKeys {
             held,
             stakes,
             spare,
-        } = &*self.assigned();
+        } = &*self.0.lock();
         let shared = held.iter().filter(|(name, _)| !stakes.contains(*name));
         let own = held.get(&Holder::stake(node).name).into_iter();
         own.chain(shared.map(|(_, key)| key))

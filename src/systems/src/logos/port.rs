@@ -4,11 +4,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::SystemTime,
 };
 
 use devchain::{DevchainClient, Genesis};
+use parking_lot::Mutex;
 use trellis_apps::ChainProgram;
 use trellis_bootstrap::Application;
 use trellis_chain::{ChainObserverConfig, ChainSource, ReportedWallets, StartAt, http::HttpConfig};
@@ -131,7 +132,7 @@ impl LogosPort {
         overrides: &BTreeMap<String, String>,
     ) -> StepResult {
         let key = format!("{options:?} {kind:?} {overrides:?}");
-        let accepted = || self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        let accepted = || self.accepted.lock();
         if accepted().contains(&key) {
             return Ok(());
         }

@@ -5,10 +5,11 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::UNIX_EPOCH,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{net::UdpSocket, task::JoinHandle};
 
 const PACKET_BYTES: usize = 48;
@@ -103,7 +104,7 @@ fn answer(request: &[u8; PACKET_BYTES], unix_ns: i128) -> Vec<u8> {
 }
 
 fn lock(offsets: &Mutex<Offsets>) -> MutexGuard<'_, Offsets> {
-    offsets.lock().unwrap_or_else(PoisonError::into_inner)
+    offsets.lock()
 }
 
 #[cfg(test)]

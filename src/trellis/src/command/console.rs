@@ -4,10 +4,10 @@ use std::{
     fmt,
     io::{self, Write as _},
     panic,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use trellis_bootstrap::Progress;
 
@@ -110,13 +110,13 @@ impl Console {
 
     /// Shows no more waits, because other progress is shown.
     pub(crate) fn hide_waits(&self) {
-        *self.waited.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.waited.lock() = None;
     }
 }
 
 impl Progress for Console {
     fn waiting(&self, goal: &str, seen: &dyn fmt::Display, left: Duration) {
-        let mut waited = self.waited.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waited = self.waited.lock();
         if waited.is_some_and(|waited| waited.elapsed() >= WAITING_EVERY) {
             *waited = Some(Instant::now());
             let left = left.as_secs();

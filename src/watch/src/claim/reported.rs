@@ -1,10 +1,8 @@
 //! What the nodes have reported so far. A missing value means "no" only if its name is known to be right.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use trellis_requests::{NoAnswer, Spelling, ValueReader};
 
@@ -38,7 +36,7 @@ impl Reported {
     }
 
     pub(super) fn add(&self, reading: &Reading) {
-        let mut labels = self.labels();
+        let mut labels = self.labels.lock();
         if !labels.contains_key(&reading.label) {
             labels.insert(reading.label.clone(), reading.request.key());
         }
@@ -49,7 +47,7 @@ impl Reported {
     }
 
     pub(super) fn has(&self, reading: &Reading) -> bool {
-        let is_found = self.labels().contains_key(&reading.label);
+        let is_found = self.labels.lock().contains_key(&reading.label);
         is_found && self.misspelling(reading).is_none()
     }
 
@@ -61,12 +59,8 @@ impl Reported {
     }
 
     fn misspelling(&self, reading: &Reading) -> Option<String> {
-        let (labels, label) = (self.labels(), &reading.label);
+        let (labels, label) = (self.labels.lock(), &reading.label);
         self.spelling()
             .doubt(labels.get(label)?, reading.value.as_ref()?, label)
-    }
-
-    fn labels(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
-        self.labels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

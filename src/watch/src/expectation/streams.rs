@@ -6,7 +6,7 @@ use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{Answer, Request, shortened};
 
-use super::{Expectation, Outcome, SHOWN_CHARS_MAX, lock, problem};
+use super::{Expectation, Outcome, SHOWN_CHARS_MAX, problem};
 use crate::{
     view::{ANSWER_WITHIN, Reading},
     watcher::Problem,
@@ -45,7 +45,7 @@ impl Expectation {
     /// If the stream of `response` is open, reads on until it ends, but no longer than a poll may take.
     pub fn take_rest_of(&self, response: &Response) -> Option<Ending> {
         let Followed { call, ending, .. } =
-            lock(&self.streams).remove(response.client.node().name())?;
+            self.streams.lock().remove(response.client.node().name())?;
         let within = response.request.longest_limit().unwrap_or(ANSWER_WITHIN);
         Some(Box::pin(async move {
             match timeout(within, ending).await {
@@ -58,7 +58,7 @@ impl Expectation {
 
     /// Whether the stream of `node` has passed the size limit without meeting it.
     pub(crate) fn has_overflowed(&self, node: &NodeName) -> bool {
-        lock(&self.settled).get(node).is_some_and(Result::is_err)
+        self.settled.lock().get(node).is_some_and(Result::is_err)
     }
 
     /// Judges the events so far, and keeps their stream if it is of further use.
@@ -82,13 +82,13 @@ impl Expectation {
         };
         let is_met = self.is_met(call.request(), &outcome);
         if is_met && searched.is_some() {
-            lock(&self.settled).insert(node.clone(), outcome.clone());
+            self.settled.lock().insert(node.clone(), outcome.clone());
         }
         // Only a new request can bring another status or other headers.
         let has_good_status = matches!(call.stream_begins().await, 200..300);
         if is_met || has_good_status && self.reads_body(call.request()) {
             stream.judged = Some((count, outcome.clone()));
-            lock(&self.streams).insert(node, stream);
+            self.streams.lock().insert(node, stream);
         }
         outcome
     }
@@ -112,7 +112,9 @@ impl Expectation {
         }
         // A new stream would lack these events, or pass the limit again.
         if (is_met || is_too_large) && self.reads_body(call.request()) {
-            lock(&self.settled).insert(call.client.node().name().clone(), outcome.clone());
+            self.settled
+                .lock()
+                .insert(call.client.node().name().clone(), outcome.clone());
         }
         outcome
     }

@@ -2,16 +2,14 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use futures::{
     FutureExt as _,
     future::{BoxFuture, join_all},
 };
+use parking_lot::Mutex;
 use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{task::JoinHandle, time::sleep};
 use trellis_domain::{Endpoint, NodeInventory, NodeName, NodeSighting, NodeState, Origin};
@@ -220,11 +218,11 @@ struct TestHost {
 
 impl WatchHost for TestHost {
     fn spawn(&self, _: String, task: BoxFuture<'static, ()>) {
-        self.tasks.lock().unwrap().push(tokio::spawn(task));
+        self.tasks.lock().push(tokio::spawn(task));
     }
 
     fn excuses(&self) -> BTreeMap<NodeName, String> {
-        self.excuses.lock().unwrap().clone()
+        self.excuses.lock().clone()
     }
 }
 
@@ -234,13 +232,13 @@ async fn a_fault_excuses_its_node_only_and_only_while_it_lasts() {
         let other: fn(usize) -> u16 = if is_other_silent { |_| SILENT } else { |_| 200 };
         let nodes = Nodes::serve(&[|_| SILENT, other]);
         let host = Arc::new(TestHost::default());
-        *host.excuses.lock().unwrap() = [(name(0), "full disk".to_owned())].into();
+        *host.excuses.lock() = [(name(0), "full disk".to_owned())].into();
         let watcher = Watcher::new(nodes.app, nodes.inventory, Arc::clone(&host) as _);
         let limit = Duration::from_secs(1);
         let mut guard = watcher.guard(answer("every node"), limit);
         if !is_other_silent {
             guard.hold(limit + 2 * POLL_EVERY, false).await.unwrap();
-            host.excuses.lock().unwrap().clear();
+            host.excuses.lock().clear();
         }
         let gap = guard.breached().await.to_string();
         let silent = name(usize::from(is_other_silent));
@@ -253,7 +251,7 @@ async fn a_guard_whose_host_has_ended_proves_nothing_and_reports_no_breach() {
     let (nodes, host) = (Nodes::serve(&[|_| 200]), Arc::new(TestHost::default()));
     let watcher = Watcher::new(nodes.app, nodes.inventory, Arc::clone(&host) as _);
     let mut guard = watcher.guard(answer("every node"), SILENCE_MAX);
-    let tasks = std::mem::take(&mut *host.tasks.lock().unwrap());
+    let tasks = std::mem::take(&mut *host.tasks.lock());
     assert_eq!(tasks.len(), 2, "a poller and the guard");
     for task in tasks {
         task.abort();

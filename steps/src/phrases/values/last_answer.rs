@@ -1,7 +1,8 @@
 //! The last answer, for the phrases about `the answer`.
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use trellis_apps::{Ending as Rest, Part, Response, Section};
 use trellis_domain::VerdictKind;
@@ -71,7 +72,7 @@ pub(super) fn keep_rest(world: &mut TrellisWorld, rest: Option<Rest>) {
 /// Completes the last answer, for a step that reads its body.
 pub(super) async fn read_rest(world: &mut TrellisWorld) -> StepResult {
     let rest = &mut world.extension_mut::<LastAnswer>().rest;
-    if let Some(rest) = rest.get_mut().ok().and_then(Option::take) {
+    if let Some(rest) = rest.get_mut().take() {
         let whole = world.interruptible(rest).await??;
         conceal_planned_secrets(world, &whole).await;
         world.extension_mut::<LastAnswer>().response = Some(Arc::new(whole));

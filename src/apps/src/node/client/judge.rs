@@ -2,8 +2,9 @@
 //!
 //! What the user wrote comes first, and then the standard of JSON-RPC. A guess comes last, and makes a response unknown.
 
-use std::{sync::MutexGuard, time::Duration};
+use std::time::Duration;
 
+use parking_lot::MutexGuard;
 use trellis_requests::{
     Answer, Fields, Guess, Purpose, Received, Request, RequestKind, Sign, is_empty, is_only_error,
     json, rpc,

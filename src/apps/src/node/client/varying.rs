@@ -3,10 +3,11 @@
 use std::{
     cell::{Cell, RefCell},
     ops::Range,
-    sync::{Mutex, PoisonError, atomic::Ordering},
+    sync::atomic::Ordering,
 };
 
 use minijinja::{Environment, Value};
+use parking_lot::Mutex;
 use trellis_requests::{
     Escape, Request, SEQUENCE, Variables,
     template::{changing, limits::is_shallow},
@@ -74,7 +75,7 @@ impl Varying {
     }
 
     fn next_number(&self, client: &NodeClient) -> u64 {
-        let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut numbers = self.numbers.lock();
         if numbers.is_empty() {
             *numbers = client.take_numbers(fastrand::Rng::with_seed(numbers.end).u64(1..=RUN_MAX));
         }

@@ -1,11 +1,8 @@
 //! The error output of a driver or console.
 
-use std::{
-    io, mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{io, mem, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::{io::Interest, net::unix::pipe::Receiver, process::ChildStderr, task::JoinHandle};
 use trellis_clock::timeout;
 
@@ -45,7 +42,7 @@ impl ErrorOutput {
                 break;
             }
         }
-        let bytes = mem::take(&mut *self.pipe.last_bytes());
+        let bytes = mem::take(&mut *self.pipe.last_bytes.lock());
         format!("\n{}", String::from_utf8_lossy(&bytes))
             .trim_end()
             .to_owned()
@@ -78,18 +75,12 @@ impl Pipe {
     }
 
     fn read(&self) -> io::Result<usize> {
-        let mut bytes = self.last_bytes();
+        let mut bytes = self.last_bytes.lock();
         let mut part = [0; BYTES_MAX];
         let length = rustix::io::read(&self.receiver, &mut part)?;
         bytes.extend(&part[..length]);
         let surplus = bytes.len().saturating_sub(BYTES_MAX);
         bytes.drain(..surplus);
         Ok(length)
-    }
-
-    fn last_bytes(&self) -> MutexGuard<'_, Vec<u8>> {
-        self.last_bytes
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

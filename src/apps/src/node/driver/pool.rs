@@ -3,12 +3,13 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::{self, Notify, OwnedSemaphorePermit, Semaphore};
 use trellis_clock::{Instant, timeout, timeout_at};
@@ -60,7 +61,7 @@ impl Drivers {
         within: Duration,
     ) -> Result<Lease, KeyError> {
         let pool = {
-            let mut pools = lock(&self.0);
+            let mut pools = self.0.lock();
             let cluster = launch.client.map(|it| &it.cluster);
             let renewals = cluster.map_or(0, |it| it.driver_renewals.load(Ordering::Relaxed));
             if std::mem::replace(&mut pools.renewals, renewals) != renewals {
@@ -85,7 +86,7 @@ impl Drivers {
 
     /// Kills each driver as soon as no operation uses its command.
     pub(crate) fn end(&self) {
-        lock(&self.0).by_command.clear();
+        self.0.lock().by_command.clear();
     }
 }
 
@@ -104,7 +105,7 @@ impl Pool {
         let mut grow_at = Instant::now() + BUSY_FOR;
         let mut starting = self.starting.lock().await;
         loop {
-            if let Some(idle) = lock(&self.idle).pop() {
+            if let Some(idle) = self.idle.lock().pop() {
                 return Ok(idle);
             }
             if let Some((driver, _)) = &mut *starting {
@@ -144,11 +145,7 @@ impl Lease {
 
     /// Leaves the driver for the next operation.
     pub(crate) fn release(self) {
-        lock(&self.pool.idle).push(self.driver);
+        self.pool.idle.lock().push(self.driver);
         self.pool.returned.notify_one();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

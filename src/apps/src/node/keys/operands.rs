@@ -1,6 +1,6 @@
 //! Operands in statements: their type, the quotes that Trellis cannot add, and what was sent in the end.
 
-use std::sync::{LazyLock, PoisonError};
+use std::sync::LazyLock;
 
 use regex::Regex;
 use trellis_requests::{Escape, Request, RequestKind, Variables, data, template};
@@ -14,10 +14,7 @@ const STATEMENTS_KEPT: usize = 6;
 impl KeyConnection {
     /// The last statements that consoles and the input of commands have got.
     pub fn last_statements(&self) -> Vec<String> {
-        self.statements
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.statements.lock().clone()
     }
 }
 
@@ -117,10 +114,7 @@ impl NodeClient {
         // The clients of a history send too many, and have passed the preflight.
         if let Some(connection) = self.connection.as_ref().filter(|it| !it.is_patient) {
             let statement = statement();
-            let mut kept = connection
-                .statements
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut kept = connection.statements.lock();
             if kept.len() == STATEMENTS_KEPT {
                 kept.remove(0);
             }

@@ -1,10 +1,8 @@
 //! The requests with which a node of the Bitcoin family is compared with others.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, UNIX_EPOCH},
-};
+use std::time::{Duration, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::BitcoinSource;
@@ -39,7 +37,7 @@ impl BitcoinSource {
     pub(super) async fn position(&self) -> Result<BlockPosition, SourceError> {
         let info = self.rpc.blockchain_info().await?;
         let mut tip = BlockPosition::new(info.bestblockhash, info.blocks);
-        let last = self.last_tip().clone();
+        let last = self.compared.last.lock().clone();
         let header = match last.filter(|it| it.info.bestblockhash == tip.id && it.header.is_ok()) {
             Some(last) => last.header,
             None => {
@@ -50,7 +48,7 @@ impl BitcoinSource {
             }
         };
         tip.parent = header.iter().flatten().find_map(|it| it.previousblockhash);
-        *self.last_tip() = Some(Tip { info, header });
+        *self.compared.last.lock() = Some(Tip { info, header });
         Ok(tip)
     }
 
@@ -59,7 +57,7 @@ impl BitcoinSource {
         tip: &BlockPosition,
         recent: Duration,
     ) -> Result<Freshness, SourceError> {
-        let Some(Tip { info, header }) = self.last_tip().clone() else {
+        let Some(Tip { info, header }) = self.compared.last.lock().clone() else {
             return Ok(Freshness::default());
         };
         let made = header?.and_then(|it| it.time);
@@ -92,12 +90,5 @@ impl BitcoinSource {
         self.rpc
             .call("getblockheader", json!([id.to_string()]))
             .await
-    }
-
-    fn last_tip(&self) -> MutexGuard<'_, Option<Tip>> {
-        self.compared
-            .last
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

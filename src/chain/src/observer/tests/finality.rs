@@ -1,6 +1,6 @@
 //! Final blocks that nodes keep, lose and replace.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 
 use super::*;
 
@@ -106,12 +106,12 @@ async fn a_node_that_comes_back_wiped_or_restored_has_replaced_nothing() {
         node.grow(10, 1);
         let restored = Arc::new(Mutex::new(None));
         let last_restore = Arc::clone(&restored);
-        let config = from_genesis().with_restores(move |_| (starts, *last_restore.lock().unwrap()));
+        let config = from_genesis().with_restores(move |_| (starts, *last_restore.lock()));
         let observation = Observation::start(config, &[&node]);
         observation.poll().await;
         node.set_fault(Fault::Refuses);
         observation.poll().await;
-        *restored.lock().unwrap() = is_restored.then_some(Duration::ZERO);
+        *restored.lock() = is_restored.then_some(Duration::ZERO);
         node.follow(&other);
         node.set_fault(Fault::None);
         observation.poll().await;

@@ -1,12 +1,9 @@
 //! A simulated node: chains that are functions of time, behind distance, limits, outages and a balancer.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use node_http::{RateLimit, needs_new_connection};
+use parking_lot::Mutex;
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
@@ -120,7 +117,7 @@ impl SimulatedNode {
     }
 
     pub(super) fn refused_requests(&self) -> usize {
-        self.requests.lock().unwrap().refused
+        self.requests.lock().refused
     }
 
     /// The chain of its highest backend.
@@ -158,7 +155,7 @@ impl SimulatedNode {
                 kept,
                 recent,
                 refused,
-            } = &mut *self.requests.lock().unwrap();
+            } = &mut *self.requests.lock();
             recent.retain(|it| now - *it < Duration::from_secs(1));
             recent.push_back(now);
             let is_allowed = !is_down && access.per_second.is_none_or(|it| recent.len() <= it);
@@ -218,7 +215,7 @@ impl ChainSource for SimulatedNode {
 
     async fn tip_position(&self) -> Result<BlockPosition, SourceError> {
         let chain = self.request().await?;
-        *self.freshness.lock().unwrap() = Freshness {
+        *self.freshness.lock() = Freshness {
             age: (self.gives_times()).then_some(chain.age + self.network.history.fast_clock),
             interval: self.network.stated_pace(),
             is_steady: !self.network.is_quiet,
@@ -236,7 +233,7 @@ impl ChainSource for SimulatedNode {
         if self.access.freshness_is_asked {
             self.request().await?;
         }
-        let mut freshness = *self.freshness.lock().unwrap();
+        let mut freshness = *self.freshness.lock();
         if freshness.age > Some(recent) {
             freshness.interval = self.interval.up_to(tip.id, |id| self.date(id)).await?;
         }

@@ -1,10 +1,8 @@
 //! The claim that nodes stay synced, and later questions to one observer.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use trellis_clock::Instant;
 use trellis_macros::async_trait;
@@ -214,7 +212,7 @@ struct Changing(Arc<Mutex<Vec<ObservedSource<SyncSource>>>>);
 #[async_trait]
 impl SourceProvider<SyncSource> for Changing {
     async fn sources(&self) -> Result<Vec<ObservedSource<SyncSource>>, DynError> {
-        Ok(self.0.lock().unwrap().clone())
+        Ok(self.0.lock().clone())
     }
 }
 
@@ -231,8 +229,7 @@ async fn a_node_that_comes_and_goes_does_not_hide_another_that_stops() {
     let restarts = async {
         for node in restarted {
             for node in [vec![node], Vec::new()] {
-                *sources.0.lock().unwrap() =
-                    [SyncSource::all(node, Vec::new()), lasting.clone()].concat();
+                *sources.0.lock() = [SyncSource::all(node, Vec::new()), lasting.clone()].concat();
                 sleep(Duration::from_secs(2)).await;
             }
         }
@@ -255,7 +252,7 @@ async fn a_node_that_starts_later_has_time_to_catch_up() {
         let start = async {
             sleep(Duration::from_secs(20)).await;
             let later = SyncSource::all(vec![later], Vec::new());
-            sources.0.lock().unwrap().extend(later);
+            sources.0.lock().extend(later);
         };
 
         let claim = lapse_of(SyncInvariant::new(watch, SILENCE_MAX, |_| None), 120);

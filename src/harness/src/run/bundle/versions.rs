@@ -7,11 +7,12 @@ use std::{
     io::{self, Read as _},
     path::{Path, PathBuf},
     process::Stdio,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
 use digest_io::IoWrapper;
+use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::process::Command;
 use trellis_bootstrap::find_program;
@@ -104,7 +105,7 @@ impl Checksums {
         let mut file = File::open(program)?;
         let metadata = file.metadata()?;
         let state = (program.to_owned(), metadata.len(), metadata.modified()?);
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if let Some(checksum) = known.get(&state) {
             return Ok(checksum.clone());
         }

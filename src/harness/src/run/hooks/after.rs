@@ -1,9 +1,6 @@
 //! The `after` hook: judges an attempt, keeps its evidence, and releases its cluster.
 
-use std::{
-    path::Path,
-    sync::{Arc, PoisonError},
-};
+use std::{path::Path, sync::Arc};
 
 use cucumber::event::ScenarioFinished;
 use trellis_bootstrap::in_one_line;
@@ -124,10 +121,7 @@ impl Context {
                 .pack(world, &key.scenario, has_passed_steps, circumstances)
                 .await;
         }
-        self.evidence
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(key, evidence);
+        self.evidence.lock().insert(key, evidence);
         let mut errors = look.errors(&incidents);
         errors.extend(release_error.iter().map(ToString::to_string));
         if has_passed_steps && !errors.is_empty() {

@@ -75,7 +75,7 @@ impl TrellisWorld {
     /// Records that the cluster has a copy of a snapshot, and has given it to `nodes`.
     #[doc(hidden)]
     pub fn note_restored(&self, name: &SnapshotName, nodes: &[NodeName]) {
-        let state = &mut *self.attempt.snapshots.state();
+        let state = &mut *self.attempt.snapshots.0.lock();
         let Some(snapshot) = state.known.get_mut(name) else {
             state.restored.retain(|node, _| !nodes.contains(node));
             return;
@@ -89,13 +89,13 @@ impl TrellisWorld {
 
     /// Fails if a node that runs for the first time since it got a snapshot lacks the block of that snapshot. Called after each step, since many steps start nodes.
     pub(crate) async fn confirm_restored(&self) -> StepResult {
-        let restored = self.attempt.snapshots.state().restored.clone();
+        let restored = self.attempt.snapshots.0.lock().restored.clone();
         for (name, manifest) in restored {
             let node = self.cluster()?.node(&name)?;
             if node.state != NodeState::Running {
                 continue;
             }
-            self.attempt.snapshots.state().restored.remove(&name);
+            self.attempt.snapshots.0.lock().restored.remove(&name);
             let (Ok(chain), Some(block)) = (self.chain(), &manifest.block) else {
                 continue;
             };
@@ -112,7 +112,7 @@ impl TrellisWorld {
 
     /// A snapshot of this scenario, or else one in the snapshot folder.
     async fn find_snapshot(&self, name: &SnapshotName) -> StepResult<Option<Snapshot>> {
-        let known = self.attempt.snapshots.state().known.get(name).cloned();
+        let known = self.attempt.snapshots.0.lock().known.get(name).cloned();
         let (None, Some(folder)) = (&known, self.suite.snapshots.clone()) else {
             return Ok(known);
         };
@@ -124,7 +124,7 @@ impl TrellisWorld {
             is_in_cluster: false,
             file: Some(Ok(stored)),
         };
-        let known = &mut self.attempt.snapshots.state().known;
+        let known = &mut self.attempt.snapshots.0.lock().known;
         known.insert(name.clone(), snapshot.clone());
         Ok(Some(snapshot))
     }

@@ -58,7 +58,7 @@ impl TrellisWorld {
                 is_in_cluster: true,
                 file,
             };
-            self.attempt.snapshots.state().known.insert(name, snapshot);
+            self.attempt.snapshots.0.lock().known.insert(name, snapshot);
         }
         Ok(())
     }
@@ -66,7 +66,7 @@ impl TrellisWorld {
     /// Writes the snapshots that only the cluster has to files, before it is released. A failure is reported by the step that needs the snapshot.
     pub(crate) async fn keep_snapshots(&self) -> StepResult {
         let cluster = self.cluster()?;
-        let mut known = std::mem::take(&mut *self.attempt.snapshots.state()).known;
+        let mut known = std::mem::take(&mut *self.attempt.snapshots.0.lock()).known;
         for snapshot in known.values_mut() {
             snapshot.is_in_cluster = false;
             if snapshot.file.is_none() {
@@ -76,7 +76,7 @@ impl TrellisWorld {
                 snapshot.file = Some(file.map_err(|error| error.to_string()));
             }
         }
-        self.attempt.snapshots.state().known = known;
+        self.attempt.snapshots.0.lock().known = known;
         Ok(())
     }
 
@@ -99,7 +99,7 @@ impl TrellisWorld {
             label: label.to_owned(),
             node: node.clone(),
         };
-        let restored = self.attempt.snapshots.state().restored.get(node).cloned();
+        let restored = self.attempt.snapshots.0.lock().restored.get(node).cloned();
         let block = match (restored, self.chain()) {
             (Some(restored), _) => restored.block,
             (None, Ok(chain)) => {

@@ -3,9 +3,10 @@
 use std::{
     collections::HashMap,
     path::PathBuf,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use serde::Deserialize as _;
 use serde_json::Value;
 use trellis_bootstrap::{
@@ -42,7 +43,7 @@ impl ClusterFiles for ComposeFiles {
     }
 
     fn read(&self, files: &[PathBuf]) -> Result<DescribedCluster, ClusterFileError> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if let Some(described) = known.get(files) {
             return Ok(described.clone());
         }

@@ -1,12 +1,11 @@
 //! The files of a node: its configuration, and its data on a volume, with saved copies.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use bollard::{
     errors::Error,
     models::{ContainerCreateBody, HostConfig, Mount, MountType, VolumeCreateRequest},
     query_parameters::RemoveVolumeOptions,
 };
+use parking_lot::MutexGuard;
 use trellis_bootstrap::{ArtifactFile, DynError};
 use trellis_domain::NodeName;
 
@@ -28,7 +27,7 @@ pub(super) struct DataState {
 
 impl Node {
     pub(super) fn data_state(&self) -> MutexGuard<'_, DataState> {
-        self.data.lock().unwrap_or_else(PoisonError::into_inner)
+        self.data.lock()
     }
 
     /// Gives a new container its configuration and the pending data.

@@ -41,7 +41,7 @@ impl Node {
 
     /// Frees the volume for another pod. After an error, the teardown removes the reader.
     pub(super) async fn remove_reader(&self) {
-        let reader = self.state().reader.take();
+        let reader = self.state.lock().reader.take();
         if let Some(reader) = reader {
             let _ = api::delete(self.pod.api(), &reader).await;
         }
@@ -49,7 +49,7 @@ impl Node {
 
     /// The program whose user can read the data; `None` if there is no data yet.
     fn owner_of_data(&self) -> Result<Option<ContainerProgram>, DynError> {
-        let state = self.state();
+        let state = self.state.lock();
         if state.restored.is_some() || state.program.is_none() {
             return Ok(state.restored.clone());
         }
@@ -62,7 +62,7 @@ impl Node {
 
     /// The name of the idle pod. The first call creates it.
     async fn reader(&self, program: &ContainerProgram, tools: &Tools) -> Result<String, DynError> {
-        if let Some(reader) = self.state().reader.clone() {
+        if let Some(reader) = self.state.lock().reader.clone() {
             return Ok(reader);
         }
         let name = self.cluster.next_name("reader");
@@ -70,16 +70,16 @@ impl Node {
             program,
             tools,
             text: IDLE,
-            volumes: BTreeMap::from([(DATA, claimed(&self.state().claim))]),
+            volumes: BTreeMap::from([(DATA, claimed(&self.state.lock().claim))]),
         };
         let mut pod = self.cluster.script_pod(&name, script)?;
         pod.spec.get_or_insert_default().containers[0].stdin = Some(true);
         // A sidecar would keep the volume on the machine of the ended pod.
-        if self.state().restored.is_none() {
+        if self.state.lock().restored.is_none() {
             self.remove_pod(&self.pod.name()).await;
         }
         self.cluster.create_pod(pod).await?;
-        self.state().reader = Some(name.clone());
+        self.state.lock().reader = Some(name.clone());
         Ok(name)
     }
 }

@@ -40,7 +40,7 @@ impl Node {
             (ExitStatus::default(), Vec::new())
         });
         let segments = segments::created_by(process.pid(), since);
-        self.state().segments.extend(segments);
+        self.state.lock().segments.extend(segments);
         // Before the files are read: a request that comes meanwhile has not caused this end.
         let was_requested = process.is_end_requested();
         if is_init && status.success() {
@@ -116,13 +116,13 @@ impl Node {
 
     /// Whether it has reserved TCP ports, and its last start logged that an address is in use.
     fn could_not_bind(&self, log: &LogTail) -> bool {
-        let has_tcp_ports = !self.state().tcp_ports.is_empty();
+        let has_tcp_ports = !self.state.lock().tcp_ports.is_empty();
         has_tcp_ports && !trellis_os::is_portable() && has_logged(log, &ADDRESS_IN_USE)
     }
 
     /// Whether its disk refuses direct I/O, and its last start logged such an error.
     fn lacks_direct_io(&self, log: &LogTail) -> bool {
-        let sandbox = self.state().sandbox.clone();
+        let sandbox = self.state.lock().sandbox.clone();
         sandbox.is_some_and(|sandbox| sandbox.refuses_direct_io())
             && has_logged(log, &DIRECT_IO_REFUSED)
     }
@@ -140,7 +140,7 @@ impl Node {
 
     /// Reserves the ports again; returns the first one that another process uses.
     pub(super) fn reclaim_ports(&self) -> Option<u16> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let taken: Vec<u16> = state
             .ports
             .values_mut()

@@ -18,11 +18,11 @@ use crate::{members, process::Process, processes::Member};
 impl Node {
     /// How the application wants it to be stopped.
     pub(crate) fn shutdown(&self) -> Option<Shutdown> {
-        self.state().shutdown
+        self.state.lock().shutdown
     }
 
     pub(crate) fn set_shutdown(&self, shutdown: Option<Shutdown>) {
-        self.state().shutdown = shutdown;
+        self.state.lock().shutdown = shutdown;
     }
 
     pub(super) fn stop_signal(&self) -> Signal {

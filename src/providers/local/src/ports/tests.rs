@@ -101,7 +101,7 @@ fn reserve_concurrently(transport: Transport) {
                 for _ in 0..300 {
                     let mut port = pool.reserve(transport).unwrap();
                     assert!(
-                        reserved.lock().unwrap().insert(port.number()),
+                        reserved.lock().insert(port.number()),
                         "{} has two holders",
                         port.number()
                     );
@@ -109,7 +109,7 @@ fn reserve_concurrently(transport: Transport) {
                         assert!(!port.reclaim(), "{} is listened on", port.number());
                         drop(TcpListener::bind(port.address).unwrap());
                     }
-                    reserved.lock().unwrap().remove(&port.number());
+                    reserved.lock().remove(&port.number());
                     drop(port);
                 }
             });

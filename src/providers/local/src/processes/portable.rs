@@ -10,11 +10,12 @@ use std::{
     ffi::OsStr,
     io,
     process::Command,
-    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+    sync::LazyLock,
     thread,
     time::{Duration, Instant},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Pid, Signal, kill_process};
 use sysinfo::{Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 use tokio::process::Child;
@@ -171,7 +172,7 @@ impl Handle for Identity {
 
 fn marks() -> MutexGuard<'static, HashMap<Identity, u64>> {
     static MARKS: LazyLock<Mutex<HashMap<Identity, u64>>> = LazyLock::new(Mutex::default);
-    MARKS.lock().unwrap_or_else(PoisonError::into_inner)
+    MARKS.lock()
 }
 
 /// The value of each process that has its `own`, or else inherits one from its parent or the leader of its group.

@@ -5,9 +5,10 @@
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
     hash::{BuildHasher as _, RandomState},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use trellis_chain::{BlockId, ChainView, OutputId, Owner, Transaction, TxId};
 use trellis_runtime::Journal;
 
@@ -73,7 +74,7 @@ impl SigningAudit {
     /// # Errors
     /// An id that belongs to another one.
     pub fn add(&self, built: &BuiltTransaction) -> StepResult {
-        let known = &mut *self.known();
+        let known = &mut *self.known.lock();
         let asked = &built.effect;
         if known
             .asked
@@ -105,7 +106,7 @@ impl SigningAudit {
     /// The same.
     pub fn add_payment(&self, built: &BuiltTransaction, payers: Vec<Owner>) -> StepResult {
         self.add(built)?;
-        let mut known = self.known();
+        let mut known = self.known.lock();
         known.payments.insert(built.effect.id);
         let payees = built.effect.outputs.iter().map(|it| it.owner.clone());
         known.parties.extend(payees.chain(payers));
@@ -114,17 +115,17 @@ impl SigningAudit {
 
     /// Whether the driver has given a transaction this `id`.
     pub(super) fn has_made(&self, id: &TxId) -> bool {
-        self.known().asked.contains_key(id)
+        self.known.lock().asked.contains_key(id)
     }
 
     /// Whether a block has shown a payment of the driver.
     pub(super) fn is_proven(&self) -> bool {
-        self.known().is_proven
+        self.known.lock().is_proven
     }
 
     /// Whether invalid signatures could explain all that is `absent`.
     pub(super) fn may_explain(&self, absent: Absent<'_>) -> bool {
-        let known = self.known();
+        let known = self.known.lock();
         if known.is_proven || known.payments.is_empty() {
             return false;
         }
@@ -137,7 +138,7 @@ impl SigningAudit {
 
     /// Checks the id with which a node has accepted the `signed` transaction.
     pub(super) fn check_id(&self, signed: &str, of_node: TxId) -> StepResult {
-        let known = self.known();
+        let known = self.known.lock();
         match known.by_text.get(&known.hasher.hash_one(signed)) {
             Some(of_driver) if *of_driver != of_node => Err(wrong_id(*of_driver, of_node)),
             _ => Ok(()),
@@ -146,7 +147,7 @@ impl SigningAudit {
 
     /// Checks the blocks that are new in `view`.
     pub(super) fn check_blocks(&self, view: &ChainView) -> StepResult {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         for node in view.nodes.values() {
             let mut next = node.head.map(|head| head.id);
             while let Some(entry) = next.and_then(|id| view.graph.entry(&id))
@@ -158,10 +159,6 @@ impl SigningAudit {
             }
         }
         Ok(())
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -262,7 +259,7 @@ mod tests {
             (built(1, "coin", &[5, 7]), Some(Inconclusive)),
             (built(1, "other", &[5, 5, 7]), Some(Inconclusive)),
         ] {
-            let error = audit.known().check(&shown.effect).err();
+            let error = audit.known.lock().check(&shown.effect).err();
             assert_eq!(error.and_then(|it| it.kind()), expected, "{shown:?}");
         }
     }
@@ -275,14 +272,14 @@ mod tests {
         audit.add(&forged).unwrap();
         assert!(!audit.may_explain(Absent::Payments));
         audit.add_payment(&payment, vec!["alice".into()]).unwrap();
-        audit.known().check(&forged.effect).unwrap();
+        audit.known.lock().check(&forged.effect).unwrap();
         let ids = [payment.effect.id, forged.effect.id];
         assert!(audit.may_explain(Absent::Transactions(&ids[..1])));
         assert!(!audit.may_explain(Absent::Transactions(&ids)));
         let owners = ["alice", "bob", "carol"].map(Owner::from);
         assert!(audit.may_explain(Absent::PaymentsOf(&owners[..2])));
         assert!(!audit.may_explain(Absent::PaymentsOf(&owners)));
-        audit.known().check(&payment.effect).unwrap();
+        audit.known.lock().check(&payment.effect).unwrap();
         assert!(!audit.may_explain(Absent::Payments));
     }
 

@@ -1,10 +1,8 @@
 //! The accounts of a `[chain]` table with a driver, and their first funds.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use parking_lot::Mutex;
 use serde_json::json;
 use trellis_apps::ChainProgram;
 use trellis_chain::{Block, LedgerConfig, Output, Owner};
@@ -69,7 +67,7 @@ impl FileAccounts {
     /// Whether `owner` is that of the funding wallet of `node`.
     pub(super) fn is_wallet_of(&self, node: &NodeHandle, owner: &Owner) -> bool {
         let account = account_name(&AccountRef::Node(node.name().clone()));
-        self.owners().get(&account) == Some(owner)
+        self.owners.lock().get(&account) == Some(owner)
     }
 
     /// Checks a block that was mined for `owner`. If blocks spell owners in another way, all wallets would look empty.
@@ -84,7 +82,7 @@ impl FileAccounts {
             .filter(|it| it.value > 0)
             .collect();
         // The block may be that of another node, which has just arrived.
-        let is_known = |reward: &&Output| self.owners().values().any(|it| *it == reward.owner);
+        let is_known = |reward: &&Output| self.owners.lock().values().any(|it| *it == reward.owner);
         match rewards.first() {
             Some(reward) if !rewards.iter().any(is_known) => Err(StepError::inconclusive(format!(
                 "block {} was mined for {:?}, but its reward belongs to {:?}; `chain.block` must spell owners as the chain driver does",
@@ -98,7 +96,7 @@ impl FileAccounts {
 
     /// The owner of `account`, which becomes `owner` if it has none yet.
     fn assign(&self, account: &str, owner: Owner) -> StepResult<Owner> {
-        let mut owners = self.owners();
+        let mut owners = self.owners.lock();
         if let Some(known) = owners.get(account) {
             return Ok(known.clone());
         }
@@ -111,17 +109,13 @@ impl FileAccounts {
         owners.insert(account.to_owned(), owner.clone());
         Ok(owner)
     }
-
-    fn owners(&self) -> MutexGuard<'_, BTreeMap<String, Owner>> {
-        self.owners.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 #[async_trait]
 impl Accounts for FileAccounts {
     async fn owner_of(&self, account: &AccountRef, node: &NodeHandle) -> StepResult<Owner> {
         let name = account_name(account);
-        let known = self.owners().get(&name).cloned();
+        let known = self.owners.lock().get(&name).cloned();
         match known {
             Some(owner) => Ok(owner),
             None => self.assign(&name, self.driver.owner(account, node).await?),

@@ -4,10 +4,11 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use trellis_apps::{ChainClient, ChainError, ChainTransfer};
 use trellis_chain::{
     Block, BlockId, IdError, Output, Refusal, SourceError, SourceErrorKind, Transaction, TxId,
@@ -69,7 +70,7 @@ impl Headers {
 
     /// The header, if it is kept.
     pub(super) fn known(&self, id: &BlockId) -> Option<Arc<Header>> {
-        self.kept().headers.get(id).cloned()
+        self.kept.lock().headers.get(id).cloned()
     }
 
     /// The header, which is then kept; `None` if the node does not know it.
@@ -78,7 +79,8 @@ impl Headers {
             return Ok(Some(known));
         }
         let header = self.fetch(id).await?.map(Arc::new);
-        self.kept()
+        self.kept
+            .lock()
             .headers
             .extend(header.clone().map(|it| (id, it)));
         Ok(header)
@@ -159,7 +161,7 @@ impl Headers {
                     break;
                 }
                 if chain.len() >= self.kept_max {
-                    self.kept().long_walk = Some(Instant::now());
+                    self.kept.lock().long_walk = Some(Instant::now());
                 }
             }
             let found = match self.get(id).await {
@@ -203,7 +205,7 @@ impl Headers {
 
     /// Drops the headers that are far below `head`, or above it, if there are too many.
     pub(super) fn trim(&self, head: &Header) {
-        let mut kept = self.kept();
+        let mut kept = self.kept.lock();
         let is_walking = kept
             .long_walk
             .is_some_and(|at| at.elapsed() < LONG_WALK_FOR);
@@ -260,9 +262,5 @@ impl Headers {
             call: format!("chain.{entry}"),
             kind,
         }
-    }
-
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,10 +1,8 @@
 //! Heights for a chain whose blocks have only slots. All its nodes share them, so that they count from a common block.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::HashMap, sync::Arc};
 
+use parking_lot::Mutex;
 use trellis_chain::BlockId;
 
 use super::headers::Header;
@@ -18,13 +16,13 @@ pub(super) struct CountedHeights(Arc<Mutex<HashMap<BlockId, u64>>>);
 
 impl CountedHeights {
     pub(super) fn contains(&self, id: &BlockId) -> bool {
-        self.heights().contains_key(id)
+        self.0.lock().contains_key(id)
     }
 
     /// Counts the blocks of `chain`, which is newest first, and returns the height of the newest.
     /// If none has a height yet, the oldest gets the height `lowest`.
     pub(super) fn count(&self, chain: &[Arc<Header>], lowest: u64) -> u64 {
-        let mut heights = self.heights();
+        let mut heights = self.0.lock();
         let ids = chain.iter().map(|header| header.block.id);
         let mut depths = (0_u64..).zip(ids.clone());
         let known = depths.find_map(|(depth, id)| Some((depth, *heights.get(&id)?)));
@@ -37,9 +35,5 @@ impl CountedHeights {
             heights.retain(|_, height| top.saturating_sub(*height) < KEPT as u64);
         }
         top
-    }
-
-    fn heights(&self) -> MutexGuard<'_, HashMap<BlockId, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

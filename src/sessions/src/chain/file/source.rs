@@ -7,7 +7,7 @@ mod wallets;
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -15,6 +15,7 @@ use std::{
 
 use crate::chain::resending::until_admitted_once;
 use futures::future::{join_all, try_join};
+use parking_lot::Mutex;
 use trellis_chain::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
     Mode, NO_BLOCK, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId, optional,
@@ -174,7 +175,7 @@ impl FileSource {
         if tip.block.slot.is_none() {
             return Ok(tip.number);
         }
-        let before = *self.last_height();
+        let before = *self.height.lock();
         let length_max = before.map_or(RECENT, |_| SHORT_WALK_MAX);
         let heights = &self.chain.heights;
         let is_last = |it: &Header, length| length >= length_max || heights.contains(&it.block.id);
@@ -240,10 +241,6 @@ impl FileSource {
             },
         })
     }
-
-    fn last_height(&self) -> MutexGuard<'_, Option<u64>> {
-        self.height.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 #[async_trait]
@@ -283,7 +280,7 @@ impl ChainSource for FileSource {
             mode,
         };
         self.headers.trim(&tip);
-        *self.last_height() = Some(head.height);
+        *self.height.lock() = Some(head.height);
         Ok(head)
     }
 
@@ -351,7 +348,7 @@ impl ChainSource for FileSource {
         if !self.chain.table.has_at_height() {
             return Ok(Vec::new());
         }
-        let known = *self.last_height();
+        let known = *self.height.lock();
         let top = match known {
             Some(top) => top,
             None => self.head().await?.height,

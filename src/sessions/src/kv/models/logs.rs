@@ -3,8 +3,9 @@
 mod generator;
 
 use std::collections::HashMap;
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 
+use parking_lot::Mutex;
 use trellis_clock::Instant;
 use trellis_consistency::{Action, Claim, Offset};
 use trellis_domain::{Evidence, NodeHandle};
@@ -15,7 +16,7 @@ use super::{
     ClientModel, EMPTY_POLLS_MAX, FinalReads, Generator, Purpose, Query, Store, usual_purpose,
 };
 use crate::StepResult;
-use crate::kv::{KvError, locked, retry::Retry};
+use crate::kv::{KvError, retry::Retry};
 
 pub(super) struct Logs {
     names: Vec<String>,
@@ -50,7 +51,7 @@ impl ClientModel for Logs {
     }
 
     fn forget(&self) {
-        locked(&self.positions).clear();
+        self.positions.lock().clear();
     }
 
     /// Two sends, a poll from the beginning, and one between their offsets.

@@ -2,7 +2,7 @@
 
 mod generator;
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 
 use trellis_consistency::{Action, ListAction};
 use trellis_domain::{Evidence, NodeHandle};
@@ -11,7 +11,7 @@ use trellis_macros::async_trait;
 use super::markers::{self, Marked, Marker};
 use super::{ClientModel, FinalReads, Generator, Query, Store};
 use crate::StepResult;
-use crate::kv::{KvError, locked, preflight::retry_refused, retry::Retry};
+use crate::kv::{KvError, preflight::retry_refused, retry::Retry};
 
 /// How often the preflight repeats a read that lacks an earlier write. Not every correct system shows one at once.
 const READS_MAX: usize = 15;
@@ -27,7 +27,7 @@ impl Lists {
     }
 
     fn count(&self, committed: &[ListAction]) {
-        let mut lists = locked(&self.0);
+        let mut lists = self.0.lock();
         for op in committed.iter().filter(|it| it.appended().is_some()) {
             if let Some((_, appends)) = lists.iter_mut().find(|(key, _)| key == op.key().as_str()) {
                 *appends += 1;

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    sync::{MutexGuard, PoisonError},
 };
 
 use trellis_bootstrap::{ClusterHooks, DynError, Placement};
@@ -28,7 +27,7 @@ pub(super) struct Layout {
 impl LogosApp {
     /// Whether `peer` has run before the start of `node`.
     pub(super) fn is_earlier(&self, peer: &NodeName, node: &NodeName) -> bool {
-        let layout = self.layout();
+        let layout = self.layout.lock();
         let wave = |name| layout.waves.iter().position(|it| it.contains(name));
         wave(peer)
             .zip(wave(node))
@@ -38,7 +37,8 @@ impl LogosApp {
     /// The address for `node`, unless the file names one.
     pub(super) fn time_server(&self, node: &NodeName) -> Option<String> {
         let own = self
-            .layout()
+            .layout
+            .lock()
             .time_servers
             .get(node)
             .map(|it| it.address.to_string());
@@ -49,10 +49,6 @@ impl LogosApp {
     pub(super) fn providers(&self) -> &[blend::Provider] {
         let genesis = self.generated.as_ref().and_then(|it| it.genesis.as_ref());
         genesis.map_or(&[], |it| &it.providers)
-    }
-
-    fn layout(&self) -> MutexGuard<'_, Layout> {
-        self.layout.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -84,23 +80,24 @@ impl ClusterHooks for LogosApp {
             return Ok(Vec::new());
         };
         let address = server.address;
-        self.layout().time_servers.insert(node.clone(), server);
+        self.layout.lock().time_servers.insert(node.clone(), server);
         Ok(vec![address])
     }
 
     fn starting(&self, waves: Vec<Vec<NodeName>>) {
-        self.layout().waves = waves;
+        self.layout.lock().waves = waves;
     }
 
     fn has_old_time(&self, node: &NodeName) -> bool {
-        self.layout()
+        self.layout
+            .lock()
             .time_servers
             .get(node)
             .is_some_and(TimeServer::has_news)
     }
 
     fn lack_of_time(&self, node: &NodeName) -> Option<String> {
-        let why = match self.layout().time_servers.get(node) {
+        let why = match self.layout.lock().time_servers.get(node) {
             Some(server) if server.address.ip().is_loopback() || server.was_asked() => return None,
             Some(server) => format!(
                 "it has never asked the time server at {}, which a firewall may block",
@@ -116,7 +113,7 @@ impl ClusterHooks for LogosApp {
     }
 
     fn clock_set(&self, node: &NodeName, offset_ns: i64) {
-        if let Some(server) = self.layout().time_servers.get(node) {
+        if let Some(server) = self.layout.lock().time_servers.get(node) {
             server.set_offset(offset_ns);
         }
     }

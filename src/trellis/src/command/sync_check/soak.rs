@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::json;
 use trellis_chain::{
     ChainSource,
@@ -68,7 +69,7 @@ impl Nodes {
     ) -> Outcome {
         let nodes = self.clone();
         let excuses = move |name: &str| {
-            let state = nodes.state();
+            let state = nodes.0.lock();
             let fault = state.faults.get(name).copied();
             fault.filter(|it| it.ended.is_some() || !state.is_over)
         };
@@ -91,7 +92,7 @@ impl Nodes {
             {
                 return Err(lapse);
             }
-            self.state().is_over = true;
+            self.0.lock().is_over = true;
             claim.confirm(&mut report).await
         };
         let held = held.await;
@@ -164,7 +165,7 @@ impl Nodes {
                                 ..config.clone()
                             };
                             let client = chain.source_at(config);
-                            self.state().local[index] =
+                            self.0.lock().local[index] =
                                 client.map_err(|it| Failure::usage(it.to_string()))?;
                         }
                     }
@@ -180,7 +181,7 @@ impl Nodes {
         let is_commanded = [NodeState::Stopped, NodeState::Paused, NodeState::Starting]
             .into_iter()
             .any(|it| is(node, it));
-        let faults = &mut self.state().faults;
+        let faults = &mut self.0.lock().faults;
         if is(before, NodeState::Running)
             && (is_commanded || node.incarnation != before.incarnation)
         {
@@ -191,16 +192,12 @@ impl Nodes {
             fault.ended.get_or_insert_with(Instant::now);
         }
     }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 #[async_trait]
 impl SourceProvider<SyncSource> for Nodes {
     async fn sources(&self) -> Result<Vec<ObservedSource<SyncSource>>, DynError> {
-        let state = self.state();
+        let state = self.0.lock();
         Ok(SyncSource::all(state.local.clone(), state.public.clone()))
     }
 }

@@ -1,12 +1,8 @@
 //! Real validators of a Cosmos SDK chain, from the files of `trellis init cosmos`.
 
-use std::{
-    fs,
-    sync::{Mutex, MutexGuard, PoisonError},
-    thread,
-    time::Duration,
-};
+use std::{fs, thread, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use test_support::{
     machine::{has, has_namespaces},
     trellis_command::{Printed, TrellisCommand},
@@ -25,7 +21,7 @@ fn project() -> Option<(TrellisCommand, MutexGuard<'static, ()>)> {
     }
     let trellis = trellis().in_awkward_folder();
     trellis.ok(&["init", "cosmos"]);
-    Some((trellis, TURN.lock().unwrap_or_else(PoisonError::into_inner)))
+    Some((trellis, TURN.lock()))
 }
 
 #[test]

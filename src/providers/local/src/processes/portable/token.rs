@@ -11,9 +11,9 @@ use std::{
     },
     path::{self, Path, PathBuf},
     process::Command,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock, open},
     process::Pid,
@@ -61,7 +61,7 @@ pub(super) fn holders(label: &Label) -> HashMap<Pid, u64> {
 
 fn paths() -> MutexGuard<'static, BTreeMap<u64, PathBuf>> {
     static PATHS: Mutex<BTreeMap<u64, PathBuf>> = Mutex::new(BTreeMap::new());
-    PATHS.lock().unwrap_or_else(PoisonError::into_inner)
+    PATHS.lock()
 }
 
 fn writers(path: &Path) -> Vec<Pid> {

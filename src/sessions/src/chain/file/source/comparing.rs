@@ -34,12 +34,12 @@ impl FileSource {
             found = headers.get(id).await;
         }
         let tip = found?.ok_or_else(|| self.no_block_for(&text))?;
-        if self.last_height().is_none() {
+        if self.height.lock().is_none() {
             self.check_numbers(&tip).await?;
         }
         let height = self.height_of(&tip).await?;
         headers.trim(&tip);
-        *self.last_height() = Some(height);
+        *self.height.lock() = Some(height);
         Ok(BlockPosition {
             id,
             height,

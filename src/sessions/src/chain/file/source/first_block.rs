@@ -38,7 +38,7 @@ impl FirstBlock {
         if search.found.is_none() {
             search.found = source.genesis().await.unwrap_or_default();
         }
-        let top = *source.last_height();
+        let top = *source.height.lock();
         let Some(top) = top.filter(|_| was_asked && search.found.is_none()) else {
             return Ok(search.found);
         };

@@ -7,7 +7,7 @@ use trellis_consistency::Action;
 
 use super::{Logs, send};
 use crate::kv::models::{Generator, READS_AFTER_ERROR, RETRY_AFTER};
-use crate::kv::{locked, store::Store};
+use crate::kv::store::Store;
 
 struct LogGenerator<'a> {
     logs: &'a Logs,
@@ -31,7 +31,7 @@ impl Generator for LogGenerator<'_> {
         self.current = random.usize(..self.logs.names.len());
         let action = if self.polls_due > 0 || random.bool() {
             self.polls_due = self.polls_due.saturating_sub(1);
-            let positions = locked(&self.logs.positions);
+            let positions = self.logs.positions.lock();
             Action::Poll {
                 after: positions.get(&(self.number, self.current)).cloned(),
                 messages: Vec::new(),
@@ -46,7 +46,7 @@ impl Generator for LogGenerator<'_> {
         if let Some(Action::Poll { mut messages, .. }) = done
             && let Some((offset, _)) = messages.pop()
         {
-            let mut positions = locked(&self.logs.positions);
+            let mut positions = self.logs.positions.lock();
             positions.insert((self.number, self.current), offset);
         }
         Duration::ZERO

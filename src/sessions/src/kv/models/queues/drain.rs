@@ -1,14 +1,15 @@
 //! The drain of queues, which takes the place of their final reads.
 
-use std::{sync::Mutex, time::Duration};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use trellis_clock::{Instant, sleep};
 use trellis_consistency::{Action, Operation, Outcome};
 use trellis_domain::{Evidence, NodeHandle, NodeName};
 
 use super::{dequeue, enqueue_new};
 use crate::kv::final_reads::{FinalReads, Purpose, Round};
-use crate::kv::{KvError, locked, models::EMPTY_POLLS_MAX, retry::Retry};
+use crate::kv::{KvError, models::EMPTY_POLLS_MAX, retry::Retry};
 use crate::{StepError, StepResult};
 
 /// The pause between two drains, while missing messages may still be delivered.
@@ -98,7 +99,7 @@ async fn drain_nodes(reads: FinalReads<'_>) -> StepResult<(Round, Drained)> {
         let noted = Mutex::default();
         let read = |node| drain_node(reads, node, &queues, &noted);
         let round = reads.round(&nodes, read).await?;
-        let drained: Drained = std::mem::take(&mut locked(&noted));
+        let drained: Drained = std::mem::take(&mut noted.lock());
         let is_drained = |queue: &String| drained.iter().any(|(_, name)| name == queue);
         let Some(queue) = queues.iter().find(|it| !is_drained(it)) else {
             return Ok((round, drained));
@@ -121,7 +122,7 @@ async fn drain_node(
     let mut refusals = 0;
     for queue in queues {
         match drain_queue(reads, node, queue).await {
-            Ok(()) => locked(drained).push((node.name().clone(), queue.clone())),
+            Ok(()) => drained.lock().push((node.name().clone(), queue.clone())),
             Err(KvError::NotLeader { .. }) if refusals + 1 < queues.len() => refusals += 1,
             Err(error) => return Err(error),
         }

@@ -7,7 +7,7 @@ use trellis_consistency::{Action, ListAction};
 
 use super::Lists;
 use crate::kv::models::{Generator, RETRY_AFTER};
-use crate::kv::{locked, store::Store};
+use crate::kv::store::Store;
 
 /// After so many committed appends, a new key replaces the old one. That keeps reads short.
 /// If failed ones counted, no client would read a list from before an outage.
@@ -42,7 +42,7 @@ pub(super) fn of(lists: &Lists) -> impl Generator {
 impl Generator for TransactionGenerator<'_> {
     /// A quarter read all keys, without which a long fork is hardly ever seen.
     fn next(&mut self, store: &Store, random: &mut Rng) -> (String, Action) {
-        let mut lists = locked(&self.lists.0);
+        let mut lists = self.lists.0.lock();
         let count = lists.len();
         let ops = if self.reads_due > 0 || random.u8(..4) == 0 {
             self.reads_due = self.reads_due.saturating_sub(1);
