@@ -35,7 +35,6 @@ pub use node::{
         doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
         padding::{LARGEST_VALUE, pad_values},
     },
-    log_scan::{Finding, Scan, Scope, has_since_start, quoted_line},
     replica::{ReplicaState, implied::ImpliedKeys},
     starts::releases_of,
     stub::{

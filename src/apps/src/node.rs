@@ -6,7 +6,6 @@ pub(crate) mod client;
 pub(crate) mod cluster;
 pub(crate) mod driver;
 pub(crate) mod keys;
-pub(crate) mod log_scan;
 pub(crate) mod ports;
 pub(crate) mod ready;
 pub(crate) mod replica;

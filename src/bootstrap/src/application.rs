@@ -12,11 +12,11 @@ use std::{
 };
 
 use cfgsync_core::ArtifactFile;
-use regex::Regex;
 use trellis_domain::{
     AppName, CapabilitySet, Endpoint, EndpointError, EndpointName, NetworkIdentity, NoEndpoint,
     NodeHandle, NodeName, PeerId,
 };
+use trellis_logs::LogAlarms;
 use trellis_macros::async_trait;
 
 use crate::{ClusterHooks, Deployer, DynError, PortAccess, Provisioning};
@@ -281,15 +281,6 @@ impl NodeCommand {
             ..Self::default()
         }
     }
-}
-
-/// Patterns for lines in node logs. Panics of common languages are detected without them.
-#[derive(Debug, Clone, Default)]
-pub struct LogAlarms {
-    /// Lines that fail a scenario.
-    pub fails: Vec<Regex>,
-    /// Lines that are allowed, even if they look like a panic.
-    pub allows: Vec<Regex>,
 }
 
 /// The result of a probe.

@@ -2,10 +2,9 @@
 
 mod container;
 mod container_control;
+mod container_logs;
 pub mod exit_status;
 mod ledger_entry;
-pub(crate) mod log_files;
-pub mod node_log;
 pub(crate) mod node_run;
 mod placed_nodes;
 mod saved_copies;

@@ -11,16 +11,16 @@ use std::{
 
 use cfgsync_core::ArtifactFile;
 use trellis_domain::{CapabilitySet, EndpointName, NodeName, Operation, OwnedNode, Permit};
+use trellis_logs::{
+    LogTail,
+    node_log::{SEARCHED_MAX, explained},
+};
 use trellis_macros::async_trait;
 
 use crate::{
     AbandonedRun, Address, Damage, DiskChange, FaultSupport, Interference, NetworkControl,
     NodeAction, NodeCommand, NodeOperations, NodePort, PortSpec, ProviderError, ReapError,
     ReapReport, RunLedger, Shutdown,
-    backend::node_log::{
-        explained,
-        telling::{LAST_LINES, SEARCHED_MAX},
-    },
 };
 
 const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
@@ -497,35 +497,5 @@ impl ForeignListener {
     /// `process` listens on `port`.
     pub fn new(port: u16, process: String) -> Self {
         Self { port, process }
-    }
-}
-
-/// The end of a node's log.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LogTail {
-    /// The file or command with the complete log.
-    pub source: String,
-    /// The last lines, oldest first. After a failure, those that tell its cause may precede them.
-    pub lines: Vec<String>,
-}
-
-impl fmt::Display for LogTail {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut last = &self.lines[..];
-        if let Some(count) = last.iter().position(|it| it == LAST_LINES) {
-            last[..count]
-                .iter()
-                .try_for_each(|it| writeln!(f, "  | {}", readable::text(it)))?;
-            last = &last[count + 1..];
-        }
-        match last.len() {
-            0 if self.lines.is_empty() => write!(f, "  (it logged nothing; {})", self.source)?,
-            0 => write!(f, "  (its own log files are kept beside {})", self.source)?,
-            count => write!(f, "  last {count} log lines ({}):", self.source)?,
-        }
-        for line in last {
-            write!(f, "\n  | {}", readable::text(line))?;
-        }
-        Ok(())
     }
 }

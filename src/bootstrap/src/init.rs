@@ -9,11 +9,9 @@ use std::{
 
 use trellis_clock::timeout;
 use trellis_domain::NodeName;
+use trellis_logs::node_log;
 
-use crate::{
-    ArtifactFile, DynError, LogTail, NodeCommand, NodeControl,
-    backend::{RunEnd, node_log},
-};
+use crate::{ArtifactFile, DynError, LogTail, NodeCommand, NodeControl, backend::RunEnd};
 
 /// The size limit of the output of a command.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;

@@ -3,7 +3,6 @@
 //! Suggested reading order: [`Application`], [`Deployer`] and [`AttachProvider`] (the ports), [`bootstrap`] (the nine steps), [`Fleet`] (managed nodes and their files), [`ReadinessBarrier`], [`RunLedger`].
 
 mod administration;
-mod alarm_pattern;
 mod application;
 mod attach;
 pub mod backend;
@@ -40,20 +39,12 @@ mod shared_inventory;
 mod shutdown;
 
 pub use administration::{AdminRequest, change_membership};
-pub use alarm_pattern::AlarmPatternError;
 pub use application::{
-    Address, Application, LogAlarms, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe,
-    SERVERLESS, SelfDescription, Transport, shared_folder,
+    Address, Application, NodeCommand, NodePlan, NodePort, PeerPlan, PortSpec, Probe, SERVERLESS,
+    SelfDescription, Transport, shared_folder,
 };
 pub use attach::{
     AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, MissingNode,
-};
-pub use backend::{
-    log_files::{
-        FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
-        named_logs, naming_advice, unnamed_logs, unread_reason,
-    },
-    node_log::telling::error_line,
 };
 pub use barrier::{NodeReadiness, ReadinessBarrier, probe_within};
 pub use blind_spots::{incomplete_files, refused_calls, unseen_calls, with_refused_calls};
@@ -61,8 +52,8 @@ pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use cluster_hooks::ClusterHooks;
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
-    ClusterRequest, Deployer, ExitReport, ForeignListener, Instance, LogTail, NodeControl,
-    Placement, PortAccess, StopReport, is_disk_full, log_file,
+    ClusterRequest, Deployer, ExitReport, ForeignListener, Instance, NodeControl, Placement,
+    PortAccess, StopReport, is_disk_full, log_file,
 };
 pub use discovery::Missing;
 pub use error::BootstrapError;
@@ -95,6 +86,9 @@ pub use shutdown::{Shutdown, StopSignal, UnknownSignal};
 
 /// The type of a node's files, so that an application needs no other crate.
 pub use cfgsync_core::{ArtifactFile, FileMode};
+
+/// What the ports say about logs.
+pub use trellis_logs::{LogAlarms, LogTail};
 
 /// The port to the links between nodes.
 pub use trellis_network::NetworkControl;

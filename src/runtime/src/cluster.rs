@@ -121,7 +121,9 @@ impl Cluster {
         let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() || kept.is_some() {
             journal.set_output(request.cluster.logs.clone());
-            tasks.spawn("logs", logs.clone().follow(journal.clone()));
+            tasks
+                .rewindable()
+                .spawn("logs", logs.clone().follow(journal.clone()));
         }
         let bootstrapped = match bootstrap_until_alarm(request, &logs, &journal).await {
             Ok(bootstrapped) => bootstrapped,
@@ -175,7 +177,7 @@ impl Cluster {
         cluster.serve_config();
         cluster.record_nodes();
         let states = NodeRecord::of(&cluster).follow();
-        cluster.tasks().spawn("node states", states);
+        cluster.tasks().rewindable().spawn("node states", states);
         for node in cluster.inventory().snapshot().nodes() {
             cluster.monitor(node.name());
             cluster.note_ready(node.name());
@@ -185,6 +187,7 @@ impl Cluster {
             kept.look(&record, false).await;
             cluster
                 .tasks()
+                .rewindable()
                 .spawn("kept nodes", Arc::clone(kept).follow(record));
         }
         Ok(cluster)
@@ -195,7 +198,7 @@ impl Cluster {
         let fleet = self.inner.fleet.as_ref();
         if let Some(server) = fleet.and_then(|fleet| fleet.serve_config()) {
             let journal = self.journal().clone();
-            self.tasks().spawn("cfgsync", async move {
+            self.tasks().rewindable().spawn("cfgsync", async move {
                 let error = server.await;
                 journal.failed(error.verdict_kind(), error.to_string());
             });
@@ -318,7 +321,8 @@ impl Cluster {
         let runtime = ObservationRuntime::start(observer, sources, config);
         let handle = runtime.handle();
         let (observed, journal) = (handle.clone(), self.inner.journal.clone());
-        self.inner.tasks.spawn_to_end("observation", async move {
+        let tasks = self.tasks().rewindable();
+        tasks.spawn_to_end("observation", async move {
             token.cancelled().await;
             runtime.shutdown().await;
             // The runtime goes on after a panic, but has lost what the observer knew.
@@ -445,7 +449,8 @@ impl Cluster {
                 Arc::clone(fleet.control()),
                 NodeRecord::of(self),
             );
-            self.inner.tasks.spawn(format!("monitor of {name}"), watch);
+            let tasks = self.tasks().rewindable();
+            tasks.spawn(format!("monitor of {name}"), watch);
         }
     }
 }

@@ -14,10 +14,10 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 use trellis_domain::{Evidence, NodeName, Operation};
+use trellis_logs::LogDigest;
 use trellis_report::{Attempt, ClusterEvent, Event, EventLog, Fact, Finding};
 
 use self::incidents::Incident;
-use crate::LogDigest;
 
 /// The number of events in memory; the oldest are dropped.
 const ENTRIES_MAX: usize = 1_000;

@@ -11,10 +11,11 @@ use std::{
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
     Application, DynError, ExitReport, Lease, NetworkControl, NodeAction, ProviderError,
-    backend::node_log, copy_new_lines, in_one_line, log_file,
+    in_one_line, log_file,
 };
 use trellis_clock::sleep;
 use trellis_domain::{NodeHandle, NodeName, NodeState, VerdictKind};
+use trellis_logs::{copy_new_lines, node_log};
 
 use crate::{Cluster, recording::NodeRecord};
 

@@ -3,28 +3,25 @@
 //! The backend writes the files (see `ClusterRequest::logs`).
 
 mod files;
-mod reader;
-mod times;
 mod waits;
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
-    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
-    path::{Path, PathBuf},
+    fs, io,
+    path::PathBuf,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
-use trellis_bootstrap::{
-    LogAlarms, Provisioning, backend::node_log::Marker, is_disk_full, log_file,
-};
+use trellis_bootstrap::{LogAlarms, Provisioning, is_disk_full, log_file};
 use trellis_domain::{NodeHandle, NodeName};
-use trellis_report::ClusterEvent;
+use trellis_logs::{
+    ExcerptPart, LogDigest, LogReader, node_log::cut_middle, words_of_alarm, words_of_report,
+};
+use trellis_report::{ClusterEvent, EventLog, LogExcerpt};
 
-use self::reader::LogReader;
 use crate::Journal;
 
 /// The interval between reads.
@@ -43,19 +40,6 @@ pub(crate) struct NodeLogs {
     /// Why logs may be incomplete or unread, such as a disk that was full at some time.
     failure: Arc<OnceLock<String>>,
     finished: Arc<OnceLock<()>>,
-}
-
-/// The summary of a node's log.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LogDigest {
-    /// Panics and alarms, each with the lines that belong to it.
-    pub alarms: Vec<Vec<String>>,
-    /// The first line that reports an error.
-    pub first_error: Option<String>,
-    /// The last line with text.
-    pub last_line: Option<String>,
-    /// Why the log could not be read to its end.
-    pub unreadable: Option<String>,
 }
 
 impl NodeLogs {
@@ -199,8 +183,7 @@ impl NodeLogs {
                     logs.finish_unnamed(node, reader, &journal);
                 }
                 if let Some((events, attempt)) = record
-                    && let Err(error) = reader
-                        .excerpt(events)
+                    && let Err(error) = excerpt(reader, events)
                         .and_then(|it| it.map_or(Ok(()), |it| it.save(&path, node, events, attempt)))
                 {
                     // The page of the run says that the lines are missing.
@@ -253,6 +236,15 @@ impl NodeLogs {
     }
 }
 
+/// The error that a node has logged with its end or its alarm. It tells two bugs apart that end a node in the same way.
+pub fn own_words(event: &ClusterEvent) -> Option<String> {
+    match event {
+        ClusterEvent::NodeEnded { log_lines, .. } => words_of_report(log_lines),
+        ClusterEvent::Alarm { lines, .. } => words_of_alarm(lines),
+        _ => None,
+    }
+}
+
 fn alarm(node: &NodeName, lines: &[String]) -> ClusterEvent {
     ClusterEvent::Alarm {
         node: node.clone(),
@@ -260,35 +252,19 @@ fn alarm(node: &NodeName, lines: &[String]) -> ClusterEvent {
     }
 }
 
-/// Whether a line of an alarm contains one of `texts`.
-pub(crate) fn contains_any(alarm: &[String], texts: &[String]) -> bool {
-    texts
-        .iter()
-        .any(|text| alarm.iter().any(|line| line.contains(text)))
-}
-
-/// Cuts the middle out of a file and inserts a line with the number of removed bytes. The file is replaced atomically.
-fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
-    let mut file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        other => other?,
+/// The beginning and the end of what `reader` has read, with the times of `events`; none if there was no log.
+fn excerpt(reader: &LogReader, events: &EventLog) -> io::Result<Option<LogExcerpt>> {
+    let Some(parts) = reader.excerpt()? else {
+        return Ok(None);
     };
-    let length = file.metadata()?.len();
-    let Some(left_out) = length.checked_sub(first + last).filter(|bytes| *bytes > 0) else {
-        return Ok(());
-    };
-    let part = path.with_extension("part");
-    let mut copy = || -> io::Result<()> {
-        let mut short = File::create(&part)?;
-        io::copy(&mut (&mut file).take(first), &mut short)?;
-        writeln!(short, "\n{}", Marker::LeftOut(left_out))?;
-        file.seek(SeekFrom::Start(length - last))?;
-        io::copy(&mut file, &mut short)?;
-        fs::rename(&part, path)
-    };
-    copy().inspect_err(|_| {
-        let _ = fs::remove_file(&part);
-    })
+    let mut excerpt = LogExcerpt::default();
+    for part in parts {
+        match part {
+            ExcerptPart::Lines(at, text) => excerpt.add_lines(events, at, &text),
+            ExcerptPart::Gap(at, bytes) => excerpt.add_gap(events, at, bytes),
+        }
+    }
+    Ok(Some(excerpt))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ impl Cluster {
         let (journal, observation) = (self.journal().clone(), observation.clone());
         let name = format!("record of {}", observation.name());
         // Runs to the end, so that the last snapshot is recorded too.
-        self.tasks().spawn_to_end(name, async move {
+        self.tasks().rewindable().spawn_to_end(name, async move {
             let mut snapshots = observation.snapshots();
             let mut cursor = Cursor::START;
             while let Some(seen) = snapshots.changed().await {

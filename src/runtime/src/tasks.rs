@@ -37,13 +37,21 @@ pub struct Tasks {
     cancel: CancellationToken,
     tracker: TaskTracker,
     state: Arc<Mutex<State>>,
+    /// Applies to the tasks that this handle starts.
+    is_rewindable: bool,
 }
 
 #[derive(Debug, Default)]
 struct State {
     next: u64,
-    running: BTreeMap<u64, String>,
+    running: BTreeMap<u64, Running>,
     panics: Vec<TaskFailure>,
+}
+
+#[derive(Debug)]
+struct Running {
+    name: String,
+    is_rewindable: bool,
 }
 
 impl Tasks {
@@ -58,6 +66,25 @@ impl Tasks {
     /// The token that cancels the tasks.
     pub fn token(&self) -> &CancellationToken {
         &self.cancel
+    }
+
+    /// A handle for tasks that let the scenario return to an earlier time, as the check of a saved crash state does.
+    ///
+    /// Such a task only follows the nodes, or that check stops it and starts it again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rewindable(&self) -> Self {
+        Self {
+            is_rewindable: true,
+            ..self.clone()
+        }
+    }
+
+    /// Whether all running tasks are [`Tasks::rewindable`]. Any other one may remember work that an earlier state lacks.
+    #[doc(hidden)]
+    pub fn can_rewind(&self) -> bool {
+        let state = self.state.lock();
+        state.running.values().all(|it| it.is_rewindable)
     }
 
     /// Runs `task` in the background. Cancellation drops it at an await point.
@@ -78,11 +105,15 @@ impl Tasks {
         task: impl Future<Output = ()> + Send + 'static,
     ) {
         let name = name.into();
+        let running = Running {
+            name: name.clone(),
+            is_rewindable: self.is_rewindable,
+        };
         let id = {
             let mut state = self.state.lock();
             state.next += 1;
             let id = state.next;
-            state.running.insert(id, name.clone());
+            state.running.insert(id, running);
             id
         };
         let tasks = self.clone();
@@ -99,7 +130,8 @@ impl Tasks {
 
     /// The names of running tasks, in the order of their start.
     pub fn names(&self) -> Vec<String> {
-        self.state.lock().running.values().cloned().collect()
+        let state = self.state.lock();
+        state.running.values().map(|it| it.name.clone()).collect()
     }
 
     /// The panics so far. Each of them fails the scenario.
@@ -137,6 +169,23 @@ mod tests {
         }
         let panics: Vec<String> = tasks.panics().iter().map(ToString::to_string).collect();
         assert_eq!(panics, [r#"the background task "writer" panicked: no ink"#]);
+    }
+
+    #[tokio::test]
+    async fn an_ordinary_task_rules_out_rewinding_while_it_runs() {
+        let tasks = Tasks::default();
+        tasks.rewindable().spawn("follows", std::future::pending());
+        assert!(tasks.can_rewind());
+
+        let (end, ended) = tokio::sync::oneshot::channel::<()>();
+        tasks.spawn("counts", ended.map(drop));
+        assert!(!tasks.can_rewind());
+
+        drop(end);
+        while tasks.names().len() > 1 {
+            tokio::task::yield_now().await;
+        }
+        assert!(tasks.can_rewind());
     }
 
     #[tokio::test]

@@ -10,10 +10,10 @@ use std::{
 };
 
 use tokio::task::yield_now;
-use trellis_apps::Finding;
 use trellis_bootstrap::log_file;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{Evidence, NoEvidence, NodeName};
+use trellis_logs::Finding;
 
 use self::node_scan::{NodeMark, NodeScan};
 use crate::quantifier::{Quantifier, Tally};

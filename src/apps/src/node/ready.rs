@@ -12,10 +12,7 @@ use trellis_requests::{Condition, Variables, template};
 
 use crate::{
     file::ready::Ready,
-    node::{
-        client::{NodeClient, Purpose},
-        log_scan,
-    },
+    node::client::{NodeClient, Purpose},
 };
 
 /// How long a probe may take, unless the file sets another limit.
@@ -103,10 +100,10 @@ impl Ready {
                 let text = &template::rendered(text, variables)?;
                 let logs = logs.ok_or("cannot read the log of the node")?;
                 let log = log_file(logs, node.name());
-                let hint = trellis_bootstrap::unread_reason(&log);
+                let hint = trellis_logs::unread_reason(&log);
                 let hint = hint.as_deref().unwrap_or("a program that buffers its output must flush it, and a log file must be named in `logs`");
                 (
-                    log_scan::has_since_start(&log, text)?,
+                    trellis_logs::has_since_start(&log, text)?,
                     format!("{text:?} is not logged; {hint}"),
                 )
             }

@@ -12,14 +12,13 @@ use parking_lot::Mutex;
 use tokio::fs;
 use tracing::warn;
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_logs::Selection;
 use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
 use super::{
     ContainerCluster, ContainerNode, NodeLock, NodeRun, PlacedNodes, Signal, StartRequest,
-    log_files::{ContainerLogs, Selection},
-    placed_nodes::CONCURRENT_ENDS_MAX,
-    supervision,
+    container_logs::ContainerLogs, placed_nodes::CONCURRENT_ENDS_MAX, supervision,
 };
 use crate::{
     ArtifactFile, DynError, ExitReport, Instance, Interference, LogTail, Loss, NetworkControl,

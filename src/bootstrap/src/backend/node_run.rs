@@ -19,12 +19,10 @@ use tokio::{
 use tracing::debug;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::NodeName;
+use trellis_logs::node_log::{self, CopiedLog, SEARCHED_MAX};
 use trellis_macros::async_trait;
 
-use super::{
-    exit_status::{crash, describe},
-    node_log::{self, CopiedLog, telling::SEARCHED_MAX},
-};
+use super::exit_status::{crash, describe};
 use crate::{DynError, ExitReport, LogTail, Shutdown, StopReport, StopSignal, in_one_line};
 
 /// The maximum time until a killed node has ended and its log is complete.

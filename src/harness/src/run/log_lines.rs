@@ -9,8 +9,9 @@ use std::{
 };
 
 use regex::RegexSet;
-use trellis_bootstrap::{backend::node_log, log_file};
+use trellis_bootstrap::log_file;
 use trellis_domain::NodeName;
+use trellis_logs::node_log;
 use trellis_report::LogLine;
 use trellis_runtime::Cluster;
 

@@ -17,9 +17,10 @@ use kube::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
     Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,
-    MissingNode, NodeAction, NodeOperations, ProviderError, backend::node_log,
+    MissingNode, NodeAction, NodeOperations, ProviderError,
 };
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
+use trellis_logs::node_log;
 use trellis_macros::async_trait;
 
 use crate::{

@@ -8,11 +8,14 @@ use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
     Instance, Interference, LogTail, Loss, NetworkControl, NodeAction, NodeCommand, NodeControl,
     NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
-    backend::supervision::{self, Supervision},
-    backend::{LedgerEntry, NodeLock, PlacedNodes, node_log},
+    backend::{
+        LedgerEntry, NodeLock, PlacedNodes,
+        supervision::{self, Supervision},
+    },
     in_one_line,
 };
 use trellis_domain::{NodeName, Operation, OwnedNode, Permit};
+use trellis_logs::node_log;
 use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::{FileSource, FoundFile, Search, Selection};
+use trellis_logs::{FileSource, FoundFile, Search, Selection};
 use trellis_macros::async_trait;
 
 use crate::{folder::NodeFolder, node::Node};

@@ -14,12 +14,13 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::debug;
 use trellis_bootstrap::{
-    DynError, ExitReport, ForeignListener, Instance, LogFiles, LogTail, NodeCommand, NodePort,
-    Placement, PortSpec, ProviderError, Shutdown,
-    backend::{exit_status::describe, node_log, supervision::Supervision},
+    DynError, ExitReport, ForeignListener, Instance, LogTail, NodeCommand, NodePort, Placement,
+    PortSpec, ProviderError, Shutdown,
+    backend::{exit_status::describe, supervision::Supervision},
     in_one_line,
 };
 use trellis_domain::{EndpointName, NodeName};
+use trellis_logs::{LogFiles, node_log};
 use trellis_supervisor::Supervisor;
 
 use crate::{

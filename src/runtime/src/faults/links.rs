@@ -125,7 +125,9 @@ impl Links {
         let fault = fault.to_string();
         self.journal.record(ClusterEvent::FaultInjected { fault });
         if self.is_sampled.set(()).is_ok() {
-            tasks.spawn("network counters", Arc::clone(self).keep_sampling());
+            tasks
+                .rewindable()
+                .spawn("network counters", Arc::clone(self).keep_sampling());
         }
         confirmed.map_err(|error| ended(error, "the new fault has replaced it"))
     }

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use trellis_bootstrap::{ExitReport, in_one_line, is_disk_full};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};
+use trellis_logs::contains_any;
 use trellis_report::ClusterEvent;
 
 use super::{Journal, State};
-use crate::{OperationError, logs::contains_any};
+use crate::OperationError;
 
 /// An event that no step caused. It fails the scenario unless a step expects it.
 #[derive(Debug)]

@@ -1,10 +1,13 @@
 //! The log files that nodes write by themselves. Alarms in a file that is unnamed or unread are unknown, which is no pass.
 
 use futures::future::join_all;
-use trellis_bootstrap::{log_file, naming_advice, unnamed_logs, unread_reason};
+use trellis_bootstrap::log_file;
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_logs::{
+    LogReader, contains_any, naming_advice, node_log::cut_middle, unnamed_logs, unread_reason,
+};
 
-use super::{KEPT_BYTES, NodeLogs, contains_any, cut_middle, reader::LogReader};
+use super::{KEPT_BYTES, NodeLogs};
 use crate::{Cluster, Journal, recording::NodeRecord};
 
 impl Cluster {

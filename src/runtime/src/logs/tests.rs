@@ -1,10 +1,14 @@
 //! Panics and alarms in logs.
 
-use std::fs::OpenOptions;
+use std::{
+    fs::{File, OpenOptions},
+    io::Write as _,
+};
 
 use regex::Regex;
+use trellis_logs::ALARMS_MAX;
 
-use super::{reader::ALARMS_MAX, *};
+use super::*;
 
 struct TestLog {
     home: tempfile::TempDir,
@@ -169,19 +173,6 @@ fn an_unreadable_log_is_reported() {
     fs::create_dir_all(log.path()).unwrap();
     log.logs.read_all(true);
     assert!(log.digest().unreadable.is_some());
-}
-
-#[test]
-fn the_middle_of_a_long_log_is_removed() {
-    let home = tempfile::tempdir().unwrap();
-    let path = home.path().join("node.log");
-    fs::write(&path, "begin....middle....end").unwrap();
-    cut_middle(&path, (5, 3)).unwrap();
-    let short = "begin\n--- 14 bytes left out ---\nend";
-    assert_eq!(fs::read_to_string(&path).unwrap(), short);
-    cut_middle(&path, (100, 100)).unwrap();
-    assert_eq!(fs::read_to_string(&path).unwrap(), short);
-    assert_eq!(fs::read_dir(home.path()).unwrap().count(), 1);
 }
 
 #[test]

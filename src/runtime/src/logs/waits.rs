@@ -5,8 +5,9 @@ use std::time::Duration;
 use trellis_bootstrap::BootstrapError;
 use trellis_clock::sleep;
 use trellis_domain::NodeName;
+use trellis_logs::contains_any;
 
-use super::{NodeLogs, READ_EVERY, contains_any};
+use super::{NodeLogs, READ_EVERY};
 use crate::Journal;
 
 /// The time that a starting node gets after an alarm. Its exit would tell more, and a port conflict leads to another attempt.

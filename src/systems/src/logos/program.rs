@@ -10,7 +10,7 @@ use std::{
 
 use serde::de::DeserializeOwned;
 use trellis_apps::AppFile;
-use trellis_bootstrap::backend::node_log::without_escapes;
+use trellis_logs::node_log::without_escapes;
 use trellis_sessions::{StepError, StepResult};
 
 /// The time limit of a command.

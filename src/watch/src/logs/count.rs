@@ -7,10 +7,10 @@ use std::{
 };
 
 use regex::bytes::Regex;
-use trellis_apps::quoted_line;
-use trellis_bootstrap::{
+use trellis_logs::{
     UNFINISHED,
-    backend::node_log::{self, Marker},
+    node_log::{self, Marker},
+    quoted_line,
 };
 
 /// A longer line is searched only up to this length.

@@ -5,8 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use trellis_apps::{Finding, Scan, Scope};
-use trellis_bootstrap::{naming_advice, unnamed_logs, unread_reason};
+use trellis_logs::{Finding, Scan, Scope, naming_advice, unnamed_logs, unread_reason};
 
 /// The lengths of the log of a node and of its unnamed files.
 #[derive(Debug, Clone, Default)]

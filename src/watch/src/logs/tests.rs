@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write as _};
 
-use trellis_apps::has_since_start;
+use trellis_logs::has_since_start;
 
 use super::*;
 

@@ -5,7 +5,7 @@ use std::{fmt::Write as _, future::pending, io, path::Path};
 
 use regex::bytes::Regex;
 use tokio::task::spawn_blocking;
-use trellis_bootstrap::{log_file, named_logs, naming_advice, unnamed_logs, unread_reason};
+use trellis_bootstrap::log_file;
 use trellis_clock::timeout;
 use trellis_domain::{Evidence, NodeName, NodeState, VerdictKind};
 use trellis_harness::{
@@ -15,6 +15,7 @@ use trellis_harness::{
     },
     world::{Marks, TrellisWorld, Verdict},
 };
+use trellis_logs::{named_logs, naming_advice, unnamed_logs, unread_reason};
 use trellis_macros::phrase;
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_watch::{LogMarks, LogSearch, Quantifier, matching_lines};

@@ -14,10 +14,9 @@ use bollard::{
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use trellis_bootstrap::{
-    Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport, backend::node_log,
-};
+use trellis_bootstrap::{Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{NodeName, Operation, Permit};
+use trellis_logs::node_log;
 use trellis_macros::async_trait;
 
 use super::endpoints::all_addresses;

@@ -21,11 +21,12 @@ use trellis_bootstrap::{
     Placement, PortSpec, ProviderError, ReapError, ReapReport,
     backend::{
         ContainerCluster, ContainerControl, ContainerNode, LedgerEntry, NodeLock, NodeProcess,
-        StartRequest, container_ports, host_name, node_log,
+        StartRequest, container_ports, host_name,
     },
     log_file,
 };
 use trellis_domain::{CapabilitySet, NodeName};
+use trellis_logs::node_log;
 use trellis_macros::async_trait;
 
 use super::TestcontainersService;

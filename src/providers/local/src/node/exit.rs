@@ -9,10 +9,9 @@ use std::{
 
 use tracing::{debug, warn};
 use trellis_bootstrap::{
-    DynError, ExitReport, LogTail,
-    backend::{exit_status::describe, node_log},
-    in_one_line,
+    DynError, ExitReport, LogTail, backend::exit_status::describe, in_one_line,
 };
+use trellis_logs::node_log;
 
 use super::{KILLED_WITHIN, Node};
 use crate::{

@@ -44,11 +44,13 @@ impl CopiedLog {
         &self.path
     }
 
-    pub(in crate::backend) fn divert(&self, to: Option<PathBuf>) {
+    /// Sends the output to the file `to`, or with `None` to the log again.
+    pub fn divert(&self, to: Option<PathBuf>) {
         self.diverted.send_replace(to);
     }
 
-    pub(in crate::backend) fn is_diverted(&self) -> bool {
+    /// Whether the output goes to another file.
+    pub fn is_diverted(&self) -> bool {
         self.diverted.borrow().is_some()
     }
 

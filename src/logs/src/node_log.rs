@@ -5,15 +5,16 @@ pub(crate) mod telling;
 mod text;
 
 use std::{
-    fs::{File, OpenOptions},
+    fmt,
+    fs::{self, File, OpenOptions},
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     path::Path,
 };
 
-use crate::LogTail;
+use self::telling::LAST_LINES;
 
 pub use copied::CopiedLog;
-pub use telling::report;
+pub use telling::{SEARCHED_MAX, report};
 pub use text::{LogPart, Marker, parts, without_escapes};
 
 /// The maximum length of a shown line.
@@ -23,6 +24,36 @@ const LINE_CHARS_MAX: usize = 500;
 const TAIL_BYTES_MAX: u64 = 4 << 20;
 
 const TAIL_BYTES_MIN: u64 = 64 << 10;
+
+/// The end of a node's log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LogTail {
+    /// The file or command with the complete log.
+    pub source: String,
+    /// The last lines, oldest first. After a failure, those that tell its cause may precede them.
+    pub lines: Vec<String>,
+}
+
+impl fmt::Display for LogTail {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut last = &self.lines[..];
+        if let Some(count) = last.iter().position(|it| it == LAST_LINES) {
+            last[..count]
+                .iter()
+                .try_for_each(|it| writeln!(f, "  | {}", readable::text(it)))?;
+            last = &last[count + 1..];
+        }
+        match last.len() {
+            0 if self.lines.is_empty() => write!(f, "  (it logged nothing; {})", self.source)?,
+            0 => write!(f, "  (its own log files are kept beside {})", self.source)?,
+            count => write!(f, "  last {count} log lines ({}):", self.source)?,
+        }
+        for line in last {
+            write!(f, "\n  | {}", readable::text(line))?;
+        }
+        Ok(())
+    }
+}
 
 /// Opens the log for a start of the node.
 ///
@@ -58,10 +89,37 @@ pub fn mark(path: &Path, marker: Marker) -> io::Result<()> {
 /// # Errors
 /// A folder that cannot be written.
 pub fn remove(path: &Path) -> io::Result<()> {
-    match std::fs::remove_file(path) {
+    match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
     }
+}
+
+/// Cuts the middle out of a file and inserts a line with the number of removed bytes. The file is replaced atomically.
+///
+/// # Errors
+/// A folder that cannot be written, or a full disk.
+pub fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
+    let mut file = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        other => other?,
+    };
+    let length = file.metadata()?.len();
+    let Some(left_out) = length.checked_sub(first + last).filter(|bytes| *bytes > 0) else {
+        return Ok(());
+    };
+    let part = path.with_extension("part");
+    let mut copy = || -> io::Result<()> {
+        let mut short = File::create(&part)?;
+        io::copy(&mut (&mut file).take(first), &mut short)?;
+        writeln!(short, "\n{}", Marker::LeftOut(left_out))?;
+        file.seek(SeekFrom::Start(length - last))?;
+        io::copy(&mut file, &mut short)?;
+        fs::rename(&part, path)
+    };
+    copy().inspect_err(|_| {
+        let _ = fs::remove_file(&part);
+    })
 }
 
 /// The last `lines` lines of the log at `path`, without reading all of it. A missing log is empty.
@@ -83,10 +141,11 @@ pub fn tail(path: &Path, lines: usize) -> io::Result<LogTail> {
 /// # Errors
 /// A log that cannot be read.
 pub fn explain(path: &Path, files: &[(String, Vec<u8>)]) -> io::Result<LogTail> {
-    Ok(explained(tail(path, telling::SEARCHED_MAX)?, files))
+    Ok(explained(tail(path, SEARCHED_MAX)?, files))
 }
 
-pub(crate) fn explained(tail: LogTail, files: &[(String, Vec<u8>)]) -> LogTail {
+/// `tail` with the lines of a [`report`] in place of its own.
+pub fn explained(tail: LogTail, files: &[(String, Vec<u8>)]) -> LogTail {
     LogTail {
         lines: report((tail.lines.join("\n") + "\n").as_bytes(), files),
         ..tail
@@ -116,7 +175,7 @@ fn last_lines(file: &mut File, lines: usize) -> io::Result<Vec<String>> {
     }
 }
 
-pub(super) fn read_end(file: &mut File, size: u64, window: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn read_end(file: &mut File, size: u64, window: u64) -> io::Result<Vec<u8>> {
     file.seek(SeekFrom::Start(size.saturating_sub(window)))?;
     let mut end = Vec::new();
     // Limited, because the node may continue to write.
@@ -157,6 +216,19 @@ mod tests {
         check(b"a\nb\n\n", 2, &["b", ""]);
         check(b"a\nb\n", 0, &[]);
         check(b"a\r\n\xff\n", 2, &["a", "\u{fffd}"]);
+    }
+
+    #[test]
+    fn the_middle_of_a_long_log_is_removed() {
+        let home = tempfile::tempdir().unwrap();
+        let path = home.path().join("node.log");
+        fs::write(&path, "begin....middle....end").unwrap();
+        cut_middle(&path, (5, 3)).unwrap();
+        let short = "begin\n--- 14 bytes left out ---\nend";
+        assert_eq!(fs::read_to_string(&path).unwrap(), short);
+        cut_middle(&path, (100, 100)).unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), short);
+        assert_eq!(fs::read_dir(home.path()).unwrap().count(), 1);
     }
 
     #[test]

@@ -1,9 +1,16 @@
 //! When the named log files of a container or pod are read. Each read is a download.
 
-use std::sync::Arc;
+use std::{io, sync::Arc, time::Duration};
 
-use super::{LogFiles, Selection, archive::ContainerFiles};
-use crate::backend::{ContainerNode, Signal};
+use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
+use trellis_clock::timeout;
+use trellis_logs::{FileSource, FoundFile, LogFiles, Search, Selection, files_in_archive};
+use trellis_macros::async_trait;
+
+use super::{ContainerNode, Signal};
+use crate::in_one_line;
+
+const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
 
 pub(crate) struct ContainerLogs {
     pub(crate) files: LogFiles,
@@ -58,5 +65,38 @@ impl ContainerLogs {
         if self.source.node.is_ephemeral() {
             self.files.close().await;
         }
+    }
+}
+
+/// The files of a container or pod, which arrive as a tar archive.
+struct ContainerFiles {
+    node: Arc<dyn ContainerNode>,
+}
+
+#[async_trait]
+impl FileSource for ContainerFiles {
+    async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
+        let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
+        let root = search.root();
+        let names = [search.name()];
+        let download = self.node.download(&root, &names, &mut archive);
+        let Ok(downloaded) = timeout(DOWNLOADED_WITHIN, download).await else {
+            let path = root.display();
+            return Err(io::Error::other(format!(
+                "{path} was not downloaded within {DOWNLOADED_WITHIN:?}"
+            )));
+        };
+        downloaded.map_err(|error| io::Error::other(in_one_line(&*error)))?;
+        archive.flush().await?;
+        let archive = archive.into_std().await;
+        spawn_blocking(move || files_in_archive(archive, &search, &selection)).await?
+    }
+
+    fn has_ended(&self) -> bool {
+        !self.node.process().run().is_running()
+    }
+
+    fn has_only_data(&self) -> bool {
+        self.node.is_ephemeral() && self.has_ended()
     }
 }

@@ -7,49 +7,13 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use tokio::{io::AsyncWriteExt as _, task::spawn_blocking};
-use trellis_clock::timeout;
-use trellis_macros::async_trait;
-
-use super::{FileSource, FoundFile, Search, Selection};
-use crate::{backend::ContainerNode, in_one_line};
-
-const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
-
-pub(super) struct ContainerFiles {
-    pub(super) node: Arc<dyn ContainerNode>,
-}
-
-#[async_trait]
-impl FileSource for ContainerFiles {
-    async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
-        let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
-        let root = search.root();
-        let names = [search.name()];
-        let download = self.node.download(&root, &names, &mut archive);
-        let Ok(downloaded) = timeout(DOWNLOADED_WITHIN, download).await else {
-            let path = root.display();
-            return Err(io::Error::other(format!(
-                "{path} was not downloaded within {DOWNLOADED_WITHIN:?}"
-            )));
-        };
-        downloaded.map_err(|error| io::Error::other(in_one_line(&*error)))?;
-        archive.flush().await?;
-        let archive = archive.into_std().await;
-        spawn_blocking(move || entries(archive, &search, &selection)).await?
-    }
-
-    fn has_ended(&self) -> bool {
-        !self.node.process().run().is_running()
-    }
-
-    fn has_only_data(&self) -> bool {
-        self.node.is_ephemeral() && self.has_ended()
-    }
-}
+use super::{FoundFile, Search, Selection};
 
 /// The log files in the `archive` of the root of `search`. Blocks.
-fn entries(
+///
+/// # Errors
+/// An archive that cannot be read.
+pub fn files_in_archive(
     mut archive: File,
     search: &Search,
     selection: &Selection,

@@ -14,7 +14,7 @@ pub(crate) const LAST_LINES: &str = "--- last lines ---";
 const TELLING_MAX: usize = 4;
 const LAST_MAX: usize = 10;
 /// The number of lines at the end of a log that are searched.
-pub(crate) const SEARCHED_MAX: usize = 5_000;
+pub const SEARCHED_MAX: usize = 5_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
@@ -62,7 +62,7 @@ pub fn report(output: &[u8], files: &[(String, Vec<u8>)]) -> Vec<String> {
 }
 
 /// The line of a [`report`] that names the cause. `None` if no line looks like an error.
-pub fn error_line(report: &[String]) -> Option<String> {
+pub(crate) fn error_line(report: &[String]) -> Option<String> {
     let telling = report.split(|it| it == LAST_LINES).next()?;
     let has_error = telling.iter().any(|it| severity(it) > Severity::Unmarked);
     match telling {

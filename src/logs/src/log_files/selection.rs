@@ -29,7 +29,7 @@ pub struct Search {
 }
 
 impl Selection {
-    /// `patterns` are as for [`NodeControl::set_log_files`](crate::NodeControl::set_log_files).
+    /// `patterns` are as for `logs` in an application file: paths with `*`, and with `!` before those to ignore.
     pub fn new(home: PathBuf, data: Option<PathBuf>, patterns: &[String]) -> Self {
         let mut selection = Self {
             home,
@@ -173,7 +173,7 @@ impl Search {
     }
 
     /// The pattern for the names of the files.
-    pub(super) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         file_name(&self.pattern)
     }
 }

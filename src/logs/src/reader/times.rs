@@ -8,13 +8,21 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use trellis_bootstrap::backend::node_log::without_escapes;
-use trellis_report::{EventLog, LogExcerpt};
+use crate::node_log::without_escapes;
 
 /// The excerpt of a log has this many bytes of its beginning and of its end.
 const EXCERPT_BYTES: (u64, u64) = (128 << 10, 384 << 10);
 /// The maximum number of reads whose time is kept; more than an hour of a log that always grows.
 const READS_MAX: usize = 20_000;
+
+/// A part of the excerpt of a log, with the time at which the node wrote it.
+#[derive(Debug)]
+pub enum ExcerptPart {
+    /// Lines without their colour codes.
+    Lines(Instant, String),
+    /// This many bytes are left out.
+    Gap(Instant, u64),
+}
 
 /// How a log grew.
 #[derive(Debug, Default)]
@@ -42,8 +50,8 @@ impl LogTimes {
     }
 
     /// The first and the last lines of `file`.
-    pub(super) fn excerpt(&self, file: &File, events: &EventLog) -> io::Result<LogExcerpt> {
-        let mut excerpt = LogExcerpt::default();
+    pub(super) fn excerpt(&self, file: &File) -> io::Result<Vec<ExcerptPart>> {
+        let mut excerpt = Vec::new();
         let length = self.reads.last().map_or(0, |(length, _)| *length);
         let (first, last) = EXCERPT_BYTES;
         let mut rest = 0;
@@ -51,25 +59,19 @@ impl LogTimes {
             // Only complete lines: the part of a secret could not be masked.
             let mut head = read(file, 0..first)?;
             head.truncate(complete_lines(&head));
-            self.add(&mut excerpt, events, 0, &head);
+            self.add(&mut excerpt, 0, &head);
             let tail = read(file, length - last..length)?;
             let line_end = tail.iter().position(|byte| *byte == b'\n');
             rest = line_end.map_or(length, |end| length - last + end as u64 + 1);
             let gap = head.len() as u64;
-            excerpt.add_gap(events, self.read_of(gap).1, rest - gap);
+            excerpt.push(ExcerptPart::Gap(self.read_of(gap).1, rest - gap));
         }
-        self.add(&mut excerpt, events, rest, &read(file, rest..length)?);
+        self.add(&mut excerpt, rest, &read(file, rest..length)?);
         Ok(excerpt)
     }
 
     /// Adds `lines`, which begin at `position`, in one part for each read.
-    fn add(
-        &self,
-        excerpt: &mut LogExcerpt,
-        events: &EventLog,
-        mut position: u64,
-        mut lines: &[u8],
-    ) {
+    fn add(&self, excerpt: &mut Vec<ExcerptPart>, mut position: u64, mut lines: &[u8]) {
         while !lines.is_empty() {
             // A line belongs to the read that completed it.
             let first = lines.iter().position(|byte| *byte == b'\n');
@@ -78,7 +80,8 @@ impl LogTimes {
             let read = usize::try_from(length - position).unwrap_or(usize::MAX);
             let end = complete_lines(&lines[..read.min(lines.len())]).max(first);
             let text = without_escapes(&lines[..end]);
-            excerpt.add_lines(events, at, &String::from_utf8_lossy(&text));
+            let text = String::from_utf8_lossy(&text).into_owned();
+            excerpt.push(ExcerptPart::Lines(at, text));
             (position, lines) = (position + end as u64, &lines[end..]);
         }
     }

@@ -7,7 +7,8 @@ use std::{
 };
 
 use regex::bytes::{Regex, RegexBuilder};
-use trellis_bootstrap::backend::node_log::{self, Marker};
+
+use crate::node_log::{self, Marker};
 
 /// The number of bytes per read. A longer line is searched in parts.
 const CHUNK_BYTES: usize = 256 << 10;

@@ -1,23 +1,25 @@
 //! What a node has said about its own failure. It tells two bugs apart that end a node in the same way.
 
 use serde_json::Value;
-use trellis_bootstrap::{backend::node_log, error_line};
-use trellis_report::ClusterEvent;
+
+use crate::node_log::{self, telling::error_line};
 
 /// The most words of a time and a process id at the beginning of a line.
 const PREFIX_WORDS_MAX: usize = 5;
 
-/// The error that a node has logged with its end or its alarm, without the time of that line.
-pub fn own_words(event: &ClusterEvent) -> Option<String> {
-    let line = match event {
-        ClusterEvent::NodeEnded { log_lines, .. } => error_line(log_lines)?,
-        ClusterEvent::Alarm { lines, .. } => {
-            let telling = node_log::report(lines.join("\n").as_bytes(), &[]);
-            error_line(&telling).or_else(|| lines.first().cloned())?
-        }
-        _ => return None,
-    };
-    Some(message_in(&line).unwrap_or_else(|| without_time(&line)))
+/// The error in the lines of a [`report`](node_log::report), without its time.
+pub fn words_of_report(report: &[String]) -> Option<String> {
+    error_line(report).map(|line| words_of_line(&line))
+}
+
+/// The error in the lines of an alarm, or else its first line, without its time.
+pub fn words_of_alarm(lines: &[String]) -> Option<String> {
+    let report = node_log::report(lines.join("\n").as_bytes(), &[]);
+    words_of_report(&report).or_else(|| lines.first().map(|line| words_of_line(line)))
+}
+
+fn words_of_line(line: &str) -> String {
+    message_in(line).unwrap_or_else(|| without_time(line))
 }
 
 /// The message of a line in JSON.
@@ -65,14 +67,8 @@ mod tests {
             ),
             ("listening\nserved key-7", None),
         ] {
-            let ended = ClusterEvent::NodeEnded {
-                node: "A".parse().unwrap(),
-                instance: String::new(),
-                attempt_us: 0,
-                status: "exit code 1".to_owned(),
-                log_lines: node_log::report(log.as_bytes(), &[]),
-            };
-            assert_eq!(own_words(&ended).as_deref(), expected);
+            let report = node_log::report(log.as_bytes(), &[]);
+            assert_eq!(words_of_report(&report).as_deref(), expected);
         }
     }
 }

@@ -11,7 +11,7 @@ use std::{
 use super::{
     FoundFile, LOST_FILE, Search, Selection, UNFINISHED, cursor::Cursor, kept, unnamed_logs,
 };
-use crate::backend::node_log;
+use crate::node_log;
 
 /// The number of bytes per read. A longer line is split.
 const CHUNK_BYTES: u64 = 1 << 20;

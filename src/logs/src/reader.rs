@@ -1,5 +1,7 @@
 //! Reads the log of one node incrementally, and summarises it.
 
+mod times;
+
 use std::{
     collections::BTreeMap,
     fs::File,
@@ -9,14 +11,13 @@ use std::{
     time::Instant,
 };
 
-use trellis_bootstrap::{
+pub use self::times::ExcerptPart;
+use self::times::LogTimes;
+use crate::{
     LOST_FILE, LogAlarms, UNFINISHED,
-    backend::node_log::{self, Marker},
+    node_log::{self, Marker},
+    panics::{ERROR, PANIC},
 };
-use trellis_report::{EventLog, LogExcerpt};
-
-use super::{LogDigest, contains_any, times::LogTimes};
-use crate::panics::{ERROR, PANIC};
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -25,7 +26,7 @@ const HEAD_BYTES: u64 = 256;
 /// Longer lines are split.
 const LINE_BYTES_MAX: usize = 64 << 10;
 /// The maximum number of alarms of a node; the first ones are kept.
-pub(super) const ALARMS_MAX: usize = 5;
+pub const ALARMS_MAX: usize = 5;
 /// The maximum number of lines of an alarm.
 const ALARM_LINES_MAX: usize = 8;
 /// The maximum number of characters of a line.
@@ -34,9 +35,22 @@ const LINE_CHARS_MAX: usize = 300;
 /// The beginning of a stack trace of Python, whose message is in its last line.
 const TRACEBACK: &str = "Traceback (";
 
+/// The summary of a node's log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LogDigest {
+    /// Panics and alarms, each with the lines that belong to it.
+    pub alarms: Vec<Vec<String>>,
+    /// The first line that reports an error.
+    pub first_error: Option<String>,
+    /// The last line with text.
+    pub last_line: Option<String>,
+    /// Why the log could not be read to its end.
+    pub unreadable: Option<String>,
+}
+
 /// The read position in a log, and its summary.
 #[derive(Debug, Default)]
-pub(super) struct LogReader {
+pub struct LogReader {
     /// Kept open, so that a new log cannot get its inode number, and a removed one can still be read.
     file: Option<File>,
     /// The first bytes, which change if the log is truncated and grows again.
@@ -46,35 +60,38 @@ pub(super) struct LogReader {
     /// The beginning of an incomplete line.
     partial: Vec<u8>,
     /// Whether the next line may belong to the last alarm.
-    pub(super) is_open: bool,
+    pub is_open: bool,
     /// The number of alarms before the latest start.
-    pub(super) earlier: usize,
+    pub earlier: usize,
     /// The number of recorded alarms.
-    pub(super) recorded: usize,
+    pub recorded: usize,
     /// Alarms with one of these texts do not count towards the maximum.
     allowed: Vec<String>,
     /// Whether new alarms are dropped, because a fault explains them.
-    pub(super) is_excused: bool,
+    pub is_excused: bool,
     /// Whether the node is being stopped, so that its further lines explain no failure.
     is_ending: bool,
-    pub(super) digest: LogDigest,
+    /// What the log has shown so far.
+    pub digest: LogDigest,
     /// Whether an alarm of the application may have been lost with a named log file.
-    pub(super) has_lost_file: bool,
+    pub has_lost_file: bool,
     /// Whether only `alarms.fail` counts, because the file may be data.
-    pub(super) ignores_panics: bool,
+    pub ignores_panics: bool,
     /// The readers of the log files that the application does not name.
-    pub(super) unnamed: BTreeMap<String, Self>,
+    pub unnamed: BTreeMap<String, Self>,
 }
 
 impl LogReader {
-    pub(super) fn forget_alarms(&mut self) {
+    /// Drops the alarms so far.
+    pub fn forget_alarms(&mut self) {
         self.digest.alarms.clear();
         self.is_open = false;
         self.earlier = 0;
         self.recorded = 0;
     }
 
-    pub(super) fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
+    /// Reads what is new in the log at `path`, and an unfinished line too if this read `is_last`. Blocks.
+    pub fn update(&mut self, path: &Path, alarms: &LogAlarms, is_last: bool) {
         let earlier = self.digest.alarms.len();
         self.read_to_end(path, alarms, is_last);
         if self.is_excused {
@@ -84,7 +101,7 @@ impl LogReader {
     }
 
     /// Keeps the first error and the last line as they are now. Later alarms still count.
-    pub(super) fn note_teardown(&mut self) {
+    pub fn note_teardown(&mut self) {
         let unfinished = node_log::without_escapes(&self.partial).to_vec();
         self.note_last_line(&String::from_utf8_lossy(&unfinished));
         self.is_ending = true;
@@ -102,22 +119,17 @@ impl LogReader {
         }
     }
 
-    /// The beginning and the end of what was read, with the times of `events`; none if there was no log.
-    pub(super) fn excerpt(&self, events: &EventLog) -> io::Result<Option<LogExcerpt>> {
-        let excerpt = self
-            .file
-            .as_ref()
-            .map(|file| self.times.excerpt(file, events));
+    /// The beginning and the end of what was read; none if there was no log.
+    ///
+    /// # Errors
+    /// A log that cannot be read.
+    pub fn excerpt(&self) -> io::Result<Option<Vec<ExcerptPart>>> {
+        let excerpt = self.file.as_ref().map(|file| self.times.excerpt(file));
         excerpt.transpose()
     }
 
     /// Reads the log again if the digest is full and all its alarms are `allowed`: a later one may not be.
-    pub(super) fn find_hidden_alarms(
-        &mut self,
-        path: &Path,
-        alarms: &LogAlarms,
-        allowed: &[String],
-    ) {
+    pub fn find_hidden_alarms(&mut self, path: &Path, alarms: &LogAlarms, allowed: &[String]) {
         let found = &mut self.digest.alarms;
         if found.len() < ALARMS_MAX || !found.iter().all(|alarm| contains_any(alarm, allowed)) {
             return;
@@ -281,6 +293,13 @@ impl LogReader {
             self.digest.first_error = Some(shown(line_at(text, found.start()).1));
         }
     }
+}
+
+/// Whether a line of an alarm contains one of `texts`.
+pub fn contains_any(alarm: &[String], texts: &[String]) -> bool {
+    texts
+        .iter()
+        .any(|text| alarm.iter().any(|line| line.contains(text)))
 }
 
 /// Whether the application declares `line` an alarm.

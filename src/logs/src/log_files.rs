@@ -4,7 +4,6 @@
 //! If it does not say where a local node logs, `*.log` and `*.err` are copied to `logs/` beside it, and can only make a result unknown.
 
 mod archive;
-mod container;
 mod copier;
 mod cursor;
 mod kept;
@@ -19,9 +18,9 @@ use tokio::{
 use trellis_clock::{Instant, sleep};
 use trellis_macros::async_trait;
 
-pub(super) use self::container::ContainerLogs;
 use self::copier::{Copier, Look};
 pub use self::{
+    archive::files_in_archive,
     cursor::FoundFile,
     kept::{
         LOST_FILE, UNFINISHED, copy_new_lines, named_logs, naming_advice, unnamed_logs,
@@ -75,7 +74,7 @@ impl LogFiles {
     }
 
     /// Stops reading until the next start.
-    async fn close(&self) {
+    pub async fn close(&self) {
         self.lock().await.is_open = false;
     }
 
@@ -123,7 +122,7 @@ impl LogFiles {
     }
 
     /// Runs `work` while no file is being read.
-    pub(super) async fn between_reads<T>(&self, work: impl Future<Output = T>) -> T {
+    pub async fn between_reads<T>(&self, work: impl Future<Output = T>) -> T {
         let _copier = self.lock().await;
         work.await
     }

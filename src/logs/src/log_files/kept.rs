@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::backend::node_log::{self, Marker};
+use crate::node_log::{self, Marker};
 
 /// Ends a line of a log that the node had not finished. The whole line follows when it does.
 pub const UNFINISHED: &str = " [unfinished line]";

@@ -1,4 +1,4 @@
-//! Rejects alarm patterns that need characters which no searched line contains.
+//! The alarm patterns of an application. A pattern is refused if it needs characters that no searched line contains.
 
 use std::sync::LazyLock;
 
@@ -6,13 +6,20 @@ use regex::{Regex, bytes};
 use regex_syntax::hir::{Class, Hir, HirKind};
 use thiserror::Error;
 
-use crate::LogAlarms;
-
 /// A colour code without its escape character, such as `[31m`; not a duration such as `[30ms]` or `[30m]`.
 static COLOUR_CODE: LazyLock<bytes::Regex> = LazyLock::new(|| {
     bytes::Regex::new(r"(?-u)\[(?:\d+;)*(?:00?|[349][0-7])m(?:$|[^a-z0-9\])])")
         .expect("the expression is valid")
 });
+
+/// Patterns for lines in node logs. Panics of common languages are detected without them.
+#[derive(Debug, Clone, Default)]
+pub struct LogAlarms {
+    /// Lines that fail a scenario.
+    pub fails: Vec<Regex>,
+    /// Lines that are allowed, even if they look like a panic.
+    pub allows: Vec<Regex>,
+}
 
 /// An unusable pattern for log lines.
 #[derive(Debug, Clone, Error)]
