@@ -11,10 +11,11 @@ use tokio::time::{sleep, timeout};
 use trellis::systems::bitcoin::BitcoinApp;
 use trellis_chain::{
     BlockId, ChainObserver, ChainObserverConfig, ChainSource, LedgerConfig, SourceErrorKind,
-    StartAt, Submitted, bitcoin::BitcoinSource,
+    StartAt, Submitted,
 };
 use trellis_observation::{ObservedSource, Observer as _};
 use trellis_runtime::{Cluster, Journal};
+use trellis_systems::bitcoin::rpc::BitcoinSource;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 

@@ -11,8 +11,8 @@ use serde_json::Value;
 use trellis_chain::{
     BlockId, ChainSource as _, Mode,
     http::{HttpAuth, HttpConfig},
-    logos::LogosSource,
 };
+use trellis_systems::logos::rpc::LogosSource;
 
 fn recording() -> Option<Vec<Value>> {
     let folder = env::var_os("TRELLIS_TEST_LOGOS_RECORDED")?;

@@ -9,6 +9,7 @@ const FOLDERS: &[&str] = &[
     "src/bootstrap/src",
     "src/chain/src",
     "src/harness/src",
+    "src/logs/src",
     "src/observation/src",
     "src/requests/src",
     "src/runtime/src",
@@ -22,10 +23,11 @@ const FOLDERS: &[&str] = &[
 /// The paths that may also use real instants.
 const REAL_TIME: &[&str] = &[
     // What was seen gets older during a stall too.
-    "src/chain/src/logos/source/standing.rs",
+    "src/systems/src/logos/rpc/source/standing.rs",
     "src/chain/src/sync/",
     "src/observation/src/",
     // Events have the times at which they happened.
+    "src/logs/src/reader",
     "src/runtime/src/journal.rs",
     "src/runtime/src/logs/",
     "src/runtime/src/run/single.rs",

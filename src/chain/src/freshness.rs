@@ -22,7 +22,8 @@ pub struct Freshness {
     /// The number of blocks that it says it has yet to download; `u64::MAX` if it gives no number.
     pub blocks_to_download: u64,
     /// The slots since the tip show that the next block is not due yet, although their length, and so its age, is unknown.
-    pub(crate) is_early_in_slots: bool,
+    #[doc(hidden)]
+    pub is_early_in_slots: bool,
     /// How far the time of the tip is in the future, if that leaves it without an age.
     pub(crate) dated_ahead: Option<Duration>,
 }

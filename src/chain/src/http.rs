@@ -6,8 +6,8 @@ mod client;
 mod config;
 mod json;
 
-pub use self::config::{HttpAuth, HttpConfig, HttpConfigError};
-pub(crate) use self::{
+pub use self::{
     client::{HttpClient, NO_MESSAGE},
+    config::{HttpAuth, HttpConfig, HttpConfigError},
     json::decode,
 };

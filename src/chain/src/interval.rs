@@ -54,7 +54,8 @@ impl BlockInterval {
         }
     }
 
-    pub(crate) fn is_stated(&self) -> bool {
+    /// Whether the node or the user has stated it.
+    pub fn is_stated(&self) -> bool {
         self.stated.is_some()
     }
 

@@ -1,19 +1,12 @@
-//! Blockchains: clients for nodes, an observer of all forks, and a comparison with public peers.
+//! Blockchains of any kind: the port for their nodes, an observer of all forks, and a comparison with public peers.
 //!
 //! ```no_run
 //! use std::{sync::Arc, time::Duration};
 //!
-//! use trellis_chain::{
-//!     ChainObserver, ChainObserverConfig, ChainSource,
-//!     http::{HttpAuth, HttpConfig},
-//!     logos::LogosSource,
-//! };
+//! use trellis_chain::{ChainObserver, ChainObserverConfig, ChainSource};
 //! use trellis_observation::{ObservationConfig, ObservationRuntime, ObservedSource, StaticSources};
 //!
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let url = "http://127.0.0.1:8080".parse()?;
-//! let config = HttpConfig::new("NODE_1", url, HttpAuth::None);
-//! let node: Arc<dyn ChainSource> = Arc::new(LogosSource::new(config)?);
+//! # async fn example(node: Arc<dyn ChainSource>) -> Result<(), Box<dyn std::error::Error>> {
 //! let sources = StaticSources::new([ObservedSource::new("NODE_1", node)]);
 //! let observer = ChainObserver::new(ChainObserverConfig::default());
 //! let runtime = ObservationRuntime::start(observer, sources, ObservationConfig::default());
@@ -29,8 +22,7 @@
 //! | to | use |
 //! | --- | --- |
 //! | send requests to any kind of node | [`ChainSource`], [`SourceError`] |
-//! | send requests to Bitcoin Core, Knots or Litecoin Core | [`bitcoin`] |
-//! | send requests to a Logos node | [`logos`] |
+//! | write a source for a node with HTTP | [`http`] |
 //! | watch a chain | [`ChainObserver`], [`ChainEvent`] |
 //! | query the observed chain | [`ChainView`], [`NodeView`], [`Graph`], [`Inclusion`], [`Wallet`] |
 //! | compare nodes with public peers | [`sync`] |
@@ -53,9 +45,7 @@ mod source;
 mod view;
 mod wallet;
 
-pub mod bitcoin;
 pub mod http;
-pub mod logos;
 pub mod sync;
 
 #[cfg(test)]
@@ -77,7 +67,7 @@ pub use observer::{
     ReportedWallets, StartAt, TransactionSearch,
 };
 pub use optional_call::OptionalCall;
-pub use position::{BlockPosition, Finality, NetworkIdentity};
+pub use position::{BlockPosition, Finality, LISTS_MAX, NetworkIdentity, id_in, listed_ids};
 pub use source::ChainSource;
 pub use view::{ChainView, NodeView, WalletUnknown};
 pub use wallet::{Submitted, Wallet};

@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// The number of lists of ancestors that are requested for one block.
-pub(crate) const LISTS_MAX: usize = 8;
+pub const LISTS_MAX: usize = 8;
 
 /// A block, and its place on the chain of the node that reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,8 @@ pub enum Finality {
 
 impl Finality {
     /// The number by which it is compared with that of another node, if it needs one.
-    pub(crate) fn position(self) -> Option<u64> {
+    #[doc(hidden)]
+    pub fn position(self) -> Option<u64> {
         match self {
             Self::Unreported | Self::Depth(_) => None,
             Self::Height(number) | Self::Slot(number) => Some(number),
@@ -121,7 +122,7 @@ impl NetworkIdentity {
 }
 
 /// The ids from `tip` down to `height` at least, or as far as `lists_max` lists of ancestors reach.
-pub(crate) async fn listed_ids(
+pub async fn listed_ids(
     source: &(impl ChainSource + ?Sized),
     tip: &BlockPosition,
     height: u64,
@@ -142,7 +143,7 @@ pub(crate) async fn listed_ids(
 }
 
 /// The id at `height` among `ids`, which begin with `tip`.
-pub(crate) fn id_in(ids: &[BlockId], tip: &BlockPosition, height: u64) -> Option<BlockId> {
+pub fn id_in(ids: &[BlockId], tip: &BlockPosition, height: u64) -> Option<BlockId> {
     let depth = usize::try_from(tip.height.checked_sub(height)?).ok()?;
     ids.get(depth).copied()
 }

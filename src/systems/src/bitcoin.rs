@@ -2,6 +2,7 @@
 
 mod application;
 mod port;
+pub mod rpc;
 mod wallets;
 
 use std::{fs::File, io::Read as _};

@@ -17,6 +17,7 @@ mod poseidon;
 mod prices;
 mod program;
 mod release;
+pub mod rpc;
 mod time_server;
 mod wallets;
 

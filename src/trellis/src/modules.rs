@@ -35,13 +35,13 @@ pub mod chain {
 
     /// Bitcoin Core, Knots and Litecoin Core as sources of blocks.
     pub mod bitcoin {
-        pub use trellis_chain::bitcoin::{
+        pub use trellis_systems::bitcoin::rpc::{
             BitcoinRpc, BitcoinSource, FINALITY_DEPTH, RawTransaction,
         };
 
         /// Error codes of the JSON-RPC.
         pub mod code {
-            pub use trellis_chain::bitcoin::code::WARMING_UP;
+            pub use trellis_systems::bitcoin::rpc::code::WARMING_UP;
         }
     }
 
@@ -78,8 +78,8 @@ pub mod http {
 /// The port of the steps about leaders and keys.
 pub mod kv {
     pub use trellis_scenario::kv::{
-        Anomaly, ClientKind, Isolation, KvError, KvFeature, KvSession, ListAction, MemberChange,
-        MemberView, Offset, Read, ReplicaView, ReplicatedKv,
+        Action, Anomaly, ClientKind, Isolation, KvError, KvFeature, KvSession, ListAction,
+        MemberChange, MemberView, Offset, Performed, Read, ReplicaView, ReplicatedKv,
     };
 }
 

@@ -15,11 +15,11 @@ use crate::error::{SourceError, SourceErrorKind};
 /// The largest answer that is read.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// Stands for the empty body of an error.
-pub(crate) const NO_MESSAGE: &str = "no message";
+pub const NO_MESSAGE: &str = "no message";
 
 /// A client for one node. Clones share its connections.
 #[derive(Clone)]
-pub(crate) struct HttpClient(Opaque<Shared>);
+pub struct HttpClient(Opaque<Shared>);
 
 struct Shared {
     config: HttpConfig,
@@ -29,7 +29,7 @@ struct Shared {
 
 impl HttpClient {
     /// A client that keeps at most `idle_max` connections open between calls.
-    pub(crate) fn new(config: HttpConfig, idle_max: usize) -> Result<Self, HttpConfigError> {
+    pub fn new(config: HttpConfig, idle_max: usize) -> Result<Self, HttpConfigError> {
         let url = config.url.expose();
         if !url.username().is_empty() || url.password().is_some() {
             return Err(HttpConfigError::CredentialInUrl);
@@ -49,15 +49,18 @@ impl HttpClient {
         })))
     }
 
-    pub(crate) fn config(&self) -> &HttpConfig {
+    /// How it reaches its node.
+    pub fn config(&self) -> &HttpConfig {
         &self.0.config
     }
 
-    pub(crate) fn treat_as_public(&self) {
+    /// From now on, it spares its node as it does a public peer.
+    pub fn treat_as_public(&self) {
         self.0.gateway.treat_as_public();
     }
 
-    pub(crate) fn error(&self, call: impl Into<String>, kind: SourceErrorKind) -> SourceError {
+    /// The error of the request `call`.
+    pub fn error(&self, call: impl Into<String>, kind: SourceErrorKind) -> SourceError {
         SourceError {
             node: Arc::clone(&self.0.config.name),
             call: call.into(),
@@ -69,7 +72,7 @@ impl HttpClient {
     ///
     /// # Cancel safety
     /// The node may have executed a request that was dropped.
-    pub(crate) async fn send(
+    pub async fn send(
         &self,
         path: &str,
         json: Option<String>,

@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use crate::error::SourceErrorKind;
 
 /// Reads `json`. The content type is ignored, because some nodes send JSON as text.
-pub(crate) fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, SourceErrorKind> {
+pub fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, SourceErrorKind> {
     // Tracking the path is slow, and most answers are valid.
     serde_json::from_slice(json).or_else(|_| decode_with_path(json))
 }

@@ -12,11 +12,12 @@ use trellis_bootstrap::{
 };
 use trellis_chain::{
     ChainSource, SourceErrorKind,
-    bitcoin::{BitcoinSource, FINALITY_DEPTH, code},
     http::{HttpAuth, HttpConfig, HttpConfigError},
 };
 use trellis_domain::{Credential, NetworkIdentity, NoEndpoint, NodeHandle, Secret};
 use trellis_macros::async_trait;
+
+use crate::bitcoin::rpc::{BitcoinSource, FINALITY_DEPTH, code};
 
 /// The endpoint of clients.
 const RPC: &str = "http";

@@ -12,7 +12,6 @@ use serde_json::json;
 use trellis_bootstrap::Application;
 use trellis_chain::{
     ChainObserverConfig, ChainSource, LedgerConfig, Owner, StartAt,
-    bitcoin::{BitcoinRpc, BitcoinSource},
     http::{HttpAuth, HttpConfig},
 };
 use trellis_clock::{Instant, sleep};
@@ -24,6 +23,7 @@ use trellis_sessions::{
 };
 
 use super::{BitcoinApp, wallets::BitcoinWallets};
+use crate::bitcoin::rpc::{BitcoinRpc, BitcoinSource};
 
 /// The deadline for a connection to close.
 const CLOSED_WITHIN: Duration = Duration::from_secs(10);

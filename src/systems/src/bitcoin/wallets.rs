@@ -2,10 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::json;
-use trellis_chain::{
-    OutputId, Owner, Transaction, TxId,
-    bitcoin::{BitcoinRpc, RawTransaction},
-};
+use trellis_chain::{OutputId, Owner, Transaction, TxId};
 use trellis_domain::NodeHandle;
 use trellis_macros::async_trait;
 use trellis_sessions::{
@@ -14,6 +11,7 @@ use trellis_sessions::{
 };
 
 use super::BitcoinApp;
+use crate::bitcoin::rpc::{BitcoinRpc, RawTransaction};
 
 /// The fee of each transaction; enough for the largest that nodes relay.
 const FEE: u64 = 100_000;

@@ -26,7 +26,6 @@ use trellis_bootstrap::{
 use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig, HttpConfigError},
-    logos::LogosSource,
 };
 use trellis_domain::{
     Capability, CapabilitySet, Credential, Endpoint, ExternalNode, KindName, NetworkIdentity,
@@ -41,6 +40,7 @@ use super::{
     pace,
     release::{self, CONFIG, DEPLOYMENT, Release},
 };
+use crate::logos::rpc::LogosSource;
 
 /// The port for clients.
 const HTTP: &str = "http";

@@ -4,8 +4,7 @@
 //! proof of work is not checked.
 
 use sha2::{Digest as _, Sha256};
-
-use crate::id::BlockId;
+use trellis_chain::BlockId;
 
 const HEADER_BYTES: usize = 80;
 /// The bytes with the id of the parent.

@@ -8,13 +8,12 @@ use std::{
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::Instant;
+use trellis_chain::{
+    BlockDate, BlockId, BlockInterval, BlockPosition, ChainSource as _, Freshness, NetworkIdentity,
+    OptionalCall, SourceError,
+};
 
 use super::{LogosSource, NetworkInfo};
-use crate::{
-    BlockId, BlockPosition, ChainSource as _, Freshness, NetworkIdentity, SourceError,
-    interval::{BlockDate, BlockInterval},
-    optional_call::OptionalCall,
-};
 
 /// The first block is expected within this many mean intervals between blocks.
 const FIRST_BLOCK_WITHIN: u64 = 8;
@@ -123,10 +122,8 @@ impl LogosSource {
         tip: &BlockPosition,
         recent: Duration,
     ) -> Result<Freshness, SourceError> {
-        let mut freshness = Freshness {
-            is_steady: true,
-            ..Freshness::default()
-        };
+        let mut freshness = Freshness::default();
+        freshness.is_steady = true;
         if self.compared.is_downloading.load(Relaxed) {
             freshness.blocks_to_download = u64::MAX;
         }

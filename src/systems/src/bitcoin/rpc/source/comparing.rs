@@ -4,13 +4,13 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use serde_json::json;
+use trellis_chain::{
+    BlockDate, BlockId, BlockInterval, BlockPosition, Freshness, OptionalCall, SourceError,
+};
 
-use super::BitcoinSource;
-use crate::{
-    BlockId, BlockPosition, Freshness, SourceError,
-    bitcoin::shapes::{BlockHeader, BlockchainInfo},
-    interval::{BlockDate, BlockInterval},
-    optional_call::OptionalCall,
+use crate::bitcoin::rpc::{
+    shapes::{BlockHeader, BlockchainInfo},
+    source::BitcoinSource,
 };
 
 /// The consensus rules let a miner date a block this far ahead.
@@ -70,12 +70,10 @@ impl BitcoinSource {
             let interval = self.compared.interval.up_to(tip.id, |id| self.date(id));
             dated.interval = interval.await?;
         }
-        Ok(Freshness {
-            is_steady: info.chain != "regtest",
-            // On regtest, `initialblockdownload` says only that the tip is old.
-            blocks_to_download: info.headers.saturating_sub(info.blocks),
-            ..dated
-        })
+        dated.is_steady = info.chain != "regtest";
+        // On regtest, `initialblockdownload` says only that the tip is old.
+        dated.blocks_to_download = info.headers.saturating_sub(info.blocks);
+        Ok(dated)
     }
 
     async fn date(&self, id: BlockId) -> Result<Option<BlockDate>, SourceError> {

@@ -2,13 +2,11 @@
 //!
 //! It has no request by height. It lists the ids above its last final block, and serves final blocks by their slots.
 
-use super::LogosSource;
-use crate::{
-    error::{SourceError, optional},
-    id::BlockId,
-    position::{BlockPosition, LISTS_MAX, id_in, listed_ids},
-    source::ChainSource as _,
+use trellis_chain::{
+    BlockId, BlockPosition, ChainSource as _, LISTS_MAX, SourceError, id_in, listed_ids, optional,
 };
+
+use super::LogosSource;
 
 /// The number of ids in one list.
 const LISTED_MAX: u64 = 512;

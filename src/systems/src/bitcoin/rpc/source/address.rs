@@ -1,6 +1,6 @@
 //! Tells from their addresses whether two Bitcoin nodes are the same.
 
-use crate::http::HttpConfig;
+use trellis_chain::http::HttpConfig;
 
 /// The same for all addresses of one node, which also answers every call at `/wallet/NAME`.
 ///
@@ -23,7 +23,7 @@ pub(super) fn address_id(config: &HttpConfig) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::HttpAuth;
+    use trellis_chain::http::HttpAuth;
 
     #[test]
     fn the_wallets_of_a_node_are_one_node() {

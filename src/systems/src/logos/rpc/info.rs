@@ -8,13 +8,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-
-use crate::{
-    error::SourceErrorKind,
-    http::decode,
-    id::BlockId,
-    model::{Head, Mode},
-};
+use trellis_chain::{BlockId, Head, Mode, SourceErrorKind, http::decode};
 
 /// `GET /cryptarchia/info`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use tokio::net::TcpListener;
 use trellis_chain::{
     BlockId, ChainSource as _, Mode, OutputId, Owner, SourceErrorKind, TxId,
     http::{HttpAuth, HttpConfig},
-    logos::LogosSource,
 };
+use trellis_systems::logos::rpc::LogosSource;
 
 /// An id that ends with `number`, as nodes write it.
 fn hex(number: u8) -> String {

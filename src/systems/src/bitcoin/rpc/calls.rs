@@ -1,16 +1,16 @@
 //! JSON-RPC calls for scenarios on regtest, beyond [`ChainSource`].
 //!
-//! [`ChainSource`]: crate::ChainSource
+//! [`ChainSource`]: trellis_chain::ChainSource
 
 use std::time::Duration;
 
 use serde_json::json;
+use trellis_chain::SourceError;
 
 use super::{
     client::{BitcoinRpc, code, unless},
     shapes::{BlockchainInfo, PeerInfo},
 };
-use crate::error::SourceError;
 
 /// Additional time for each mined block; an idle node mines hundreds per second.
 const GENERATE_EACH: Duration = Duration::from_millis(50);

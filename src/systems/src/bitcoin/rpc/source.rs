@@ -12,6 +12,12 @@ use std::{
 };
 
 use serde_json::{json, value::RawValue};
+use trellis_chain::{
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
+    Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId,
+    http::{HttpConfig, HttpConfigError},
+    optional,
+};
 use trellis_macros::async_trait;
 
 use self::address::address_id;
@@ -20,16 +26,6 @@ use super::{
     header,
     large::LargeBlocks,
     shapes::{BlockHeader, NetworkInfo, RawBlock},
-};
-use crate::{
-    Freshness,
-    error::{SourceError, SourceErrorKind, optional},
-    graph::Entry,
-    http::{HttpConfig, HttpConfigError},
-    id::{BlockId, TxId},
-    model::{Block, ChainIdentity, Head, Mode, Peers},
-    position::{BlockPosition, Finality, NetworkIdentity},
-    source::ChainSource,
 };
 
 /// The default depth of final blocks; nodes allow rewards to be spent at this depth.

@@ -7,19 +7,14 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
+use trellis_chain::{
+    Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
+    NetworkIdentity, OutputId, Owner, Peers, SourceError, SourceErrorKind, TxId,
+    http::{HttpClient, HttpConfig, HttpConfigError, NO_MESSAGE, decode},
+};
 use trellis_macros::async_trait;
 
 use super::{block::RawBlock, info::LogosInfo};
-use crate::{
-    Freshness,
-    error::{SourceError, SourceErrorKind},
-    graph::Entry,
-    http::{HttpClient, HttpConfig, HttpConfigError, NO_MESSAGE, decode},
-    id::{BlockId, OutputId, Owner, TxId},
-    model::{Block, ChainIdentity, Head, Peers},
-    position::{BlockPosition, Finality, NetworkIdentity},
-    source::ChainSource,
-};
 
 /// The number of slots in one request for final blocks.
 const SLOTS: u64 = 2_000;

@@ -21,9 +21,9 @@ use tokio::{
 };
 use trellis_chain::{
     Block, BlockId, ChainSource as _, Entry, Mode, OutputId, Owner,
-    bitcoin::{BitcoinSource, code},
     http::{HttpAuth, HttpConfig},
 };
+use trellis_systems::bitcoin::rpc::{BitcoinSource, code};
 
 fn hex(number: u8) -> String {
     format!("{number:02x}").repeat(32)

@@ -6,8 +6,7 @@ use std::{fmt, sync::Arc};
 
 use futures::future::BoxFuture;
 use tokio::sync::Mutex;
-
-use crate::{error::SourceError, id::BlockId, model::Block};
+use trellis_chain::{Block, BlockId, SourceError};
 
 type Fetched = Result<Option<Block>, SourceError>;
 type Fetch = BoxFuture<'static, Fetched>;

@@ -5,12 +5,8 @@
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-
-use crate::{
-    error::SourceErrorKind,
-    http::decode,
-    id::{BlockId, OutputId, Owner, TxId},
-    model::{Block, Output, Transaction},
+use trellis_chain::{
+    Block, BlockId, Output, OutputId, Owner, SourceErrorKind, Transaction, TxId, http::decode,
 };
 
 /// A transfer; and a deposit, a withdrawal and a transfer of a channel.

@@ -20,9 +20,9 @@ use tokio::net::TcpListener;
 use trellis_chain::{
     Block, BlockId, ChainObserver, ChainObserverConfig, ChainSource, Entry, StartAt,
     http::{HttpAuth, HttpConfig},
-    logos::LogosSource,
 };
 use trellis_observation::{ObservedSource, Observer as _};
+use trellis_systems::logos::rpc::LogosSource;
 
 type Source = ObservedSource<Arc<dyn ChainSource>>;
 

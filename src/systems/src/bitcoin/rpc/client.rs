@@ -5,12 +5,11 @@ use std::{sync::Arc, time::Duration};
 use node_http::{QUEUE_FULL, QUEUE_FULL_PAUSE};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json, value::RawValue};
-use trellis_clock::{Instant, sleep};
-
-use crate::{
-    error::{SourceError, SourceErrorKind},
+use trellis_chain::{
+    SourceError, SourceErrorKind,
     http::{HttpClient, HttpConfig, HttpConfigError, decode},
 };
+use trellis_clock::{Instant, sleep};
 
 /// Error codes of nodes.
 pub mod code {

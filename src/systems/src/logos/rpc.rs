@@ -10,6 +10,6 @@
 
 mod block;
 mod info;
-pub(crate) mod source;
+mod source;
 
 pub use self::{info::LogosInfo, source::LogosSource};

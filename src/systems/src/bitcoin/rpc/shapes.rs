@@ -2,11 +2,7 @@
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::value::RawValue;
-
-use crate::{
-    id::{BlockId, OutputId, Owner, TxId},
-    model::{Block, Output, Transaction},
-};
+use trellis_chain::{Block, BlockId, Output, OutputId, Owner, Transaction, TxId};
 
 /// `getblockchaininfo`.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]

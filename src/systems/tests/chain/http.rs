@@ -20,9 +20,9 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use trellis_chain::{
     SourceError, SourceErrorKind,
-    bitcoin::BitcoinRpc,
     http::{HttpAuth, HttpConfig, HttpConfigError},
 };
+use trellis_systems::bitcoin::rpc::BitcoinRpc;
 
 const ANSWER: &str = r#"{"id":0,"result":"here","error":null}"#;
 
