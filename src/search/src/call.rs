@@ -92,7 +92,7 @@ fn shown(word: &OsStr) -> String {
     let option = word.find('=').filter(|_| word.starts_with("--"));
     let (option, value) = word.split_at(option.map_or(0, |at| at + 1));
     let value = match value.parse::<NodeUrl>() {
-        Ok(url) if value.contains("://") => url.to_string(),
+        Ok(url) if url.expose().has_authority() => url.to_string(),
         _ => value.to_owned(),
     };
     let quoted = shlex::try_quote(&value).expect("an argument has no NUL");

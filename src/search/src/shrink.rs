@@ -298,10 +298,8 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     /// Replaces the feature with the best so far.
     fn save(&self, comment: &str) -> Result<(), SearchError> {
         let template = &self.trials.template;
-        let fresh = self.output.with_extension("new");
         let text = template.with(&self.best, &readable::text(comment));
-        let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &self.output));
-        written.map_err(cannot_write(&self.output))
+        trellis_os::replace_file(&self.output, &text).map_err(cannot_write(&self.output))
     }
 }
 

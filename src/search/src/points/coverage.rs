@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, fs,
+    fmt,
     ops::AddAssign,
     path::{Path, PathBuf},
 };
@@ -154,10 +154,8 @@ impl Coverage {
     /// Replaces its file in `folder`, and returns that.
     pub(super) fn write(&self, folder: &Path) -> Result<PathBuf, SearchError> {
         let path = folder.join("crash-points.json");
-        let fresh = path.with_extension("new");
         let text = serde_json::to_string_pretty(&self.0)?;
-        let written = fs::write(&fresh, text).and_then(|()| fs::rename(&fresh, &path));
-        written.map_err(cannot_write(&path))?;
+        trellis_os::replace_file(&path, &text).map_err(cannot_write(&path))?;
         Ok(path)
     }
 }
