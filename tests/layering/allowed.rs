@@ -190,6 +190,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-domain",
             "trellis-network",
             "trellis-observation",
+            "trellis-os",
             "trellis-report",
             "trellis-requests",
             "trellis-runtime",
@@ -251,7 +252,12 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "trellis-report",
-        &["readable", "trellis-domain", "trellis-gherkin"],
+        &[
+            "readable",
+            "trellis-domain",
+            "trellis-gherkin",
+            "trellis-os",
+        ],
     ),
     ("trellis-settings", &["readable", "trellis-domain"]),
     (
@@ -270,6 +276,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
     (
         "trellis-steps",
         &[
+            "node-http",
             "readable",
             "rough-proxy",
             "trellis-apps",

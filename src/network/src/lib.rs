@@ -46,6 +46,8 @@ mod namespaces;
 #[cfg(target_os = "linux")]
 mod netlink;
 #[cfg(target_os = "linux")]
+mod roles;
+#[cfg(target_os = "linux")]
 mod router;
 #[cfg(target_os = "linux")]
 mod shaper;

@@ -3,41 +3,19 @@
 #![expect(unsafe_code, reason = "each block gives its own")]
 
 use std::{
-    env,
     ffi::{CString, c_int},
     io,
     os::{
         fd::{AsFd, AsRawFd as _, OwnedFd},
         unix::process::CommandExt as _,
     },
-    process::{self, Command},
+    process::Command,
     sync::Arc,
 };
 
 use rustix::thread::{UnshareFlags, move_into_link_name_space, unshare_unsafe};
 
 pub(crate) use crate::tunnel::ROLE;
-use crate::{helper, keeper, tunnel};
-
-// The harness may be any program, such as a test binary, so its copies take their role before `main`.
-// SAFETY: `.init_array` holds pointers to C functions, which may ignore their arguments. The C library is initialised by then.
-#[unsafe(link_section = ".init_array")]
-#[used]
-static BEFORE_MAIN: extern "C" fn() = before_main;
-
-extern "C" fn before_main() {
-    let served = match env::var(ROLE).as_deref() {
-        Ok(keeper::ROLE) => keeper::serve(),
-        Ok(helper::ROUTE) => helper::serve(),
-        Ok(helper::GATE) => helper::close_gate(),
-        Ok(tunnel::ENTRANCE) => tunnel::serve(),
-        _ => return,
-    };
-    if let Err(error) = &served {
-        let _ = io::Write::write_all(&mut io::stderr(), format!("{error}\n").as_bytes());
-    }
-    process::exit(served.is_err().into());
-}
 
 /// Moves this process into new namespaces of the kinds user, mount or network.
 pub(crate) fn unshare(kinds: UnshareFlags) -> io::Result<()> {

@@ -8,6 +8,7 @@ compile_error!("Trellis runs on Linux and macOS; use a Linux container or virtua
 
 mod orphans;
 pub mod own_process;
+mod replace;
 mod signals;
 mod socket_path;
 pub mod sockets;
@@ -17,6 +18,7 @@ mod watchdog;
 use std::{env, sync::LazyLock};
 
 pub use orphans::{adopt_orphans, children, reap};
+pub use replace::replace_file;
 pub use signals::on_signals;
 pub use socket_path::SocketPath;
 pub use tether::Tether;

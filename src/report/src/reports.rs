@@ -1,7 +1,7 @@
 //! Keeps `junit.xml` and `cucumber.json` up to date during the run. Files are replaced atomically, so they are always complete.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::Instant,
 };
@@ -80,15 +80,9 @@ impl Reports {
 
 /// Replaces a file atomically, so that readers always find a complete one.
 pub(crate) fn replace(path: &Path, text: &str) -> Result<(), ReportError> {
-    let part = path.with_extension("part");
-    let replaced = fs::write(&part, text).and_then(|()| fs::rename(&part, path));
-    replaced.map_err(|source| {
-        // Free the space on a disk that may be full.
-        let _ = fs::remove_file(&part);
-        ReportError {
-            path: path.to_owned(),
-            source,
-        }
+    trellis_os::replace_file(path, text).map_err(|source| ReportError {
+        path: path.to_owned(),
+        source,
     })
 }
 

@@ -57,7 +57,7 @@ impl Monitoring {
         let (sender, uptimes) = watch::channel(Uptimes::new());
         if let Some(folder) = &settings.scrape_targets {
             let file = folder.join(format!("{}.json", cluster.id()));
-            cluster.tasks().spawn_to_end(
+            cluster.tasks().rewindable().spawn_to_end(
                 "scrape targets",
                 keep_targets(cluster.clone(), file, sender),
             );
@@ -153,7 +153,5 @@ fn targets(cluster: &str, nodes: &NodeInventory) -> Vec<Value> {
 /// Prometheus must never read half of a file.
 fn replace(file: &Path, text: &str) -> io::Result<()> {
     fs::create_dir_all(file.with_file_name(""))?;
-    let staged = file.with_extension("staged");
-    fs::write(&staged, text)?;
-    fs::rename(staged, file)
+    trellis_os::replace_file(file, text)
 }

@@ -3,14 +3,13 @@
 #![expect(unsafe_code, reason = "each block gives its own")]
 
 use std::{
-    env,
     ffi::{c_int, c_long, c_ulong},
     io, mem,
     os::{
         fd::{AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd},
         unix::process::CommandExt as _,
     },
-    process::{self, Command},
+    process::Command,
     ptr,
     sync::{
         Arc,
@@ -20,35 +19,15 @@ use std::{
 
 use rustix::process::Pid;
 
-use crate::{attach::Hook, check, container, serve};
+use crate::attach::Hook;
 
 /// The variable that makes this program a child process of this crate.
 pub(crate) const ROLE: &str = "__TRELLIS_SUPERVISOR";
 pub(crate) const SUPERVISE: &str = "supervise";
 pub(crate) const PROBE: &str = "probe";
 
-static ENTERED: AtomicBool = AtomicBool::new(false);
-
-// The harness may be any program, such as a test binary, so its copies take their role before `main`.
-// SAFETY: `.init_array` holds pointers to C functions, which may ignore their arguments. The C library is initialised by then.
-#[unsafe(link_section = ".init_array")]
-#[used]
-static BEFORE_MAIN: extern "C" fn() = before_main;
-
-extern "C" fn before_main() {
-    ENTERED.store(true, Ordering::Relaxed);
-    let served = match env::var(ROLE).as_deref() {
-        Ok(SUPERVISE) => serve::serve(io::stdin(), io::stdin(), io::stdout()),
-        Ok(PROBE) => check::probe(),
-        Ok(role) => match container::take_role(role) {
-            Some(ended) => ended,
-            None => return,
-        },
-        Err(_) => return,
-    };
-    // The exit code is the only channel that is certain to work.
-    process::exit(served.map_or_else(|error| error.raw_os_error().unwrap_or(255), |()| 0));
-}
+/// Set before `main`, if this program can take the roles.
+pub(crate) static ENTERED: AtomicBool = AtomicBool::new(false);
 
 /// Whether copies of this program take their role.
 pub(crate) fn has_entry() -> bool {

@@ -12,7 +12,7 @@ use std::{
 use readable::joined;
 use trellis_bootstrap::{Damage, DynError, FilePattern};
 
-use crate::files::{At as _, FileError, remove_contents};
+use crate::files::{At as _, FileError, remove_contents, walk};
 
 const CHUNK_BYTES: usize = 64 << 10;
 /// The number of files that an error lists.
@@ -127,24 +127,17 @@ fn newest_first(files: Vec<DataFile>, pattern: &FilePattern) -> Result<Vec<DataF
 
 /// The regular files below `data` by name, except those with a hard link elsewhere.
 fn own_files(data: &Path) -> Result<Vec<DataFile>, FileError> {
-    let (mut files, mut folders) = (Vec::new(), vec![PathBuf::new()]);
+    let mut files = Vec::new();
     let mut links: HashMap<u64, u64> = HashMap::new();
-    while let Some(folder) = folders.pop() {
-        let path = data.join(&folder);
-        for entry in fs::read_dir(&path).at(&path)? {
-            let entry = entry.at(&path)?;
-            let (path, name) = (entry.path(), folder.join(entry.file_name()));
-            let metadata = entry.metadata().at(&path)?;
-            if metadata.is_dir() {
-                folders.push(name);
-            } else if metadata.is_file() {
-                *links.entry(metadata.ino()).or_default() += 1;
-                files.push(DataFile {
-                    path,
-                    name,
-                    metadata,
-                });
-            }
+    for entry in walk(data) {
+        let (path, metadata) = entry?;
+        if metadata.is_file() {
+            *links.entry(metadata.ino()).or_default() += 1;
+            files.push(DataFile {
+                name: path.strip_prefix(data).expect("it is below").to_owned(),
+                path,
+                metadata,
+            });
         }
     }
     files.retain(|it| links[&it.metadata.ino()] == it.metadata.nlink());

@@ -13,6 +13,7 @@ use rustix::{
     io::Errno,
 };
 use thiserror::Error;
+use walkdir::WalkDir;
 
 use crate::programs;
 
@@ -53,27 +54,40 @@ pub(crate) fn copy_public(from: &Path, to: &Path) -> Result<(), FileError> {
 }
 
 fn copy_filtered(from: &Path, to: &Path, filter: fn(&Metadata) -> bool) -> Result<(), FileError> {
-    fs::create_dir_all(to).at(to)?;
-    for entry in fs::read_dir(from).at(from)? {
-        let entry = entry.at(from)?;
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
-        let kind = entry.file_type().at(&source)?;
-        if kind.is_dir() {
-            copy_filtered(&source, &target, filter)?;
-        } else if kind.is_symlink() {
+    let mut folders = Vec::new();
+    for entry in walk(from) {
+        let (source, metadata) = entry?;
+        let target = to.join(source.strip_prefix(from).expect("it is below the folder"));
+        if metadata.is_dir() {
+            fs::create_dir_all(&target).at(&target)?;
+            folders.push((target, metadata.permissions()));
+        } else if metadata.is_symlink() {
             let link = fs::read_link(&source).at(&source)?;
             std::os::unix::fs::symlink(link, &target).at(&target)?;
-        } else if kind.is_file() {
-            let metadata = entry.metadata().at(&source)?;
-            if filter(&metadata) {
-                // The source may be the cause, but a full disk is that of the target.
-                copy_file(&source, &target, metadata.mode()).at(&target)?;
-            }
+        } else if metadata.is_file() && filter(&metadata) {
+            // The source may be the cause, but a full disk is that of the target.
+            copy_file(&source, &target, metadata.mode()).at(&target)?;
         }
     }
     // Last, because files cannot be created in a read-only folder.
-    let permissions = fs::metadata(from).at(from)?.permissions();
-    fs::set_permissions(to, permissions).at(to)
+    let mut folders = folders.into_iter().rev();
+    folders.try_for_each(|(it, permissions)| fs::set_permissions(&it, permissions).at(&it))
+}
+
+/// `folder` and all that is below it. Only `folder` itself may be a link that is followed.
+pub(crate) fn walk(folder: &Path) -> impl Iterator<Item = Result<(PathBuf, Metadata), FileError>> {
+    // With a slash at its end, a link stands for its folder.
+    let entries = WalkDir::new(folder.join("")).into_iter();
+    entries.map(move |entry| {
+        let found = entry.and_then(|it| Ok((it.metadata()?, it.into_path())));
+        let (metadata, path) = found.map_err(|error| FileError {
+            path: error.path().unwrap_or(folder).components().collect(),
+            source: error
+                .into_io_error()
+                .expect("only a followed link can make a loop"),
+        })?;
+        Ok((path, metadata))
+    })
 }
 
 /// Keeps the holes of a file, since stores reserve space for their logs.
@@ -96,13 +110,9 @@ fn copy_file(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
 /// The bytes of all files below `folder`, without their holes.
 pub(crate) fn data_size(folder: &Path) -> Result<u64, FileError> {
     let mut size = 0;
-    for entry in fs::read_dir(folder).at(folder)? {
-        let entry = entry.at(folder)?;
-        let path = entry.path();
-        let kind = entry.file_type().at(&path)?;
-        if kind.is_dir() {
-            size += data_size(&path)?;
-        } else if kind.is_file() {
+    for entry in walk(folder) {
+        let (path, metadata) = entry?;
+        if metadata.is_file() {
             let ranges = File::open(&path).and_then(|file| data_ranges(&file));
             size += ranges
                 .at(&path)?

@@ -8,6 +8,7 @@ use std::{
 };
 
 use tempfile::NamedTempFile;
+use walkdir::WalkDir;
 
 /// A data file is searched in blocks, which overlap by the length of a long secret.
 const BLOCK_BYTES: u64 = 1 << 20;
@@ -42,10 +43,9 @@ fn mask_tree(folder: &Path, is_text: bool) -> io::Result<()> {
 /// # Errors
 /// A file that cannot be read.
 pub fn has_secret_below(folder: &Path) -> io::Result<bool> {
-    for entry in fs::read_dir(folder)? {
+    for entry in WalkDir::new(folder) {
         let entry = entry?;
-        let (path, kind) = (entry.path(), entry.file_type()?);
-        if kind.is_dir() && has_secret_below(&path)? || kind.is_file() && has_secret(&path)? {
+        if entry.file_type().is_file() && has_secret(entry.path())? {
             return Ok(true);
         }
     }

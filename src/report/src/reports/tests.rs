@@ -1,5 +1,7 @@
 //! Reports, read back with independent parsers.
 
+use std::fs;
+
 use proptest::{collection::vec, prelude::*, test_runner::TestCaseResult};
 use roxmltree::{Document, Node};
 use serde_json::Value;

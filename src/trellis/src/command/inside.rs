@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{ArtifactFile, NodeCommand, RunLedger};
 use trellis_harness::RemoteRun;
 use trellis_kubernetes::HarnessJob;
+use walkdir::WalkDir;
 
 use super::{
     OUT, block_on,
@@ -75,17 +76,17 @@ fn job(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<HarnessJob, Failur
 /// The features, application files and settings, by their paths in the current folder.
 fn files(run: &RemoteRun<'_>) -> Result<Vec<ArtifactFile>, Failure> {
     let settings = &run.settings.run;
-    let mut pending = run.features.clone();
-    pending.push(FEATURES.into());
-    pending.push(settings.apps.clone().unwrap_or_else(|| APPS.into()));
-    pending.extend(run.settings.file().map(Path::to_owned));
-    pending.extend(settings.kube_pod.clone());
+    let mut roots = run.features.clone();
+    roots.push(FEATURES.into());
+    roots.push(settings.apps.clone().unwrap_or_else(|| APPS.into()));
+    roots.extend(run.settings.file().map(Path::to_owned));
+    roots.extend(settings.kube_pod.clone());
     let mut paths = BTreeSet::new();
-    while let Some(path) = pending.pop() {
-        if path.is_dir() {
-            pending.extend(fs::read_dir(path)?.flatten().map(|entry| entry.path()));
-        } else if path.exists() {
-            paths.insert(path::absolute(path)?);
+    for root in roots.iter().filter(|it| it.exists()) {
+        // Loops of links, and links to nothing, are left out.
+        let entries = WalkDir::new(root).follow_links(true).into_iter().flatten();
+        for entry in entries.filter(|it| !it.file_type().is_dir()) {
+            paths.insert(path::absolute(entry.path())?);
         }
     }
     // Programs are in images.

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use ctor::declarative::ctor;
 use rustix::process::{Signal, geteuid, getpid, kill_process};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -27,19 +28,6 @@ use trellis_requests::BYTES_MAX;
 use super::{Ended, Order, Program, SOCKET, Start};
 use crate::node::{client::command::output_of, driver::Reply};
 
-#[expect(
-    unsafe_code,
-    reason = "the only way to run before the `main` of another crate"
-)]
-// SAFETY: these sections hold pointers to C functions, which may ignore their arguments. The C library is initialised by then.
-#[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
-#[cfg_attr(
-    target_os = "macos",
-    unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
-)]
-#[used]
-static BEFORE_MAIN: extern "C" fn() = before_main;
-
 /// How long the output of a driver is read after its end. A process that it has left may keep the pipe open.
 const LAST_LINES_WITHIN: Duration = Duration::from_millis(500);
 
@@ -51,7 +39,14 @@ struct Driver {
     replies: mpsc::Receiver<Vec<u8>>,
 }
 
-extern "C" fn before_main() {
+ctor! {
+    #[ctor(unsafe)]
+    fn before_main() {
+        take_role();
+    }
+}
+
+fn take_role() {
     let Ok(start) = env::var(SERVERLESS) else {
         return;
     };

@@ -1,9 +1,6 @@
 //! The functions of templates whose results differ in each call: a unique id, and the time.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use minijinja::{Environment, Error, ErrorKind};
 
@@ -34,13 +31,7 @@ fn calls(text: &str, name: &str) -> bool {
 
 /// A random UUID, of version 4.
 fn uuid() -> String {
-    // Unlike the generator of `fastrand`, each new hasher has keys from the system.
-    let random = || RandomState::new().hash_one(()).to_le_bytes();
-    let mut bytes = [random(), random()].concat();
-    bytes[6] = bytes[6] & 0x0f | 0x40;
-    bytes[8] = bytes[8] & 0x3f | 0x80;
-    let parts = [0..4, 4..6, 6..8, 8..10, 10..16];
-    parts.map(|part| hex::encode(&bytes[part])).join("-")
+    uuid::Uuid::new_v4().to_string()
 }
 
 /// The time in UTC as RFC 3339, moved by so many `seconds`.

@@ -15,6 +15,8 @@ use std::{
     thread,
 };
 
+use ctor::declarative::ctor;
+
 use super::{Job, MEMORY_BYTES_MAX, read_message, write_message};
 use crate::data::{filter::Interpreter, template::limits};
 
@@ -25,25 +27,19 @@ const STACK_BYTES: usize = super::LARGE_STACK_BYTES / 2;
 
 static WAS_CALLED: AtomicBool = AtomicBool::new(false);
 
-#[expect(
-    unsafe_code,
-    reason = "the only way to run before the `main` of another crate"
-)]
-// SAFETY: these sections hold pointers to C functions, which may ignore their arguments. The C library is initialised by then.
-#[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
-#[cfg_attr(
-    target_os = "macos",
-    unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
-)]
-#[used]
-static BEFORE_MAIN: extern "C" fn() = before_main;
-
 /// Whether a copy of this program would become a worker.
 pub(super) fn is_available() -> bool {
     WAS_CALLED.load(Ordering::Relaxed)
 }
 
-extern "C" fn before_main() {
+ctor! {
+    #[ctor(unsafe)]
+    fn before_main() {
+        take_role();
+    }
+}
+
+fn take_role() {
     if env::var_os(VARIABLE).is_some() {
         // It returns when the harness has closed the socket.
         let _ = serve();
