@@ -2,14 +2,11 @@
 
 use std::{num::NonZeroUsize, sync::Arc};
 
-use reqwest::{
-    StatusCode,
-    header::{CONTENT_TYPE, HeaderMap},
-};
+use reqwest::{StatusCode, header::HeaderMap};
 use sse_core::{MessageEvent, SseDecoder, SseEvent};
 use tokio::sync::watch;
 
-const MEDIA_TYPE: &[u8] = b"text/event-stream";
+use crate::media_type_in;
 
 /// An event as the HTML standard delivers it (9.2.6). Cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +19,8 @@ pub struct Event {
     pub id: Option<Arc<str>>,
     /// The reconnection time that the server has sent since the previous event.
     pub retry_ms: Option<u32>,
+    /// Whether it is only a comment, such as a heartbeat, whose text is `data`. A browser ignores those.
+    pub is_comment: bool,
 }
 
 /// A response of the type `text/event-stream`, as far as it has arrived.
@@ -35,15 +34,14 @@ pub struct EventStream {
     decoder: SseDecoder,
     last_id: Option<Arc<str>>,
     retry_ms: Option<u32>,
+    /// The beginning of the current line: all of a comment, or else one byte.
+    line: Vec<u8>,
 }
 
 impl EventStream {
     /// The stream that a response with this head begins; `None` for another media type.
     pub fn begin(status: StatusCode, headers: &HeaderMap) -> Option<Self> {
-        let content_type = headers.get(CONTENT_TYPE)?.as_bytes();
-        // The crate `mime` refuses the space that HTTP allows before a semicolon.
-        let media_type = content_type.split(|it| *it == b';').next()?.trim_ascii();
-        media_type.eq_ignore_ascii_case(MEDIA_TYPE).then(|| Self {
+        (media_type_in(headers)?.essence_str() == mime::TEXT_EVENT_STREAM).then(|| Self {
             status,
             headers: headers.clone(),
             events: Vec::new(),
@@ -51,11 +49,39 @@ impl EventStream {
             decoder: SseDecoder::with_limit(NonZeroUsize::MAX),
             last_id: None,
             retry_ms: None,
+            line: Vec::new(),
         })
     }
 
     /// Parses the next bytes of the decompressed body.
-    pub fn push(&mut self, mut bytes: &[u8]) {
+    pub fn push(&mut self, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|it| b"\r\n".contains(it)) {
+            self.decode(part);
+            self.keep_comment(part);
+        }
+    }
+
+    /// The decoder drops comments, but a step may look for a text in them. `part` has no end of a line, except at its own end.
+    fn keep_comment(&mut self, part: &[u8]) {
+        match self.line.first().or(part.first()) {
+            Some(b':') => self.line.extend(part),
+            first => self.line = first.into_iter().copied().collect(),
+        }
+        if !part.ends_with(b"\n") && !part.ends_with(b"\r") {
+            return;
+        }
+        if let Some(comment) = std::mem::take(&mut self.line).strip_prefix(b":") {
+            self.events.push(Event {
+                kind: None,
+                data: String::from_utf8_lossy(comment.trim_ascii()).into(),
+                id: None,
+                retry_ms: None,
+                is_comment: true,
+            });
+        }
+    }
+
+    fn decode(&mut self, mut bytes: &[u8]) {
         while let Some(parsed) = self.decoder.next(&mut bytes) {
             match parsed.expect("the decoder has no limit") {
                 SseEvent::Message(message) => self.deliver(message),
@@ -74,6 +100,7 @@ impl EventStream {
             data: message.data.into(),
             id,
             retry_ms: self.retry_ms.take(),
+            is_comment: false,
         });
     }
 }
@@ -109,6 +136,8 @@ impl Listener {
 
 #[cfg(test)]
 mod tests {
+    use reqwest::header::CONTENT_TYPE;
+
     use super::*;
 
     fn begin(media_type: &'static str) -> Option<EventStream> {
@@ -130,6 +159,7 @@ mod tests {
             data: "é\n 7".into(),
             id: None,
             retry_ms: None,
+            is_comment: false,
         }];
         for body in [
             "event: paid\ndata: é\ndata:  7\n\n",
@@ -142,6 +172,9 @@ mod tests {
                 for chunk in body.as_bytes().chunks(size) {
                     stream.push(chunk);
                 }
+                let comments = stream.events.extract_if(.., |it| it.is_comment);
+                let comments: Vec<_> = comments.map(|it| it.data.to_string()).collect();
+                assert_eq!(comments.concat() == "note", body.contains(": note"));
                 assert_eq!(stream.events, expected, "{body:?} in chunks of {size}");
             }
         }

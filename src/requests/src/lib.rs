@@ -31,7 +31,7 @@ pub use request::{
         Guess, Purpose,
         signs::{Fields, Sign, is_empty, is_error_line, is_only_error, is_outcome, is_page},
     },
-    payload::{FORM, Field, JSON, is_json_type},
+    payload::{FORM, Field, JSON},
     reader::{NoAnswer, ValueReader, cannot_have, is_shown},
     rpc,
     spelling::Spelling,

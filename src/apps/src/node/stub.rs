@@ -147,6 +147,7 @@ impl StubClient {
         let fields = request.fields();
         let mut received = Received::of_driver(true, fields.json_with(&value));
         received.is_undecoded = fields.is_undecoded;
+        received.answer.status = 200;
         received.headers = fields.headers;
         let unparsed = |why| Gap::Unparsed(format!("cannot read /body: {why}"));
         let body = match &fields.body {
@@ -167,7 +168,8 @@ impl StubClient {
         for request in requests.map_err(|error| readable::in_one_line(&error))? {
             let fields = request.fields();
             fields.body.as_ref()?;
-            items.push(&fields.json_with(&json!({ "headers": header_object(&fields.headers) })))?;
+            let headers = Some(header_object(&fields.headers));
+            items.push_json(fields.json_with(&json!({})), headers)?;
             items.is_undecoded |= fields.is_undecoded;
             credentials_of(&fields.headers).for_each(|it| conceal_credential(&it));
         }

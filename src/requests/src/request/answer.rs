@@ -8,11 +8,8 @@ use std::{
 };
 
 use encoding_rs::{Encoding, UTF_8};
-use node_http::{Event, EventStream};
-use reqwest::{
-    StatusCode,
-    header::{CONTENT_TYPE, HeaderMap},
-};
+use node_http::{Event, EventStream, is_json, media_type_in};
+use reqwest::{StatusCode, header::HeaderMap};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use url::Url;
@@ -118,16 +115,13 @@ impl Received {
                 return Self::of_events(status, headers, stream.events.into());
             }
         }
-        let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-        let content_type = content_type.unwrap_or_default().to_ascii_lowercase();
-        let mut parts = content_type.split(';').map(str::trim);
-        let is_declared_json = parts
-            .next()
-            .is_some_and(|it| it.ends_with("/json") || it.ends_with("+json"));
-        let charset = parts.find_map(|part| part.strip_prefix("charset="));
-        let charset = charset.and_then(|it| Encoding::for_label(it.trim_matches('"').as_bytes()));
+        let media_type = media_type_in(&headers);
+        let charset = media_type
+            .as_ref()
+            .and_then(|it| it.get_param(mime::CHARSET));
+        let charset = charset.and_then(|it| Encoding::for_label(it.as_str().as_bytes()));
         let mut received = Self::decoded(body, charset.unwrap_or(UTF_8));
-        received.is_declared_json = is_declared_json;
+        received.is_declared_json = media_type.as_ref().is_some_and(is_json);
         received.with_head(status, headers)
     }
 

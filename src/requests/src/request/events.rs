@@ -14,16 +14,23 @@ pub(crate) fn text_of(events: &[Event]) -> String {
     written(events, None)
 }
 
-/// Whether `part` is in the fields or the data of `events`. A `part` that begins with `event:` is only about their types.
+/// Whether `part` is in the fields, the data or the comments of `events`. A `part` that begins with `event:` is only about their types.
 pub fn contain(events: &[Event], part: &str) -> bool {
     let fields = respelt(part);
     let text = text_for(events, &fields);
-    let is_in_data = || events.iter().any(|it| has_text(&it.data, part));
+    let is_in_data = || (events.iter()).any(|it| !it.is_comment && has_text(&it.data, part));
+    let is_in_comment = || {
+        let mut comments = events.iter().filter(|it| it.is_comment);
+        comments.any(|it| match part.strip_prefix(':') {
+            Some(beginning) => it.data.starts_with(beginning.trim()) || it.data.contains(part),
+            None => it.data.contains(part),
+        })
+    };
     let is_at_line_start = || text.starts_with(&fields) || text.contains(&format!("\n{fields}"));
     match field_of(part) {
         Some(("event", _)) => is_at_line_start(),
         Some(_) => is_at_line_start() || is_in_data(),
-        None => text.contains(&fields) || is_in_data(),
+        None => text.contains(&fields) || is_in_data() || is_in_comment(),
     }
 }
 
@@ -62,7 +69,7 @@ fn text_for(events: &[Event], fields: &str) -> String {
 
 fn written(events: &[Event], default_kind: Option<&str>) -> String {
     let mut text = String::new();
-    for event in events {
+    for event in events.iter().filter(|it| !it.is_comment) {
         if let Some(retry_ms) = event.retry_ms {
             let _ = writeln!(text, "retry: {retry_ms}");
         }
@@ -142,10 +149,22 @@ mod tests {
             ] {
                 assert!(contain(&events, part), "{part:?} in {body:?}");
             }
-            for part in ["event: lost", "ping", "message", "id: 3"] {
+            for part in ["event: lost", "pong", "message", "id: 3"] {
                 assert!(!contain(&events, part), "{part:?} in {body:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_comment_can_be_searched_but_is_no_event() {
+        let events = parsed(":ping\n\n: event: paid, hunter2\n\n");
+        assert!(
+            [": ping", ":ping", "hunter2"]
+                .iter()
+                .all(|it| contain(&events, it))
+        );
+        assert!(!contain(&events, "event: paid"));
+        assert_eq!(text_of(&events), "");
     }
 
     #[test]

@@ -9,12 +9,6 @@ pub const FORM: &str = "application/x-www-form-urlencoded";
 /// The type of a body whose request states none.
 pub const JSON: &str = "application/json";
 
-/// Whether a `Content-Type` is that of JSON.
-pub fn is_json_type(content_type: &str) -> bool {
-    let parsed = content_type.parse::<mime::Mime>();
-    parsed.is_ok_and(|it| it.subtype() == mime::JSON || it.suffix() == Some(mime::JSON))
-}
-
 #[derive(Debug)]
 pub enum Payload {
     /// Its media type and its content.

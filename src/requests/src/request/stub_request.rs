@@ -218,7 +218,7 @@ impl Decoder {
         if json::check_syntax(received.body()).is_ok() {
             return (self.text(received), false);
         }
-        let media_type = content_type.and_then(|it| it.to_str().ok()?.parse::<mime::Mime>().ok());
+        let media_type = content_type.and_then(|it| node_http::media_type(it.to_str().ok()?));
         let fields = media_type.and_then(|it| {
             if it.essence_str() == mime::APPLICATION_WWW_FORM_URLENCODED {
                 return Some(self.form(&bytes, content_type));

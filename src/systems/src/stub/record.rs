@@ -285,10 +285,7 @@ impl State {
             Entry::End(position, rule) => {
                 let request = &mut self.requests[position];
                 request.is_arriving = false;
-                match rule {
-                    Some(rule) => self.rules.note_use(rule),
-                    None => self.rules.note_default(|| request.shown()),
-                }
+                self.rules.note_response(rule, || request.shown());
             }
             Entry::Garbled => self.garbled += 1,
             Entry::Lent | Entry::Returned => {

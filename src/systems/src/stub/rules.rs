@@ -42,7 +42,7 @@ struct Told {
     rule: Arc<Rule>,
     /// Whether a later rule takes all its requests.
     is_replaced: bool,
-    /// The first requests that got the default response while it applied.
+    /// The first requests that may have been meant for it.
     missed: Vec<String>,
 }
 
@@ -152,17 +152,15 @@ impl Rules {
         matching.cloned().collect()
     }
 
-    /// Notes that a request has got the response of the rule at `position`.
-    pub(super) fn note_use(&self, position: usize) {
-        if let Some(told) = self.0.get(position) {
+    /// Notes that `request` has got the response of the rule at `position`, or else the default one.
+    pub(super) fn note_response(&mut self, position: Option<usize>, request: impl Fn() -> String) {
+        if let Some(told) = position.and_then(|it| self.0.get(it)) {
             told.rule.uses.fetch_add(1, Ordering::Relaxed);
         }
-    }
-
-    /// Notes that a request has got the default response.
-    pub(super) fn note_default(&mut self, request: impl Fn() -> String) {
         for told in &mut self.0 {
-            let is_waiting = !told.is_replaced && told.rule.is_unmet_fault();
+            // A lasting rule may be there for other scenarios, but `the next` expects a request.
+            let may_be_meant = position.is_none() || told.rule.written.times.is_some();
+            let is_waiting = may_be_meant && !told.is_replaced && told.rule.is_unmet_fault();
             if is_waiting && told.missed.len() < MISSED_MAX && !told.missed.contains(&request()) {
                 told.missed.push(request());
             }

@@ -175,11 +175,18 @@ fn stopped_load_names_the_items_that_are_lost() {
         And NODE_1 has received 10 or more requests for POST /orders within 30 seconds
         And I stop sending
         Then the answer has `(.answers | length) == .succeeded`
-        And the answer does not contain "kept"
         When I record `.answers | map(.id)` of the answer as "placed"
         And I send POST /orders to NODE_1
         Then the answer has `{{ placed }} - [.id]` = []"#;
     assert_on_stub(steps, 1, &[r#"it is ["lost"]"#, "kind: violation"]);
+}
+
+#[test]
+fn the_counts_of_a_load_prove_no_absence_from_its_responses() {
+    let steps = r#"When I keep sending GET /a 50 times a second
+        And I stop sending
+        Then the answer does not contain "{}""#;
+    assert_on_stub(steps, 1, &[".answers | tojson", "kind: inconclusive"]);
 }
 
 #[test]

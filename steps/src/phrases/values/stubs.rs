@@ -22,7 +22,7 @@ use trellis_macros::phrase;
 use trellis_requests::{Request, Text, Variables, data};
 use trellis_sessions::{StepError, StepResult};
 
-use self::faults::SET_RULE;
+use self::faults::{SET_RULE, expect_no_request};
 use super::{
     ValueState,
     effects::doc_string,
@@ -138,10 +138,11 @@ async fn add_rule(
     let state = world.extension_mut::<ValueState>();
     let media_type = step.and_then(media_type_of).unwrap_or(JSON.to_owned());
     let body = Text::from(step.and_then(|it| it.docstring.as_deref()).unwrap_or("{}"));
-    let body = if trellis_requests::is_json_type(&media_type) {
-        state.fill_json(&body)?
-    } else {
-        state.fill(&body)?
+    let body = match node_http::media_type(&media_type) {
+        Some(it) if node_http::is_json(&it) => state.fill_json(&body)?,
+        // An empty line ends an event, and a doc string drops its last line break.
+        Some(it) if it.subtype() == "event-stream" => state.fill(&body)? + "\n\n",
+        _ => state.fill(&body)?,
     };
     let condition = requests.condition.as_ref();
     let rule = StubRule {
@@ -221,6 +222,9 @@ async fn has_received(
     keep_sent(world, name, &sent, begun.elapsed(), Some(&response));
     keep_answer(world, response).await;
     judge_count(name, amount, like, &counted)?;
+    if counted.count == 0 {
+        expect_no_request(world, name, like);
+    }
     world.passed(Evidence::of(name))
 }
 

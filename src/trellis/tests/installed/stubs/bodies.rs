@@ -106,6 +106,8 @@ fn all_requests_are_a_list_whose_credentials_are_not_shown() {
     };
     let steps = r#"Then NODE_1 has received 2 or more requests for POST /a within 30 seconds
         And the answer has `.requests | map(.headers.key) | sort` = ["a","b"]
+        And the answer has `.requests | all(.headers | has("X-Api-Key"))`
+        And the answer has /requests/0/headers/Key
         And the answer has /requests/1/path = "/a"
         And the answer has `.requests | map(.headers)` = []"#;
     let failure = ["map(.headers)` = []; it is", "kind: violation"];

@@ -69,6 +69,7 @@ fn a_fault_that_has_met_no_request_is_inconclusive() {
         "PAY responds to POST /charge with 503",
         "PAY responds to POST /charge with 200 after 1 second",
         "PAY responds to POST /charge with 503\nAnd I restart PAY",
+        "PAY responds to the next POST /charge with 503\nAnd PAY responds to POST /v1/* with 201",
         raw,
     ] {
         let steps = format!(
@@ -100,7 +101,21 @@ fn an_unused_rule_is_harmless_unless_a_request_may_have_been_meant() {
         And I send POST /between to PAY
         And PAY responds to POST /refunds with 500
         And PAY responds to POST /charges with 503
-        And I send POST /charges to PAY, expecting 503"
+        And I send POST /charges to PAY, expecting 503
+        And I send POST /after to PAY
+        Then PAY has received exactly 0 requests for POST /refunds within 100 ms"
     );
     assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn the_last_event_of_a_doc_string_is_complete() {
+    let steps = "Given NODE_1 responds to GET /events with 200:
+        ```text/event-stream
+        event: done
+        data: 7
+        ```
+        When I send GET /events to NODE_1
+        Then the answer contains \"event: done\"";
+    assert_on_stub(steps, 0, &["1 passed"]);
 }

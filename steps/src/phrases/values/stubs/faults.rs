@@ -1,6 +1,9 @@
 //! A rule of a stub with an error or a delay is a fault. Like any other, it must have had an effect.
 
-use std::{collections::BTreeMap, fmt::Write as _};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+};
 
 use trellis_apps::{NodeClient, STEP_HEADER, StubClient, UnmetRule};
 use trellis_domain::{NodeName, VerdictKind};
@@ -15,20 +18,30 @@ pub(super) const SET_RULE: &str = "PUT /_stub/responses";
 
 /// The stubs on which steps have set a rule.
 #[derive(Default)]
-struct ToldStubs(BTreeMap<NodeName, NodeValues>);
+struct ToldStubs {
+    stubs: BTreeMap<NodeName, NodeValues>,
+    /// The stubs and the patterns for which a step has shown that no request has come.
+    unused: BTreeSet<(NodeName, String)>,
+}
 
 #[async_trait]
 impl Extension for ToldStubs {
     async fn finish(&mut self, ending: &Ending) {
-        for (name, values) in std::mem::take(&mut self.0) {
+        for (name, values) in std::mem::take(&mut self.stubs) {
             // A stub that is down has an outage of its own.
             let client = values.client(&name).ok();
             let running = client.filter(|it| ending.steps_passed && it.node().state.is_running());
             let Some(stub) = running.as_ref().and_then(StubClient::of) else {
                 continue;
             };
+            let is_unexpected =
+                |it: &&UnmetRule| !self.unused.contains(&(name.clone(), it.rule.like.clone()));
             let problems = match stub.unmet_rules().await {
-                Ok(unmet) => unmet.iter().map(|it| describe(&name, it)).collect(),
+                Ok(unmet) => unmet
+                    .iter()
+                    .filter(is_unexpected)
+                    .map(|it| describe(&name, it))
+                    .collect(),
                 Err(error) => vec![format!(
                     "cannot ask {name} whether its errors and delays have met a request: {}",
                     readable::in_one_line(&error)
@@ -53,9 +66,15 @@ pub(in crate::phrases::values) fn as_rule_of_step(
     let name = client.node().name();
     let values = world.values()?.of_node(name).clone();
     let told = world.extension_mut::<ToldStubs>();
-    told.0.insert(name.clone(), values);
+    told.stubs.insert(name.clone(), values);
     let header = (STEP_HEADER.to_owned(), "true".to_owned());
     Ok(Some(request.clone().with_headers([header].into())))
+}
+
+/// Notes the claim that `stub` has received no request `like` this, so that a rule for those needs no effect.
+pub(super) fn expect_no_request(world: &mut TrellisWorld, stub: &NodeName, like: &str) {
+    let told = world.extension_mut::<ToldStubs>();
+    told.unused.insert((stub.clone(), like.to_owned()));
 }
 
 fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
@@ -68,7 +87,8 @@ fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
         _ => "delay".to_owned(),
     };
     format!(
-        "the {fault} of {stub} for {requests} has met no request, so it has had no effect\nmeanwhile, it gave its default response to {}\ncorrect the step, or remove it, or set a response for those requests too",
-        missed.join(", ")
+        "the {fault} of {stub} for {requests} has met no request, so it has had no effect\nmeanwhile, it has received {}\ncorrect the step or remove it; if you expect no such request, claim `{stub} has received exactly 0 requests for {}`",
+        missed.join(", "),
+        rule.like
     )
 }

@@ -8,10 +8,10 @@ use futures::{
     FutureExt as _,
     future::{BoxFuture, Shared},
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 use trellis_requests::{BYTES_MAX, Received, Request, RequestError, ValueRef, json};
 
-use super::{Part, Response};
+use super::{Part, Response, header_case::HeaderCase};
 use crate::node::client::NodeClient;
 
 /// A list beside the fields of an answer.
@@ -23,19 +23,22 @@ pub(super) struct Collected {
 /// The items of such a list.
 #[derive(Default)]
 pub struct Items {
-    /// Their JSON, with commas between them.
-    json: String,
+    /// The JSON of each, and the headers that it has as a further field.
+    all: Vec<(String, Option<Map<String, Value>>)>,
+    bytes: usize,
     /// Whether one has bytes that are invalid in its encoding.
     pub(crate) is_undecoded: bool,
 }
 
-/// Why the field `body` of an answer has no value.
+/// What an answer lacks, with the message for a step that needs it.
 #[derive(Clone)]
 pub(crate) enum Gap {
-    /// The text lacks it too.
+    /// The field `body`, also in the text.
     Unread(String),
-    /// The text has it, so a search or a filter can read it.
+    /// The value of that field. The text has it, so a search or a filter can read it.
     Unparsed(String),
+    /// Any text beside its counts.
+    Counts(String),
 }
 
 impl Items {
@@ -47,18 +50,37 @@ impl Items {
     /// # Errors
     /// A list that has become too large.
     pub fn push(&mut self, text: &str) -> Result<(), String> {
-        if !self.json.is_empty() {
-            self.json.push(',');
-        }
         if json::check_syntax(text).is_ok() {
-            self.json += text;
-        } else {
-            self.json += &Value::from(text.trim()).to_string();
+            return self.push_json(text.to_owned(), None);
         }
-        if self.json.len() > Self::BYTES_MAX {
+        self.push_json(Value::from(text.trim()).to_string(), None)
+    }
+
+    /// Adds JSON, which must be an object if it has `headers`.
+    pub(crate) fn push_json(
+        &mut self,
+        json: String,
+        headers: Option<Map<String, Value>>,
+    ) -> Result<(), String> {
+        self.bytes += json.len() + 1;
+        self.all.push((json, headers));
+        if self.bytes > Self::BYTES_MAX {
             return Err(Self::too_large());
         }
         Ok(())
+    }
+
+    /// Their JSON with commas between them. Headers have their names as `reference` spells them.
+    fn json_for(&self, reference: &str) -> String {
+        let spelling = HeaderCase::new(Map::new(), reference);
+        let item = |(json, headers): &(String, Option<Map<_, _>>)| match headers {
+            Some(headers) => {
+                let headers = spelling.of(headers.clone()).as_spelt();
+                format!(r#"{{"headers":{headers},{}"#, json.trim_prefix('{'))
+            }
+            None => json.clone(),
+        };
+        readable::joined(self.all.iter().map(item), ",")
     }
 
     /// Why a list that exceeds the limit is unknown.
@@ -111,10 +133,16 @@ impl Response {
         Self { gap, ..self }
     }
 
+    /// Says that its text has only counts, so that no search of that text proves an absence from its list.
+    #[must_use]
+    pub fn without_text(self, advice: &str) -> Self {
+        self.with_gap(Some(Gap::Counts(advice.to_owned())))
+    }
+
     /// Why its text is incomplete.
     pub(super) fn unread(&self) -> Option<String> {
         match &self.gap {
-            Some(Gap::Unread(why)) => Some(why.clone()),
+            Some(Gap::Unread(why) | Gap::Counts(why)) => Some(why.clone()),
             _ => None,
         }
     }
@@ -132,8 +160,9 @@ impl Response {
         let unknown = |why| RequestError::Unknown(format!("cannot read /{name}: {why}"));
         let items = collected.items.clone().await.map_err(unknown)?;
 
+        let list = items.json_for(&value.to_string());
         let fields = self.received.body().trim_prefix('{');
-        let text = format!(r#"{{"{name}":[{}],{fields}"#, items.json);
+        let text = format!(r#"{{"{name}":[{list}],{fields}"#);
         let parsed = match value.filter() {
             Some(_) => Value::Null,
             None => json::parse_json(&text).map_err(unknown)?,

@@ -19,6 +19,12 @@ impl<'a> HeaderCase<'a> {
         }
     }
 
+    /// Other headers, for the same filter.
+    pub(super) fn of(&self, headers: Map<String, Value>) -> Self {
+        let words = self.words.clone();
+        Self { headers, words }
+    }
+
     /// The headers, under each spelling of their whole names in the filter.
     pub(super) fn as_spelt(&self) -> Value {
         self.renamed(str::to_owned)

@@ -51,9 +51,9 @@ Feature: The shop
     When I kill DB
     And I start DB
     And I stop sending
-    And I record `.answers | map(.id)` of the answer as "placed"
+    And I record `.answers | map({id, cart})` of the answer as "placed"
     And I send GET /orders to the proxy node
-    Then the answer has `{{ placed }} - map(.id)` = []
+    Then the answer has `{{ placed }} - map({id, cart})` = []
 
   @faults @upgrade
   Scenario: An upgrade loses no request
