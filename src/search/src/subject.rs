@@ -23,6 +23,8 @@ pub(crate) struct System {
     pub(crate) named_files: Vec<PathBuf>,
     /// The managed nodes of the scenario.
     pub(crate) nodes: Vec<String>,
+    /// Whether its cluster is started by the kinds of its nodes.
+    pub(crate) has_kinds: bool,
     pub(crate) has_leader: bool,
     pub(crate) has_deletes: bool,
     pub(crate) is_serverless: bool,

@@ -147,6 +147,7 @@ impl Harness {
             let clients = CLIENT_KINDS.into_iter().filter(|kind| has((*kind).into()));
             screen.line(json!({
                 "nodes": plan.nodes,
+                "has_kinds": plan.has_kinds,
                 "has_leader": has(KvFeature::Leader),
                 "has_deletes": has(KvFeature::Deletes),
                 "is_serverless": file.as_deref().is_some_and(AppFile::is_serverless),

@@ -24,6 +24,7 @@ use crate::phrase::{Absence, PlannedStep, Rise, ValueText};
 
 /// The requirements of a scenario, found by the check before the run.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct ScenarioPlan {
     /// The number of the last step that may allow alarms, as any step in Rust can.
     pub(crate) last_allowance: u64,
@@ -39,6 +40,8 @@ pub struct ScenarioPlan {
     pub nodes_max: usize,
     /// The managed nodes that its steps name.
     pub nodes: BTreeSet<NodeName>,
+    /// Whether a step starts a cluster by the kinds of its nodes.
+    pub has_kinds: bool,
     /// The operations of its steps on named nodes.
     pub operations: Vec<PlannedOperation>,
     /// What the backend must prepare for its faults.

@@ -19,6 +19,10 @@ const NODE: &str = "{node}";
 const PEER: &str = "{peer}";
 /// Stands for the [`Variant`] there.
 const VARIANT: &str = "{variant}";
+/// Stands for all stopped nodes in a healing step, or for a victim that needs its name.
+const STOPPED: &str = "{stopped}";
+/// The same for the paused nodes.
+const PAUSED: &str = "{paused}";
 
 /// Declares [`FaultKind`] and the [`Mapping`] of each kind.
 macro_rules! fault_kinds {
@@ -60,21 +64,21 @@ fault_kinds! {
         "pauses",
         |it| Box::new(trellis_runtime::Pause::of(it.node)),
         &[Operation::Pause, Operation::Resume],
-        ["I pause {node}", "I resume the paused nodes"],
+        ["I pause {node}", "I resume {paused}"],
     ),
     /// Kills a node.
     Kills => Mapping::new(
         "kills",
         |it| Box::new(trellis_runtime::Kill::of(it.node)),
         &[Operation::Kill, Operation::Start],
-        ["I kill {node}", "I start the stopped nodes"],
+        ["I kill {node}", "I start {stopped}"],
     ),
     /// Stops a node gracefully.
     Restarts => Mapping::new(
         "restarts",
         |it| Box::new(trellis_runtime::Restart::of(it.node)),
         &[Operation::Stop, Operation::Start],
-        ["I stop {node}", "I start the stopped nodes"],
+        ["I stop {node}", "I start {stopped}"],
     ),
     /// Injects one of the faults that the application file declares.
     DeclaredFaults => Mapping {
@@ -120,7 +124,7 @@ fault_kinds! {
         "power losses",
         |it| Box::new(trellis_runtime::PowerLoss::of(it.node)),
         &[Operation::CutPower, Operation::Start],
-        ["I cut the power of {node}", "I start the stopped nodes"],
+        ["I cut the power of {node}", "I start {stopped}"],
     ),
     /// Delays the syncs of a node.
     SlowDisks => Mapping {
@@ -187,14 +191,14 @@ fault_kinds! {
         "torn writes",
         |it| Box::new(trellis_runtime::PowerLoss::of(it.node).with_loss(Loss::Torn(it.context.seed))),
         &[Operation::CutPower, Operation::Start],
-        ["I cut the power of {node} with torn writes", "I start the stopped nodes"],
+        ["I cut the power of {node} with torn writes", "I start {stopped}"],
     ),
     /// Cuts the power of a node, which keeps some of its unsynced pages.
     ReorderedWrites => Mapping::new(
         "reordered writes",
         |it| Box::new(trellis_runtime::PowerLoss::of(it.node).with_loss(Loss::Reordered(it.context.seed))),
         &[Operation::CutPower, Operation::Start],
-        ["I cut the power of {node} with reordered writes", "I start the stopped nodes"],
+        ["I cut the power of {node} with reordered writes", "I start {stopped}"],
     ),
     /// Makes the syncs of a node fail, repairs its disk, and cuts its power a second later.
     SyncErrors => Mapping::new(
@@ -310,9 +314,21 @@ impl FaultKind {
             .replace(NODE, victim)
     }
 
-    pub(super) fn healing_step(self, victim: &str, variant: &Variant) -> Option<String> {
+    /// A victim `needs_name` if it may be a dependency, which the steps about all nodes leave out.
+    pub(super) fn healing_step(
+        self,
+        victim: &str,
+        needs_name: bool,
+        variant: &Variant,
+    ) -> Option<String> {
         let [_, step] = self.mapping().steps;
-        (!variant.is_instant).then(|| step.replace(VARIANT, &variant.text).replace(NODE, victim))
+        let victim_or = |all| if needs_name { victim } else { all };
+        let step = step
+            .replace(STOPPED, victim_or("the stopped nodes"))
+            .replace(PAUSED, victim_or("the paused nodes"))
+            .replace(VARIANT, &variant.text)
+            .replace(NODE, victim);
+        (!variant.is_instant).then_some(step)
     }
 
     /// Whether it can hit a node that is no member, or any subset of the members.

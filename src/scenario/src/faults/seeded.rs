@@ -228,16 +228,10 @@ impl Round {
         let faults = self.faults.iter();
         let mut steps: Vec<_> = faults
             .filter_map(|fault| {
-                let victim = fault.names();
-                let step = fault.kind.healing_step(&victim, &fault.variant)?;
-                if !self.names_victim_of(fault) {
-                    return Some(step);
-                }
-                // The steps about all nodes leave out dependencies.
-                Some(
-                    step.replace("the stopped nodes", &victim)
-                        .replace("the paused nodes", &victim),
-                )
+                let needs_name = self.names_victim_of(fault);
+                fault
+                    .kind
+                    .healing_step(&fault.names(), needs_name, &fault.variant)
             })
             .collect();
         steps.dedup();

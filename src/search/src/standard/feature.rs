@@ -224,15 +224,14 @@ impl Writer<'_> {
             return;
         }
         let Promises {
-            cluster,
             needs_majority,
             needs_peers,
             ..
         } = self.promises;
         let faults = self.random(&kinds, 5);
         // A node of a certain kind may need the others.
-        let has_kinds = cluster.split_whitespace().count() > 2;
-        if self.system.nodes.len() > 1 && !(has_kinds || *needs_majority || *needs_peers) {
+        let needs_others = self.system.has_kinds || *needs_majority || *needs_peers;
+        if self.system.nodes.len() > 1 && !needs_others {
             let name = "Crash points of a single node";
             self.scenario_on("Given a cluster of 1 node", CRASH_POINTS, name, &faults);
         }

@@ -44,6 +44,7 @@ impl Planner<'_> {
         let is_certain = self.managed.iter().all(|it| self.kinds.contains_key(it));
         let (nodes, to) = match effect {
             KindEffect::Founds(kinds) => {
+                self.plan.has_kinds = true;
                 let kinds = kinds.into_iter().map(|(node, kind)| (node, Some(kind)));
                 return self.kinds.extend(kinds);
             }
