@@ -26,21 +26,27 @@ pub(crate) async fn shrink(
         trial,
         peers,
         symptom,
-        ended,
+        failure,
     } = found;
     let rows = table.rows();
-    let at_points = |crashes, ended| {
+    let at_points = |crashes, failure| {
         Box::pin(points::shrink(
-            trials, arguments, rows, crashes, peers, ended,
+            trials, arguments, rows, crashes, peers, failure,
         ))
     };
     let text = match trial {
-        Trial::Crashes(crashes) => at_points(Some(crashes), ended).await?,
-        Trial::Profile(_) => at_points(None, ended).await?,
+        Trial::Crashes(crashes) => at_points(Some(crashes), failure).await?,
+        Trial::Profile(_) => at_points(None, failure).await?,
         Trial::Outage(outage) => {
-            Box::pin(seeds::shrink_outage(trials, arguments, outage, ended)).await?
+            Box::pin(seeds::shrink_outage(
+                trials,
+                arguments,
+                outage,
+                failure.into_run(),
+            ))
+            .await?
         }
-        Trial::Seed(_) => Box::pin(seeds::shrink(trials, arguments, ended)).await?,
+        Trial::Seed(_) => Box::pin(seeds::shrink(trials, arguments, failure.into_run())).await?,
     };
     let stands = text.is_some();
     match text {

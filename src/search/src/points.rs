@@ -1,6 +1,6 @@
 //! The search with crash points: it profiles the file calls of a scenario, and tries each on a new cluster.
 //!
-//! For a single local node, the profiles also save the `states` of its crashes, which are much quicker to check. The `queue` keeps the trials that those cannot replace.
+//! For a single local node, the profiles also save the states of its crashes, which are much quicker to check. The `queue` has both, and puts the states first.
 
 mod calls;
 mod choice;
@@ -8,11 +8,11 @@ mod coverage;
 mod names;
 mod paths;
 mod plan;
+mod pool;
 mod queue;
+mod rank;
 mod request;
 mod share;
-mod states;
-mod turns;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -22,7 +22,7 @@ use std::{
 use readable::counted;
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::Recording;
-use trellis_harness::keeps_trials;
+use trellis_harness::{Offer, keeps_trials};
 
 pub(crate) use self::{
     calls::{calls_of, offered_calls},
@@ -31,15 +31,21 @@ pub(crate) use self::{
     plan::{Actions, Aim, Crash, Crashes, named},
     request::try_request,
 };
-use self::{coverage::Coverage, plan::Plan, queue::Queue, states::States};
+use self::{
+    coverage::Coverage,
+    plan::Plan,
+    pool::Pool,
+    queue::{Opening, Queue},
+    rank::Precedence,
+};
 use crate::{
     Arguments, SearchError,
     scenario::Faults as _,
-    search::{Conclusion, Planned, Strategy, Time},
+    search::{Conclusion, Failure, JobEnd, Planned, Strategy, Time},
     shrink::Shrinker,
     subject::stable_hash,
     table::{Outcome, Peers, Row, Runs, Trial},
-    trial::{Ended, Job, JobEnd, Trials},
+    trial::{Job, Trials},
 };
 
 /// Two profiles show which parts of a path are random.
@@ -64,13 +70,14 @@ pub(crate) struct Points<'a> {
     profiles: Vec<usize>,
     /// Once all profiles have ended.
     queue: Option<Queue<'a>>,
-    running: HashSet<Crashes>,
+    /// The states of the workers, until the queue can name their calls.
+    offers: Vec<(usize, Offer)>,
     /// The victims without whose peers the cluster does not work.
     helped: HashSet<String>,
     /// The highest number of a profile so far.
     last_profile: usize,
     /// `None` if each crash needs a trial.
-    states: Option<States>,
+    pool: Option<Pool>,
     undecided: usize,
     /// All that the table has.
     runs: Runs,
@@ -113,7 +120,7 @@ impl<'a> Points<'a> {
         });
         let mut points = Self {
             last_profile: numbers.fold(PROFILES, usize::max),
-            states: states_for(trials, actions, rows),
+            pool: pool_for(trials, actions),
             undecided: 0,
             runs: Runs::of(rows),
             effort: Effort::default(),
@@ -123,7 +130,7 @@ impl<'a> Points<'a> {
             seed,
             profiles,
             queue: None,
-            running: HashSet::new(),
+            offers: Vec::new(),
             helped: helped_victims(rows),
         };
         points.begin(rows)?;
@@ -173,9 +180,11 @@ impl<'a> Points<'a> {
                 choice.text
             ));
         }
-        if let Some(states) = &mut self.states {
-            states.take_offers(queue);
-            if let left @ 1.. = states.left() {
+        if self.pool.is_some() {
+            for (number, offer) in self.offers.drain(..) {
+                queue.add_offer(number, &self.trials.system.nodes[0], &offer);
+            }
+            if let left @ 1.. = queue.states_left() {
                 self.trials.say(format_args!(
                     "{} so far, with {}; the recoveries will add more of both",
                     counted(points, "point"),
@@ -204,10 +213,10 @@ impl<'a> Points<'a> {
 
     /// A profile, which a worker records if there can be states.
     fn profile(&mut self, number: usize) -> Planned {
-        let Some(states) = &mut self.states else {
+        let Some(pool) = &mut self.pool else {
             return self.plan(Trial::Profile(number), self.seed);
         };
-        let stops = states.add_worker(number);
+        let stops = pool.add(number);
         let seed = self.seed.wrapping_add(number as u64 - 1);
         let plan = Plan::new(self.trials, self.arguments, self.actions.window, None, None);
         let recording = Recording {
@@ -222,27 +231,52 @@ impl<'a> Points<'a> {
         }
     }
 
-    fn next_trial(&mut self) -> Option<Planned> {
-        let states_go_on = self.states.as_ref().is_some_and(States::go_on);
-        let crashes = self
-            .queue
-            .as_ref()?
-            .next(&self.running, states_go_on)?
-            .clone();
-        self.running.insert(crashes.clone());
-        Some(self.plan_crashes(crashes))
+    fn states_go_on(&self) -> bool {
+        self.pool.as_ref().is_some_and(Pool::goes_on)
     }
 
-    fn next_state(&mut self) -> Option<Planned> {
-        let states = self.states.as_mut()?;
-        states.take_offers(self.queue.as_ref()?);
-        let next = states.next();
-        for number in states.dismissed.drain(..) {
+    fn wants_worker(&self) -> bool {
+        self.pool.as_ref().is_some_and(Pool::wants_worker)
+    }
+
+    /// The next worker to check a state. Dismisses the idle ones before it that can check none.
+    fn idle_worker(&mut self) -> Option<usize> {
+        let pool = self.pool.as_mut()?;
+        let queue = self.queue.as_mut()?;
+        loop {
+            let number = pool.idle()?;
+            if pool.usage(number).can_check() && queue.has_work_for(number) {
+                return Some(number);
+            }
+            pool.remove(number, queue.remove_worker(number));
             self.trials.dismiss(number);
         }
-        let (job, crashes) = next?;
+    }
+
+    fn next_in_queue(&mut self) -> Option<Planned> {
+        let worker = self.idle_worker();
+        let is_overdue = self.actions.failing_disks
+            && !self.queue.as_ref()?.progress.has_running_trial()
+            && self.effort.of_trials * PARTS_OF_STATES < self.effort.of_states;
+        let trials = if is_overdue {
+            Some(Precedence::OverdueTrial)
+        } else {
+            // The states of a new worker come before trials too.
+            (!self.wants_worker()).then_some(Precedence::Trial)
+        };
+        let opening = Opening {
+            worker,
+            trials,
+            states_go_on: self.states_go_on(),
+        };
+        let (mut crashes, job) = self.queue.as_mut()?.next(opening)?;
+        if let Some((job, pool)) = job.as_ref().zip(self.pool.as_mut()) {
+            let usage = pool.usage(job.worker());
+            usage.begin_check();
+            crashes.stops = usage.stops;
+        }
         Some(Planned {
-            job: Some(job),
+            job,
             ..self.plan_crashes(crashes)
         })
     }
@@ -255,31 +289,45 @@ impl<'a> Points<'a> {
 
     /// The `job` has led to this `row`. Gives up on states if they decide nothing.
     fn learn_job(&mut self, job: &Job, end: JobEnd, row: &Row) {
-        let Some(states) = &mut self.states else {
-            let (Job::Record(number, ..) | Job::Check(number, ..)) = job;
-            return self.trials.dismiss(*number);
+        let number = job.worker();
+        let Some(pool) = &mut self.pool else {
+            return self.trials.dismiss(number);
         };
-        let has_no_states = match (job, &end) {
-            (_, JobEnd::Passed(offer)) => {
-                offer.notes.iter().for_each(|it| self.trials.say_once(it));
-                false
-            }
-            (Job::Record(..), _) => true,
-            (Job::Check(number, ..), JobEnd::Ended) if row.outcome == Outcome::Passed => {
-                self.undecided += usize::from(states.checks_of(*number) < USEFUL_CHECKS);
-                false
-            }
-            _ => false,
+        pool.usage(number).end_job(row.took_ms);
+        if let JobEnd::Passed(offer) = end {
+            offer.notes.iter().for_each(|it| self.trials.say_once(it));
+            return match &mut self.queue {
+                Some(queue) => queue.add_offer(number, &self.trials.system.nodes[0], &offer),
+                None => self.offers.push((number, offer)),
+            };
+        }
+        let (Job::Check(.., same), Some(queue)) = (job, &mut self.queue) else {
+            return self.give_up_states();
         };
-        states.learn(job, end, row);
+        if !matches!(end, JobEnd::Failed) {
+            queue.release(number, same);
+        }
+        if matches!(end, JobEnd::Refused) {
+            return;
+        }
+        let was_useless =
+            row.outcome == Outcome::Passed && pool.usage(number).checks < USEFUL_CHECKS;
+        self.undecided += usize::from(was_useless);
+        pool.remove(number, queue.remove_worker(number));
         if self.undecided >= UNDECIDED_MAX {
             self.trials
                 .say_once(&keeps_trials("its saved states give no verdict"));
-        } else if !has_no_states {
-            return;
+            self.give_up_states();
         }
-        states.workers().for_each(|it| self.trials.dismiss(it));
-        self.states = None;
+    }
+
+    fn give_up_states(&mut self) {
+        for number in self.pool.take().iter().flat_map(Pool::numbers) {
+            self.trials.dismiss(number);
+            if let Some(queue) = &mut self.queue {
+                queue.remove_worker(number);
+            }
+        }
     }
 
     /// The beginning of the line about a state, unless it has passed soon after the last such line.
@@ -290,7 +338,7 @@ impl<'a> Points<'a> {
             return None;
         }
         effort.shown = Some(time.spent);
-        let left = self.states.as_ref().map_or(0, States::left);
+        let left = self.queue.as_ref().map_or(0, Queue::states_left);
         let each = (effort.of_states + effort.of_trials) / effort.states;
         let rounds = left.div_ceil(self.trials.jobs).try_into();
         let needed = each
@@ -306,12 +354,10 @@ impl<'a> Points<'a> {
 }
 
 /// `None` if each crash needs a trial. A worker finds the other reasons for that.
-fn states_for(trials: &Trials, actions: Actions, rows: &[Row]) -> Option<States> {
+fn pool_for(trials: &Trials, actions: Actions) -> Option<Pool> {
     actions.crashes().next()?;
     let reason = match &trials.system.nodes[..] {
-        [node] if trials.template.allows_restart() => {
-            return Some(States::new(node.clone(), actions, trials.jobs, rows));
-        }
+        [_] if trials.template.allows_restart() => return Some(Pool::new(trials.jobs)),
         [_] => "not all steps after the random one are writes or assertions",
         _ => "it is not the only node",
     };
@@ -324,18 +370,13 @@ impl Strategy for Points<'_> {
         if let Some(number) = self.profiles.pop() {
             return Some(self.profile(number));
         }
-        let is_turn_of_disks = self.actions.failing_disks
-            && self.running.is_empty()
-            && self.effort.of_trials * PARTS_OF_STATES < self.effort.of_states;
-        let of_disks = is_turn_of_disks.then(|| self.next_trial()).flatten();
-        if let Some(planned) = of_disks.or_else(|| self.next_state()) {
+        if let Some(planned) = self.next_in_queue() {
             return Some(planned);
         }
-        if self.states.as_ref().is_some_and(States::wants_worker) {
+        self.wants_worker().then(|| {
             self.last_profile += 1;
-            return Some(self.profile(self.last_profile));
-        }
-        self.next_trial()
+            self.profile(self.last_profile)
+        })
     }
 
     fn plan(&self, trial: Trial, seed: u64) -> Planned {
@@ -369,32 +410,29 @@ impl Strategy for Points<'_> {
         time: Time,
     ) -> Result<(), SearchError> {
         let row = rows.last().expect("a trial has ended");
+        let changes_coverage = self.queue.as_mut().is_some_and(|it| it.learn(rows));
         if let Some((job, end)) = job {
             self.learn_job(&job, end, row);
         }
         self.runs.add(std::slice::from_ref(row));
-        let Some(queue) = &mut self.queue else {
+        let Some(queue) = &self.queue else {
             return self.begin(rows);
         };
-        let checked = queue.checked();
-        queue.learn(rows);
         let Trial::Crashes(crashes) = &row.trial else {
             return Ok(());
         };
-        // Most states add no point, and a long search has many.
-        if !row.is_of_state() || row.outcome != Outcome::Passed || queue.checked() != checked {
+        if changes_coverage {
             Coverage::of(queue, rows).write(&self.trials.folder)?;
         }
         let took = Duration::from_millis(row.took_ms);
-        let progress = if row.is_of_state() {
+        let progress = if row.same.is_some() {
             self.effort.states += 1;
             self.effort.of_states += took;
             self.progress_of_states(row, time)
         } else {
             self.effort.of_trials += took;
-            self.running.remove(crashes);
             self.helped = helped_victims(rows);
-            let left = queue.left(self.states.as_ref().is_some_and(States::go_on));
+            let left = queue.trials_left(self.states_go_on());
             Some(format!(
                 "{} of {}",
                 self.runs.trials,
@@ -448,11 +486,10 @@ impl Strategy for Points<'_> {
                 counted(helped, "trial")
             ));
         }
-        let states = self.states.as_ref().filter(|_| self.effort.states > 0);
-        let states = states.filter(|it| it.go_on());
-        let states_left = states.map_or(0, States::left);
+        let states_go_on = self.effort.states > 0 && self.states_go_on();
+        let states_left = if states_go_on { queue.states_left() } else { 0 };
         let points = coverage.covered(self.actions, rows, states_left);
-        let rest = match states_left + queue.left(states.is_some()) {
+        let rest = match states_left + queue.trials_left(states_go_on) {
             0 => String::new(),
             left => format!(", and --resume can run {left} more"),
         };
@@ -489,26 +526,35 @@ pub(crate) async fn shrink(
     rows: &[Row],
     mut crashes: Option<Crashes>,
     peers: Option<Peers>,
-    found: Ended,
+    failure: Failure,
 ) -> Result<Option<String>, SearchError> {
-    // Only a crash that has happened is blamed.
-    if let Some(crashes) = &mut crashes {
-        crashes.second.take_if(|_| found.record.injected < 2);
-        // The node may have answered while its state was saved. A real crash comes too soon for that, unless it stalls.
-        let first = &mut crashes.first;
-        first.stalls |= found.is_of_state
-            && first.is_plain()
-            && !first.is_after
-            && crashes.second.is_none()
-            && arguments.during.is_none();
+    let mut needs_seed = false;
+    let mut note = String::new();
+    match (&failure, &mut crashes) {
+        // Only a crash that has happened is blamed.
+        (Failure::Trial(run), Some(crashes)) if run.record.injected < 2 => crashes.second = None,
+        (Failure::State(run), Some(Crashes { first, second, .. })) => {
+            // The node may have answered while its state was saved. A real crash comes too soon for that, unless it stalls.
+            first.stalls |= first.is_plain()
+                && !first.is_after
+                && second.is_none()
+                && arguments.during.is_none();
+            needs_seed = !first.is_plain();
+            note += "\nno real crash has failed in this way, so the saved folder that the report names is the reproduction";
+            if run.record.has_restart {
+                note += "; the failure came only after the node was killed and started once more";
+            }
+        }
+        _ => {}
     }
-    let needs_seed = found.is_of_state && crashes.as_ref().is_some_and(|it| !it.first.is_plain());
+    let found = failure.into_run();
     let actions = Actions::of(&trials.template, arguments)?;
     let names = Queue::of(rows, actions, arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
     let plan = Plan::new(trials, arguments, actions.window, crashes, peers);
     let plan = plan.for_finding(found.record.has_restart);
-    let shrinker = Shrinker::new(trials, found, plan, progress)?;
+    let mut shrinker = Shrinker::new(trials, found, plan, progress)?;
+    shrinker.note_without_hit = note;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
         if needs_seed {
             it.take_seed(stop).await?;

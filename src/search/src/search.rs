@@ -12,15 +12,16 @@ use std::{
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::counted;
 
+pub(crate) use self::attempt::{Failure, JobEnd};
 use self::{
-    attempt::{Attempt, attempt, faults_of},
+    attempt::{Checked, Ended, attempt, run_trial},
     disk::Disk,
 };
 use crate::{
     Arguments, SearchError,
-    points::{Aim, Covered, calls_of, offered_calls},
+    points::Covered,
     table::{Entry, Outcome, Peers, Row, Table, Trial},
-    trial::{Ended, Job, JobEnd, Trials},
+    trial::{Job, Run, Trials},
     verdict::is_same_symptom,
 };
 
@@ -83,7 +84,7 @@ pub(crate) struct Found {
     /// As they were planned.
     pub(crate) peers: Option<Peers>,
     pub(crate) symptom: String,
-    pub(crate) ended: Ended,
+    pub(crate) failure: Failure,
 }
 
 pub(crate) struct Search<'a> {
@@ -142,7 +143,7 @@ impl<'a> Search<'a> {
                 return result.map_err(|error| disk.explain(error));
             };
             if !stop.is_cancelled() {
-                result = ended.and_then(|attempt| self.enter(planned, attempt));
+                result = ended.and_then(|ended| self.enter(planned, ended));
                 if result.is_err() || !self.found.is_empty() && !self.arguments.keep_going {
                     stop.cancel();
                 }
@@ -162,14 +163,14 @@ impl<'a> Search<'a> {
             }
             trials.say(format_args!("repeating an earlier failure: {symptom}"));
             let planned = self.strategy.plan(rows[0].trial.clone(), rows[0].seed);
-            let mut ended = attempt(trials, self.arguments, &planned, stop).await?.ended;
-            if ended.record.verdict.fails_as(symptom) {
-                ended.keep();
+            let (_, mut run) = run_trial(trials, self.arguments, &planned, stop).await?;
+            if run.record.verdict.fails_as(symptom) {
+                run.keep();
                 self.found.push(Found {
                     trial: planned.trial,
                     peers: planned.peers,
                     symptom: symptom.to_owned(),
-                    ended,
+                    failure: Failure::Trial(run),
                 });
             }
         }
@@ -182,21 +183,43 @@ impl<'a> Search<'a> {
         is_new || self.profiled.elapsed() < self.arguments.search_for
     }
 
-    fn enter(&mut self, planned: Planned, attempt: Attempt) -> Result<(), SearchError> {
-        let Planned { trial, peers, .. } = planned;
-        let Attempt {
-            outcome, mut ended, ..
-        } = attempt;
-        let job = planned.job.zip(attempt.job);
+    fn enter(&mut self, planned: Planned, ended: Ended) -> Result<(), SearchError> {
+        let row = ended.row(&planned, self.trials, self.arguments);
         let own_rows = &self.table.rows()[self.earlier..];
-        if matches!(trial, Trial::Profile(_)) {
-            if own_rows.iter().all(Row::is_profile) {
-                self.profiled = Instant::now();
+        if row.is_profile() && own_rows.iter().all(Row::is_profile) {
+            self.profiled = Instant::now();
+        }
+        let Planned { peers, job, .. } = planned;
+        match ended {
+            Ended::Recording(passed) | Ended::State(Checked::Passed(passed)) => {
+                self.add(row, job.zip(Some(JobEnd::Passed(passed.offer))))
             }
-            for note in &ended.record.blind_spots {
+            Ended::State(Checked::Failed(_, run)) => {
+                let job = job.zip(Some(JobEnd::Failed));
+                self.add_run(row, job, peers, *run, Failure::State)
+            }
+            Ended::Trial(_, run, end) => {
+                self.add_run(row, job.zip(end), peers, *run, Failure::Trial)
+            }
+        }
+    }
+
+    /// Adds the `row` of a `run` that has ended, and takes the first failure with each symptom as found.
+    fn add_run(
+        &mut self,
+        mut row: Row,
+        job: Option<(Job, JobEnd)>,
+        peers: Option<Peers>,
+        mut run: Run,
+        failure: fn(Run) -> Failure,
+    ) -> Result<(), SearchError> {
+        if row.is_profile() {
+            for note in &run.record.blind_spots {
                 self.trials.say_once(note);
             }
         }
+        let trial = row.trial.clone();
+        let outcome = row.outcome.clone();
         // One run of each kind is enough to look at, and a night of them could fill the disk.
         let is_first = match &outcome {
             Outcome::Passed | Outcome::NotReached => false,
@@ -209,51 +232,14 @@ impl<'a> Search<'a> {
             }
             Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
         };
-        let calls = if let Some((_, JobEnd::Passed(offer))) = &job {
-            offered_calls(&trial, offer, &self.trials.system)
-        } else if ended.is_of_state {
-            // The lists of its worker are those of the recording.
-            Vec::new()
-        } else {
-            let aim = Aim::of(&self.trials.system, self.arguments);
-            calls_of(&trial, &ended.record, aim.as_ref())
-        };
-        let same = match &job {
-            Some((Job::Check(.., same), _)) if ended.is_of_state => Some(same.clone()),
-            _ => None,
-        };
-        self.table.add(Entry::Trial(Row {
-            calls,
-            same,
-            reach: ended.record.reach,
-            faults: faults_of(&trial, &ended.record, self.trials),
-            peers: peers.map(|it| {
-                if ended.record.was_helped {
-                    Peers::Healthy
-                } else {
-                    it
-                }
-            }),
-            took_ms: u64::try_from(ended.took.as_millis()).unwrap_or(u64::MAX),
-            folder: is_first.then(|| ended.keep()),
-            seed: ended.seed,
-            trial: trial.clone(),
-            outcome: outcome.clone(),
-        }))?;
-        let time = Time {
-            spent: self.began.elapsed(),
-            left: self
-                .arguments
-                .search_for
-                .saturating_sub(self.profiled.elapsed()),
-        };
-        self.strategy.learn(self.table.rows(), job, time)?;
+        row.folder = is_first.then(|| run.keep());
+        self.add(row, job)?;
         match outcome {
             Outcome::Failed { symptom } if is_first => {
                 let report = match trial {
-                    Trial::Seed(_) => ended.record.verdict.report(),
+                    Trial::Seed(_) => run.record.verdict.report(),
                     // The feature of the trial is gone by now.
-                    _ => &ended.record.report_without_command,
+                    _ => &run.record.report_without_command,
                 };
                 self.trials
                     .say(format_args!("\n{}\n", readable::text(report)));
@@ -261,17 +247,29 @@ impl<'a> Search<'a> {
                     trial,
                     peers,
                     symptom,
-                    ended,
+                    failure: failure(run),
                 });
             }
-            Outcome::NoResult { .. } => self.require_results(&ended)?,
+            Outcome::NoResult { .. } => self.require_results(&run)?,
             _ => {}
         }
         Ok(())
     }
 
+    fn add(&mut self, row: Row, job: Option<(Job, JobEnd)>) -> Result<(), SearchError> {
+        self.table.add(Entry::Trial(row))?;
+        let time = Time {
+            spent: self.began.elapsed(),
+            left: self
+                .arguments
+                .search_for
+                .saturating_sub(self.profiled.elapsed()),
+        };
+        self.strategy.learn(self.table.rows(), job, time)
+    }
+
     /// Fails if most trials have no result, with the report of the `last` of them.
-    fn require_results(&self, last: &Ended) -> Result<(), SearchError> {
+    fn require_results(&self, last: &Run) -> Result<(), SearchError> {
         let rows = &self.table.rows()[self.earlier..];
         match without_result(rows) {
             Some((count, reason)) if count >= WITHOUT_RESULT_MIN && 2 * count > rows.len() => {

@@ -15,11 +15,11 @@ use crate::{
     outages::Outage,
     points::Covered,
     scenario::{Faults, RandomStep},
-    search::{Conclusion, Planned, Strategy, Time},
+    search::{Conclusion, JobEnd, Planned, Strategy, Time},
     shrink::{RUNS, Shrinker, cancel_after},
     table::{Outcome, Row, Trial},
     tags::NO_FAULT,
-    trial::{Ended, Job, JobEnd, Trials},
+    trial::{Job, Run, Trials},
 };
 
 /// Runs without faults get one of so many parts of the time. They rarely fail, and then each of them is needed.
@@ -169,7 +169,7 @@ impl Strategy for Seeds<'_> {
 pub(crate) async fn shrink(
     trials: &Trials,
     arguments: &Arguments,
-    found: Ended,
+    found: Run,
 ) -> Result<Option<String>, SearchError> {
     let schedule = found.record.schedule.clone();
     let shrinker = Shrinker::new(trials, found, schedule, Shrinker::progress)?;
@@ -184,7 +184,7 @@ pub(crate) async fn shrink_outage(
     trials: &Trials,
     arguments: &Arguments,
     outage: Outage,
-    found: Ended,
+    found: Run,
 ) -> Result<Option<String>, SearchError> {
     let progress = |it: &Shrinker<'_, Outage>| format!("Its fault: {}", it.best);
     let reduce = async |it: &mut Shrinker<'_, Outage>, stop: &CancellationToken| {

@@ -20,7 +20,7 @@ use crate::{
     call::Call,
     error::cannot_write,
     scenario::Faults,
-    trial::{Ended, Trials},
+    trial::{Run, Trials},
     verdict::Verdict,
 };
 
@@ -32,33 +32,35 @@ const SEEDS_MAX: u64 = 10;
 
 pub(crate) struct Shrinker<'a, F> {
     pub(crate) trials: &'a Trials,
-    pub(crate) found: Ended,
+    pub(crate) found: Run,
     symptom: String,
     pub(crate) best: F,
     /// The last run of `best` that failed.
-    pub(crate) example: Option<Ended>,
+    pub(crate) example: Option<Run>,
     output: PathBuf,
     tried: HashSet<F>,
     /// Whether all simpler faults were tried.
     pub(crate) is_complete: bool,
     /// Whether the written feature has failed with the usual waits. Its loss is then certain.
     is_confirmed: Cell<bool>,
+    /// Follows the text of the finding if no run of its feature has failed.
+    pub(crate) note_without_hit: String,
     /// Says what shrinking has achieved.
     progress: fn(&Self) -> String,
 }
 
 /// A run that has ended.
-struct Run<'a, F> {
+struct Sample<'a, F> {
     candidate: Option<&'a F>,
     /// Its result, if it has failed in the same way.
-    hit: Option<Ended>,
+    hit: Option<Run>,
 }
 
 impl<'a, F: Faults> Shrinker<'a, F> {
     /// `found` has failed with these `faults`.
     pub(crate) fn new(
         trials: &'a Trials,
-        found: Ended,
+        found: Run,
         faults: F,
         progress: fn(&Self) -> String,
     ) -> Result<Self, SearchError> {
@@ -71,6 +73,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
             best: faults,
             example: None,
             is_complete: false,
+            note_without_hit: String::new(),
             is_confirmed: Cell::new(false),
             trials,
             found,
@@ -120,14 +123,8 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         // Writing to a string cannot fail.
         if let Some(hit) = &mut hit {
             let _ = write!(text, "\na failed run of it: {}", hit.keep().display());
-        }
-        if hit.is_none() && self.found.is_of_state {
-            text.push_str("\nno real crash has failed in this way, so the saved folder that the report names is the reproduction");
-            if self.found.record.has_restart {
-                text.push_str(
-                    "; the failure came only after the node was killed and started once more",
-                );
-            }
+        } else {
+            text += &self.note_without_hit;
         }
         if let Some(report) = hit.as_ref().unwrap_or(&self.found).report() {
             add_hit_rate(&report, &rate).map_err(cannot_write(&report))?;
@@ -193,7 +190,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// Prints how `candidate` has done, and returns the number of its runs.
-    fn report(&self, candidate: &F, runs: &[Run<'_, F>]) -> usize {
+    fn report(&self, candidate: &F, runs: &[Sample<'_, F>]) -> usize {
         let own = || runs.iter().filter(|it| it.candidate == Some(candidate));
         let hits = own().filter(|it| it.hit.is_some()).count();
         let count = own().count();
@@ -205,7 +202,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         count
     }
 
-    fn take(&mut self, runs: Vec<Run<'_, F>>) -> Result<bool, SearchError> {
+    fn take(&mut self, runs: Vec<Sample<'_, F>>) -> Result<bool, SearchError> {
         let Some((candidate, hit)) = runs.into_iter().find_map(|it| it.candidate.zip(it.hit))
         else {
             return Ok(false);
@@ -216,7 +213,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     }
 
     /// The hit rate, by new runs, because those that selected the schedule would overstate it. Also the first failure, which alone has a report.
-    async fn measure(&self, runs: usize) -> Result<(String, Option<Ended>), SearchError> {
+    async fn measure(&self, runs: usize) -> Result<(String, Option<Run>), SearchError> {
         let stop = &self.trials.interrupt;
         if !stop.is_cancelled() {
             let runs = counted(runs, "run");
@@ -225,7 +222,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         }
         let runs = self.repeat(vec![None; runs], |_| false, stop).await?;
         let count = runs.len();
-        let hits: Vec<Ended> = runs.into_iter().filter_map(|it| it.hit).collect();
+        let hits: Vec<Run> = runs.into_iter().filter_map(|it| it.hit).collect();
         let rate = match count {
             0 => "not measured".to_owned(),
             _ => format!("{} of {count} runs", hits.len()),
@@ -241,7 +238,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         due: Vec<Option<&'c F>>,
         decides: fn(bool) -> bool,
         stop: &CancellationToken,
-    ) -> Result<Vec<Run<'c, F>>, SearchError> {
+    ) -> Result<Vec<Sample<'c, F>>, SearchError> {
         let stop = &stop.child_token();
         let due = due.into_iter().take_while(|_| !stop.is_cancelled());
         let trials = stream::iter(due).map(|candidate| async move {
@@ -276,7 +273,7 @@ impl<'a, F: Faults> Shrinker<'a, F> {
                         stop.cancel();
                     }
                     let hit = is_hit.then_some(ended);
-                    runs.push(Run { candidate, hit });
+                    runs.push(Sample { candidate, hit });
                 }
                 Err(failure) => {
                     error = error.or(Some(failure));

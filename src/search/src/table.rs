@@ -172,10 +172,6 @@ impl Row {
         matches!(self.trial, Trial::Profile(_))
     }
 
-    pub(crate) fn is_of_state(&self) -> bool {
-        self.same.is_some()
-    }
-
     pub(crate) fn has_result(&self) -> bool {
         matches!(self.outcome, Outcome::Passed | Outcome::Failed { .. })
     }
@@ -226,7 +222,7 @@ impl Runs {
     pub(crate) fn add(&mut self, rows: &[Row]) {
         for row in rows.iter().filter(|it| !it.is_profile()) {
             let is_repeated = matches!(&row.trial, Trial::Crashes(it) if it.is_again);
-            if !row.is_of_state() {
+            if row.same.is_none() {
                 self.trials += 1;
             } else if !is_repeated || row.outcome != Outcome::Passed {
                 self.states += 1;

@@ -22,7 +22,7 @@ use trellis_os::{children, reap};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 
 use self::workers::Workers;
-pub(crate) use self::workers::{Job, JobEnd};
+pub(crate) use self::workers::{Job, Passed, Reply};
 use crate::{
     Arguments, SearchError, Surroundings,
     call::{Call, Options},
@@ -62,14 +62,12 @@ pub(crate) struct Trials {
 }
 
 /// A run that has ended. Dropping it removes its folder, unless that is kept.
-pub(crate) struct Ended {
+pub(crate) struct Run {
     pub(crate) seed: u64,
     pub(crate) record: Record,
     pub(crate) took: Duration,
     /// Whether it has stopped waiting for writes that looked lost.
     pub(crate) was_hasty: bool,
-    /// Whether it is the check of a saved state.
-    pub(crate) is_of_state: bool,
     folder: PathBuf,
     removal: Temporary,
 }
@@ -150,7 +148,7 @@ impl Trials {
         &self,
         seed: u64,
         stop: &CancellationToken,
-    ) -> Result<Ended, SearchError> {
+    ) -> Result<Run, SearchError> {
         let selected = self.template.selected();
         self.run(&self.call(&selected, seed), Trial::Searching, stop)
             .await
@@ -163,7 +161,7 @@ impl Trials {
         seed: u64,
         phase: Trial,
         stop: &CancellationToken,
-    ) -> Result<Ended, SearchError> {
+    ) -> Result<Run, SearchError> {
         let running = self.start_feature(feature, seed, phase, |_| {})?;
         self.finish(running, stop).await
     }
@@ -195,7 +193,7 @@ impl Trials {
         call: &Call<'_>,
         phase: Trial,
         stop: &CancellationToken,
-    ) -> Result<Ended, SearchError> {
+    ) -> Result<Run, SearchError> {
         self.finish(self.start(call, phase, |_| {})?, stop).await
     }
 
@@ -266,7 +264,7 @@ impl Trials {
         &self,
         mut running: Running,
         stop: &CancellationToken,
-    ) -> Result<Ended, SearchError> {
+    ) -> Result<Run, SearchError> {
         let status = self.wait(&mut running.child, stop).await?;
         let path = running.folder;
         let log = path.join(OUTPUT);
@@ -294,12 +292,11 @@ impl Trials {
             let report = &mut record.report_without_command;
             *report = report.replace(&*feature.to_string_lossy(), TRIAL_COPY);
         }
-        Ok(Ended {
+        Ok(Run {
             seed: running.seed,
             was_hasty: running.may_hurry && record.has_likely_loss,
             record,
             took: running.began.elapsed(),
-            is_of_state: false,
             folder: path,
             removal: running.removal,
         })
@@ -361,7 +358,7 @@ pub(crate) fn unique_name() -> String {
     format!("{now}-{}", std::process::id())
 }
 
-impl Ended {
+impl Run {
     /// Keeps its run folder, and returns that.
     pub(crate) fn keep(&mut self) -> PathBuf {
         self.removal.0 = None;

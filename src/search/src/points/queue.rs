@@ -1,20 +1,29 @@
-//! The trials that are left, in the order in which they find most. It follows from the rows of the table alone.
+//! The crashes that are left. An entry has a saved state, or runs as a trial.
+//!
+//! The trials follow from the rows of the table alone, and the states from the offers of the workers.
 
-use std::collections::{BTreeSet, HashSet};
+mod states;
+
+use std::{
+    cell::Cell,
+    collections::{BTreeSet, HashMap, HashSet},
+};
 
 use trellis_bootstrap::{CallCount, FileCall};
+use trellis_harness::Order;
 
 use super::{
     names::{Name, Names},
     paths::Folder,
     plan::{Action, Actions, Crash, Crashes},
+    rank::{Member, Point, Precedence, Progress, Rank, Round, Task},
     share::Share,
-    turns::Turns,
 };
 use crate::{
     Arguments,
     subject::stable_hash,
     table::{Outcome, Phase, Row, Trial},
+    trial::Job,
 };
 
 /// A repeated fault comes at one of the first so many calls.
@@ -22,21 +31,27 @@ const NTH_MAX: u64 = 30;
 /// A name with so many calls in one run has two in any run.
 const REPEATED_MIN: u64 = 4;
 
-/// Within each, and for each kind of fault, rare calls come before frequent ones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Round {
-    /// A crash after the next call of each name and after a late one, a stall before it, and the faults of its disk.
-    First,
-    /// A crash after each call of a start, which follows a crash in steady work. It takes turns with the first.
-    Recovery,
-    /// A power loss in the start after a kill.
-    Mixed,
-    /// Crashes before calls, and the recovery from rare crashes.
-    Before,
-    /// The second and the third call of a name, and writes that are cut short, for which a trial may wait in vain.
-    Later,
-    /// Stalls and torn writes once more, at other calls, since one can miss.
-    Again,
+/// What the search can begin now.
+#[derive(Clone, Copy)]
+pub(super) struct Opening {
+    /// The idle worker whose states can be checked.
+    pub(super) worker: Option<usize>,
+    /// The place of trials among the states, if a trial can run.
+    pub(super) trials: Option<Precedence>,
+    /// While they do, only a failing disk needs a trial.
+    pub(super) states_go_on: bool,
+}
+
+enum Entry {
+    Trial(Waiting),
+    State(Saved),
+}
+
+struct Saved {
+    worker: usize,
+    task: Task,
+    /// Its last rank, which can only have grown since. So few of the many states need a new one for each choice. `None` once it is needless.
+    floor: Cell<Option<Rank>>,
 }
 
 struct Waiting {
@@ -53,31 +68,57 @@ pub(super) struct Queue<'a> {
     runs: Vec<Vec<CallCount>>,
     data: Folder,
     pub(super) names: Names,
-    waiting: Vec<Waiting>,
-    ended: HashSet<Crashes>,
-    /// The points that have trials: each a name, and whether it is after the call.
-    points: BTreeSet<(Name, bool)>,
+    entries: Vec<Entry>,
+    pub(super) progress: Progress,
+    /// The last check of each worker.
+    checking: HashMap<usize, Member>,
+    /// The points that have trials.
+    points: BTreeSet<Point>,
     /// The names that have got their trials.
     planned: HashSet<Name>,
     /// Those with a power loss after a kill, each with the name of that kill if it leaves unsynced writes.
     mixed: HashSet<(Name, Option<Name>)>,
-    /// The points at which a saved state was checked, each with whether that was of a kill.
-    checked: HashSet<((Name, bool), bool)>,
     share: Share,
+}
+
+impl Entry {
+    fn trial(&self) -> Option<&Waiting> {
+        match self {
+            Self::Trial(waiting) => Some(waiting),
+            Self::State(_) => None,
+        }
+    }
+
+    fn state(&self) -> Option<&Saved> {
+        match self {
+            Self::Trial(_) => None,
+            Self::State(saved) => Some(saved),
+        }
+    }
+}
+
+impl Saved {
+    fn rank(&self, progress: &Progress) -> Option<Rank> {
+        self.floor.get()?;
+        self.floor.set(progress.rank_task(self.worker, &self.task));
+        self.floor.get()
+    }
 }
 
 impl<'a> Queue<'a> {
     pub(super) fn of(rows: &[Row], actions: Actions, arguments: &'a Arguments) -> Self {
         let mut queue = Self::empty(actions, arguments);
         for row in rows {
+            queue.progress.learn(row);
             queue.measure(row);
         }
         queue.replay(rows)
     }
 
-    /// Takes note of the last of the `rows`.
-    pub(super) fn learn(&mut self, rows: &[Row]) {
+    /// Takes note of the last of the `rows`, and returns whether it changes the coverage.
+    pub(super) fn learn(&mut self, rows: &[Row]) -> bool {
         let row = rows.last().expect("a trial has ended");
+        let changes_coverage = self.progress.learn(row);
         if self.measure(row) {
             // Any name may have changed.
             let empty = Self::empty(self.actions, self.arguments);
@@ -86,43 +127,43 @@ impl<'a> Queue<'a> {
             self.add_row(row);
             self.ensure_work();
         }
+        changes_coverage
     }
 
-    /// The best trial that is not `running`. While `states_go_on`, only a failing disk needs one.
-    pub(super) fn next(&self, running: &HashSet<Crashes>, states_go_on: bool) -> Option<&Crashes> {
-        let turns = Turns::after(self.ended.iter().chain(running));
-        let rank = |waiting: &&Waiting| {
-            let facts = self.names.get(&waiting.name).expect("its name was learnt");
-            let (crash, _) = waiting.crashes.last();
-            let is_new = turns.has_new_point(&waiting.crashes);
-            let round = match waiting.round {
-                Round::Recovery => Round::First,
-                Round::Before if is_new => Round::First,
-                round => round,
-            };
-            // A fault of the disk matters most at the file that is synced most, which is the log.
-            let is_of_disk = !crash.is_plain();
-            let rarity = if is_of_disk {
-                u64::MAX - facts.count
-            } else {
-                facts.count
-            };
-            // A late crash matters most at rare calls of any kind, such as those of a snapshot.
-            let call = (crash.is_plain() && !crash.is_late()).then_some(waiting.name.call);
-            // The path of a single run may never come again.
-            (
-                !facts.is_confirmed,
-                round,
-                turns.due_at(&waiting.crashes),
-                !is_new && !is_of_disk,
-                (crash.waits(), crash.is_late(), is_of_disk, waiting.round),
-                (call, rarity),
-            )
-        };
-        let free = self
-            .due(states_go_on)
-            .filter(|waiting| !running.contains(&waiting.crashes));
-        free.min_by_key(rank).map(|waiting| &waiting.crashes)
+    /// Begins the best entry that fits the `opening`. A state has the job for its worker, beside the crashes of the trial that may have to decide.
+    pub(super) fn next(&mut self, opening: Opening) -> Option<(Crashes, Option<Job>)> {
+        let mut best = None;
+        for (index, entry) in self.entries.iter().enumerate() {
+            let bound = best.map(|(rank, _)| rank);
+            if let Some(rank) = self.rank_below(bound, entry, opening) {
+                best = Some((rank, index));
+            }
+        }
+        let (_, index) = best?;
+        match &self.entries[index] {
+            Entry::Trial(Waiting { crashes, .. }) => {
+                self.progress.begin_trial(crashes);
+                Some((crashes.clone(), None))
+            }
+            Entry::State(Saved {
+                worker,
+                task,
+                floor,
+            }) => {
+                floor.set(None);
+                let (member, same) = self.progress.begin_task(*worker, task);
+                let order = Order {
+                    state: member.state,
+                    records: matches!(task, Task::Recovery { .. }),
+                };
+                let crashes = Crashes {
+                    is_again: order.records,
+                    ..member.crashes.clone()
+                };
+                self.checking.insert(*worker, member);
+                Some((crashes, Some(Job::Check(*worker, order, same))))
+            }
+        }
     }
 
     pub(super) fn first_round(&self) -> usize {
@@ -132,31 +173,16 @@ impl<'a> Queue<'a> {
     }
 
     /// It grows with each new name. While `states_go_on`, it has only the failing disks.
-    pub(super) fn left(&self, states_go_on: bool) -> usize {
+    pub(super) fn trials_left(&self, states_go_on: bool) -> usize {
         self.due(states_go_on).count()
     }
 
-    /// It grows with each point that gets a checked state.
-    pub(super) fn checked(&self) -> usize {
-        self.checked.len()
-    }
-
-    /// The name of a `call` of `node` that a row has shown.
-    pub(super) fn name_of(&self, node: &str, phase: Phase, call: &CallCount) -> Option<Name> {
-        Some(Name {
-            node: node.to_owned(),
-            phase,
-            call: call.call,
-            path: self.data.glob_of(call)?.text,
-        })
-    }
-
-    pub(super) fn is_in_shard(&self, (name, is_after): &(Name, bool)) -> bool {
+    fn is_in_shard(&self, (name, is_after): &Point) -> bool {
         self.share.has(name, *is_after)
     }
 
     /// Whether `--only`, `--skip` and the application file allow these crashes.
-    pub(super) fn allows(&self, crashes: &Crashes) -> bool {
+    fn allows(&self, crashes: &Crashes) -> bool {
         let first = Name::of(&crashes.node, Phase::Workload, &crashes.first);
         let names = [first, crashes.point().0];
         let is_named = |choice: &super::Choice| {
@@ -176,7 +202,7 @@ impl<'a> Queue<'a> {
     }
 
     /// The points that this search is to try.
-    pub(super) fn points(&self) -> impl Iterator<Item = &(Name, bool)> {
+    pub(super) fn points(&self) -> impl Iterator<Item = &Point> {
         self.points.iter().filter(|point| self.is_in_shard(point))
     }
 
@@ -187,27 +213,54 @@ impl<'a> Queue<'a> {
             runs: Vec::new(),
             data: Folder::default(),
             names: Names::default(),
-            waiting: Vec::new(),
-            ended: HashSet::new(),
+            entries: Vec::new(),
+            progress: Progress::default(),
+            checking: HashMap::new(),
             points: BTreeSet::new(),
             planned: HashSet::new(),
             mixed: HashSet::new(),
-            checked: HashSet::new(),
             share: Share::new(arguments.shard),
         }
     }
 
+    /// The rank of `entry`, if it fits the `opening` and comes before the `bound`.
+    fn rank_below(&self, bound: Option<Rank>, entry: &Entry, opening: Opening) -> Option<Rank> {
+        let is_below = |rank: Rank| bound.is_none_or(|bound| rank < bound);
+        let rank = match entry {
+            Entry::State(saved)
+                if opening.worker == Some(saved.worker) && is_below(saved.floor.get()?) =>
+            {
+                saved.rank(&self.progress)
+            }
+            Entry::Trial(waiting)
+                if is_below(Rank::first_of(opening.trials?))
+                    && self.is_due(waiting, opening.states_go_on) =>
+            {
+                let Waiting {
+                    round,
+                    name,
+                    crashes,
+                } = waiting;
+                let facts = self.names.get(name).expect("its name was learnt");
+                self.progress
+                    .rank_trial(crashes, *round, facts, opening.trials?)
+            }
+            _ => None,
+        };
+        rank.filter(|rank| is_below(*rank))
+    }
+
     fn due(&self, states_go_on: bool) -> impl Iterator<Item = &Waiting> {
-        self.waiting.iter().filter(move |waiting| {
-            let (crash, _) = waiting.crashes.last();
-            let is_checked = || {
-                let kind = (waiting.crashes.point(), crash.action.is_kill());
-                states_go_on || self.checked.contains(&kind)
-            };
-            (crash.action.fails_disk() || !is_checked())
-                && !self.ended.contains(&waiting.crashes)
-                && self.share.has(&waiting.name, crash.is_after)
-        })
+        let trials = self.entries.iter().filter_map(Entry::trial);
+        trials.filter(move |waiting| self.is_due(waiting, states_go_on))
+    }
+
+    fn is_due(&self, Waiting { name, crashes, .. }: &Waiting, states_go_on: bool) -> bool {
+        let (crash, _) = crashes.last();
+        let has_state = || states_go_on || self.progress.has_checked(crashes);
+        (crash.action.fails_disk() || !has_state())
+            && !self.progress.has_ended(crashes)
+            && self.share.has(name, crash.is_after)
     }
 
     /// Compares the paths of `row` with those of earlier runs. Returns whether it has shown something new.
@@ -226,11 +279,15 @@ impl<'a> Queue<'a> {
         true
     }
 
-    /// A queue with what this one has measured, and with the trials that follow from the `rows`.
-    fn replay(self, rows: &[Row]) -> Self {
+    /// A queue with what this one has measured and tried, with its states, and with the trials that follow from the `rows`.
+    fn replay(mut self, rows: &[Row]) -> Self {
+        self.entries.retain(|entry| entry.state().is_some());
         let mut queue = Self {
             runs: self.runs,
             data: self.data,
+            entries: self.entries,
+            progress: self.progress,
+            checking: self.checking,
             ..Self::empty(self.actions, self.arguments)
         };
         // The trials of a name depend on its count, and on the other calls on its file.
@@ -254,12 +311,6 @@ impl<'a> Queue<'a> {
             Trial::Crashes(crashes) => Some(crashes),
             _ => None,
         };
-        if row.is_of_state() {
-            let kind = |it: Crashes| (it.point(), it.last().0.action.is_kill());
-            self.checked.extend(row.all_crashes().into_iter().map(kind));
-        } else {
-            self.ended.extend(crashes.cloned());
-        }
         // After a crash that fails by itself, each point of the recovery would be blamed for that.
         let is_sound = matches!(row.outcome, Outcome::Passed | Outcome::NotReached);
         let lists = row.calls.iter();
@@ -405,10 +456,12 @@ impl<'a> Queue<'a> {
                 && waiting.name == *name
                 && count(first) > count(&waiting.crashes.first)
         };
-        if let Some(index) = self.waiting.iter().position(is_replaced)
+        let mut trials = self.entries.iter().map(Entry::trial);
+        if let Some(index) = trials.position(|it| it.is_some_and(is_replaced))
             && self.add(Round::Recovery, name, first.clone(), Some(after))
+            && let Entry::Trial(replaced) = &mut self.entries[index]
         {
-            self.waiting[index].round = Round::Before;
+            replaced.round = Round::Before;
         }
     }
 
@@ -447,11 +500,11 @@ impl<'a> Queue<'a> {
         let is_chosen = self.allows(&crashes) && !(is_aimed && crashes.first.waits());
         if is_chosen {
             self.points.insert(crashes.point());
-            self.waiting.push(Waiting {
+            self.entries.push(Entry::Trial(Waiting {
                 round,
                 name: name.clone(),
                 crashes,
-            });
+            }));
         }
         is_chosen
     }

@@ -1,106 +1,180 @@
 //! Runs one trial or checks one saved state, and decides its outcome.
 
+use std::{ops::ControlFlow, time::Duration};
+
 use tokio_util::sync::CancellationToken;
 use trellis_domain::VerdictKind;
-use trellis_harness::keeps_trials;
+use trellis_harness::{Offer, keeps_trials};
 use trellis_sessions::Trial as Phase;
 
 use super::Planned;
 use crate::{
     Arguments, SearchError,
     error::Extent,
-    table::{Outcome, Trial},
+    points::{Aim, calls_of, offered_calls},
+    table::{Outcome, Peers, Row, Trial},
     tags::NO_FAULT,
-    trial::{Ended, Job, JobEnd, Trials},
+    trial::{Job, Passed, Reply, Run, Trials},
     verdict::{Record, Verdict},
 };
 
 const INTERRUPTED: &str = "it was interrupted";
 
-/// How a trial has ended.
-pub(super) struct Attempt {
-    pub(super) outcome: Outcome,
-    pub(super) ended: Ended,
-    pub(super) job: Option<JobEnd>,
+/// How an entry of the search has ended.
+pub(super) enum Ended {
+    /// With the end of the job that has decided nothing before it.
+    Trial(Outcome, Box<Run>, Option<JobEnd>),
+    /// A worker has run a profile, and has saved its states.
+    Recording(Passed),
+    State(Checked),
 }
 
-/// Runs the job of a trial, or the trial itself unless that job passes or shows a violation.
+/// The verdict on a saved state.
+pub(super) enum Checked {
+    Passed(Passed),
+    /// The symptom, and the run of the worker, which has ended with it.
+    Failed(String, Box<Run>),
+}
+
+/// What has become of a worker.
+pub(crate) enum JobEnd {
+    /// It waits for its next job.
+    Passed(Offer),
+    /// The same, but a trial has decided on its state.
+    Refused,
+    /// It has ended, because its state has failed.
+    Failed,
+    /// It has ended without a verdict on a state.
+    Lost,
+}
+
+/// The run that has shown a failure.
+pub(crate) enum Failure {
+    Trial(Run),
+    /// That of a worker. No real crash has confirmed it yet.
+    State(Run),
+}
+
+impl Failure {
+    pub(crate) fn into_run(self) -> Run {
+        let (Self::Trial(run) | Self::State(run)) = self;
+        run
+    }
+}
+
+impl Ended {
+    /// Its row in the table, so far without a folder.
+    pub(super) fn row(&self, planned: &Planned, trials: &Trials, arguments: &Arguments) -> Row {
+        let trial = &planned.trial;
+        let row = |outcome, seed, took: Duration| Row {
+            trial: trial.clone(),
+            seed,
+            outcome,
+            faults: 0,
+            took_ms: u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
+            peers: planned.peers,
+            reach: None,
+            folder: None,
+            calls: Vec::new(),
+            same: None,
+        };
+        let mut row = match self {
+            Self::Trial(outcome, run, _) => {
+                let record = &run.record;
+                let aim = Aim::of(&trials.system, arguments);
+                let helped = planned.peers.filter(|_| record.was_helped);
+                Row {
+                    faults: faults_of(trial, record, trials),
+                    peers: helped.map(|_| Peers::Healthy).or(planned.peers),
+                    reach: record.reach,
+                    calls: calls_of(trial, record, aim.as_ref()),
+                    ..row(outcome.clone(), run.seed, run.took)
+                }
+            }
+            Self::Recording(passed) | Self::State(Checked::Passed(passed)) => Row {
+                calls: offered_calls(trial, &passed.offer, &trials.system),
+                ..row(Outcome::Passed, passed.seed, passed.took)
+            },
+            // It has no calls, since the lists of its worker are those of the recording.
+            Self::State(Checked::Failed(symptom, run)) => {
+                let symptom = symptom.clone();
+                Row {
+                    reach: run.record.reach,
+                    ..row(Outcome::Failed { symptom }, run.seed, run.took)
+                }
+            }
+        };
+        if let (Self::State(_), Trial::Crashes(crashes), Some(Job::Check(.., same))) =
+            (self, trial, &planned.job)
+        {
+            row.faults = crashes.count();
+            row.same = Some(same.clone());
+        }
+        row
+    }
+}
+
+/// Runs the job of an entry, or its trial unless that job passes or shows a violation.
 pub(super) async fn attempt(
     trials: &Trials,
     arguments: &Arguments,
     planned: &Planned,
     stop: &CancellationToken,
-) -> Result<Attempt, SearchError> {
-    let mut job_end = None;
-    if let Some(job) = &planned.job {
-        // A trial will meet an error again, unless only the worker had it.
-        let (end, ended) = match trials.run_job(job, planned.seed, stop).await {
-            Ok((end, ended)) => (end, Some(ended)),
-            Err(_) => (JobEnd::Ended, None),
-        };
-        if let Some(mut ended) = ended {
-            if let Trial::Crashes(crashes) = &planned.trial {
-                ended.record.injected = crashes.count();
-            }
-            if let Some(outcome) = outcome_of_job(job, &end, &ended.record.verdict) {
-                let job = Some(end);
-                return Ok(Attempt {
-                    outcome,
-                    ended,
-                    job,
-                });
-            }
-        }
-        job_end = Some(end);
-    }
-    let (outcome, ended) = run_trial(trials, arguments, planned, stop).await?;
+) -> Result<Ended, SearchError> {
+    let job_end = match &planned.job {
+        Some(job) => match trials.run_job(job, planned.seed, stop).await {
+            Ok(reply) => match judge(job, reply) {
+                ControlFlow::Break(ended) => return Ok(ended),
+                ControlFlow::Continue(end) => Some(end),
+            },
+            // A trial will meet an error again, unless only the worker had it.
+            Err(_) => Some(JobEnd::Lost),
+        },
+        None => None,
+    };
+    let (outcome, run) = run_trial(trials, arguments, planned, stop).await?;
     if matches!(planned.job, Some(Job::Record(..))) && outcome == Outcome::Passed {
         let reason = "the run that was to save its states has failed, as it does on a full disk";
         trials.say_once(&keeps_trials(reason));
     }
-    let job = job_end;
-    Ok(Attempt {
-        outcome,
-        ended,
-        job,
-    })
+    Ok(Ended::Trial(outcome, Box::new(run), job_end))
 }
 
-/// `None` if a trial must decide.
-fn outcome_of_job(job: &Job, end: &JobEnd, verdict: &Verdict) -> Option<Outcome> {
-    match (job, end, verdict) {
-        // A worker without any state to offer is a plain profile.
-        (_, JobEnd::Passed(_), _) | (Job::Record(..), _, Verdict::Passed) => Some(Outcome::Passed),
-        (
-            Job::Check(..),
-            _,
+/// Continues if a trial must decide.
+fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
+    let is_check = matches!(job, Job::Check(..));
+    ControlFlow::Break(match reply {
+        Reply::Passed(passed) if is_check => Ended::State(Checked::Passed(passed)),
+        Reply::Passed(passed) => Ended::Recording(passed),
+        Reply::Refused => return ControlFlow::Continue(JobEnd::Refused),
+        Reply::Spoilt => return ControlFlow::Continue(JobEnd::Lost),
+        Reply::Ended(run) => match &run.record.verdict {
+            // A worker without any state to offer is a plain profile.
+            Verdict::Passed if !is_check => Ended::Trial(Outcome::Passed, run, Some(JobEnd::Lost)),
             Verdict::Failed {
                 symptom,
                 is_inconclusive: false,
                 ..
-            },
-        ) => {
-            let symptom = symptom.clone();
-            Some(Outcome::Failed { symptom })
-        }
-        (.., Verdict::Interrupted) => {
-            let reason = INTERRUPTED.to_owned();
-            Some(Outcome::NoResult { reason })
-        }
-        _ => None,
-    }
+            } if is_check => Ended::State(Checked::Failed(symptom.clone(), run)),
+            Verdict::Interrupted => {
+                let reason = INTERRUPTED.to_owned();
+                Ended::Trial(Outcome::NoResult { reason }, run, Some(JobEnd::Lost))
+            }
+            _ => return ControlFlow::Continue(JobEnd::Lost),
+        },
+    })
 }
 
 /// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
-async fn run_trial(
+pub(super) async fn run_trial(
     trials: &Trials,
     arguments: &Arguments,
     planned: &Planned,
     stop: &CancellationToken,
-) -> Result<(Outcome, Ended), SearchError> {
+) -> Result<(Outcome, Run), SearchError> {
     let mut doubted = None;
     loop {
-        let mut ended = match &planned.feature {
+        let mut run = match &planned.feature {
             Some(feature) => {
                 trials
                     .run_feature(feature, planned.seed, Phase::Searching, stop)
@@ -108,17 +182,16 @@ async fn run_trial(
             }
             None => trials.run_seed(planned.seed, stop).await?,
         };
-        let faults = faults_of(&planned.trial, &ended.record, trials);
+        let faults = faults_of(&planned.trial, &run.record, trials);
         // The kill that makes a node fall behind is a fault too.
-        let has_fault = faults > 0 || arguments.catches_up && ended.record.has_fault;
+        let has_fault = faults > 0 || arguments.catches_up && run.record.has_fault;
         let outcome = if trials.template.has_tag(NO_FAULT) {
-            outcome_without_fault(&ended.record)
+            outcome_without_fault(&run.record)
         } else {
-            outcome_of(&planned.trial, &ended, has_fault)
+            outcome_of(&planned.trial, &run, has_fault)
         };
-        let outcome = match outcome.inspect_err(|_| drop(ended.keep()))? {
-            Outcome::Failed { symptom } if ended.record.verdict.is_inconclusive() => match &doubted
-            {
+        let outcome = match outcome.inspect_err(|_| drop(run.keep()))? {
+            Outcome::Failed { symptom } if run.record.verdict.is_inconclusive() => match &doubted {
                 None => {
                     doubted = Some(symptom);
                     continue;
@@ -128,12 +201,12 @@ async fn run_trial(
             },
             outcome => outcome,
         };
-        return Ok((outcome, ended));
+        return Ok((outcome, run));
     }
 }
 
 /// The number of the faults of a trial that have happened. Those that its steps name count as one.
-pub(super) fn faults_of(trial: &Trial, record: &Record, trials: &Trials) -> usize {
+fn faults_of(trial: &Trial, record: &Record, trials: &Trials) -> usize {
     if matches!(trial, Trial::Outage(_)) || trials.template.is_directed() {
         return record.has_fault.into();
     }
@@ -166,8 +239,8 @@ fn outcome_without_fault(record: &Record) -> Result<Outcome, SearchError> {
 }
 
 /// Decides first whether the faults have happened, and only then what the verdict means.
-fn outcome_of(trial: &Trial, ended: &Ended, has_fault: bool) -> Result<Outcome, SearchError> {
-    let record = &ended.record;
+fn outcome_of(trial: &Trial, run: &Run, has_fault: bool) -> Result<Outcome, SearchError> {
+    let record = &run.record;
     let no_result = |reason: &str| {
         let reason = reason.to_owned();
         Ok(Outcome::NoResult { reason })
@@ -206,7 +279,7 @@ fn outcome_of(trial: &Trial, ended: &Ended, has_fault: bool) -> Result<Outcome, 
         } => no_result(kind.meaning()),
         Verdict::Invalid { kind, report } => Err(SearchError::new(format!(
             "cannot go on after seed {}, since {}:\n{report}",
-            ended.seed,
+            run.seed,
             kind.meaning()
         ))),
         Verdict::Failed {

@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     os::{fd::OwnedFd, unix::net},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use tokio::{
@@ -14,12 +14,8 @@ use tokio_util::sync::CancellationToken;
 use trellis_harness::{Answer, Offer, Order, Script};
 use trellis_sessions::Trial;
 
-use super::{Ended, Running, Temporary, Trials};
-use crate::{
-    SearchError,
-    points::Crash,
-    verdict::{Record, Verdict},
-};
+use super::{Run, Running, Trials};
+use crate::{SearchError, points::Crash};
 
 /// What a worker does in place of a trial. Each has the number of its worker.
 pub(crate) enum Job {
@@ -29,13 +25,24 @@ pub(crate) enum Job {
     Check(usize, Order, Vec<Crash>),
 }
 
-pub(crate) enum JobEnd {
-    /// The worker waits for its next job.
-    Passed(Offer),
-    /// The same, but a trial must decide on that state.
-    Undecided,
-    /// The worker has ended.
-    Ended,
+/// How a worker has ended its job.
+pub(crate) enum Reply {
+    /// It waits for its next job.
+    Passed(Passed),
+    /// The same, but it cannot restore that state.
+    Refused,
+    /// It was dismissed, because any state would fail by now.
+    Spoilt,
+    /// Its scenario has ended.
+    Ended(Box<Run>),
+}
+
+/// A job that has passed.
+pub(crate) struct Passed {
+    pub(crate) offer: Offer,
+    /// That of the worker.
+    pub(crate) seed: u64,
+    pub(crate) took: Duration,
 }
 
 #[derive(Default)]
@@ -50,45 +57,53 @@ struct Worker {
     socket: BufReader<UnixStream>,
 }
 
+impl Job {
+    pub(crate) fn worker(&self) -> usize {
+        let (Self::Record(number, ..) | Self::Check(number, ..)) = self;
+        *number
+    }
+}
+
 impl Trials {
-    /// Unless the worker has ended, the run that this returns has nothing but its verdict.
     pub(crate) async fn run_job(
         &self,
         job: &Job,
         seed: u64,
         stop: &CancellationToken,
-    ) -> Result<(JobEnd, Ended), SearchError> {
+    ) -> Result<Reply, SearchError> {
         let began = Instant::now();
-        let (number, mut worker, order) = match job {
-            Job::Record(number, feature, script) => {
+        let (mut worker, order) = match job {
+            Job::Record(_, feature, script) => {
                 self.await_dismissed().await;
-                (*number, self.start_worker(feature, script, seed)?, None)
+                (self.start_worker(feature, script, seed)?, None)
             }
             Job::Check(number, order, _) => {
                 let worker = self.workers.borrow_mut().idle.remove(number);
                 let worker = worker.expect("only an idle worker gets a job");
-                (*number, worker, Some(order))
+                (worker, Some(order))
             }
         };
         let answer = stop.run_until_cancelled(worker.exchange(order)).await;
-        let (end, mut ended) = if let Some(answer) = answer.flatten() {
-            let ended = worker.passed();
-            self.workers.borrow_mut().idle.insert(number, worker);
-            match answer {
-                Answer::Passed(offer) => (JobEnd::Passed(offer), ended),
-                Answer::Refused => (JobEnd::Undecided, ended),
-                Answer::Spoilt => {
-                    self.dismiss(number);
-                    (JobEnd::Ended, ended)
-                }
-            }
-        } else {
+        let Some(answer) = answer.flatten() else {
             drop(worker.socket);
-            (JobEnd::Ended, self.finish(worker.running, stop).await?)
+            let mut run = self.finish(worker.running, stop).await?;
+            run.took = began.elapsed();
+            return Ok(Reply::Ended(Box::new(run)));
         };
-        ended.took = began.elapsed();
-        ended.is_of_state = order.is_some();
-        Ok((end, ended))
+        let seed = worker.running.seed;
+        self.workers.borrow_mut().idle.insert(job.worker(), worker);
+        Ok(match answer {
+            Answer::Passed(offer) => Reply::Passed(Passed {
+                offer,
+                seed,
+                took: began.elapsed(),
+            }),
+            Answer::Refused => Reply::Refused,
+            Answer::Spoilt => {
+                self.dismiss(job.worker());
+                Reply::Spoilt
+            }
+        })
     }
 
     /// Lets an idle worker end.
@@ -144,19 +159,5 @@ impl Worker {
         let mut line = String::new();
         self.socket.read_line(&mut line).await.ok()?;
         serde_json::from_str(&line).ok()
-    }
-
-    fn passed(&self) -> Ended {
-        let mut record = Record::default();
-        record.verdict = Verdict::Passed;
-        Ended {
-            seed: self.running.seed,
-            record,
-            took: self.running.began.elapsed(),
-            was_hasty: false,
-            is_of_state: false,
-            folder: self.running.folder.clone(),
-            removal: Temporary(None),
-        }
     }
 }

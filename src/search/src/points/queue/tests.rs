@@ -13,6 +13,11 @@ const KILLS: Actions = Actions {
     failing_disks: false,
     window: Duration::from_secs(1),
 };
+const TRIAL: Opening = Opening {
+    worker: None,
+    trials: Some(Precedence::Trial),
+    states_go_on: false,
+};
 /// The calls of a workload, each with its count.
 const CALLS: [(FileCall, &str, u64); 4] = [
     (FileCall::Writes, "log", 900),
@@ -58,13 +63,8 @@ fn profiles() -> Vec<Row> {
 #[test]
 fn the_first_trials_have_different_points_and_a_late_call_of_a_rare_name() {
     let arguments = arguments("1/1");
-    let queue = Queue::of(&profiles(), KILLS, &arguments);
-    let mut running = HashSet::new();
-    let next = |_| {
-        let crashes = queue.next(&running, false).unwrap().clone();
-        running.insert(crashes.clone());
-        crashes.first
-    };
+    let mut queue = Queue::of(&profiles(), KILLS, &arguments);
+    let next = |_| queue.next(TRIAL).unwrap().0.first;
     let trials: Vec<Crash> = (0..4).map(next).collect();
 
     let point = |it: &Crash| (it.call, it.path.clone(), it.is_after);
@@ -77,13 +77,45 @@ fn the_first_trials_have_different_points_and_a_late_call_of_a_rare_name() {
 }
 
 #[test]
+fn a_state_comes_before_all_trials_but_an_overdue_one() {
+    let arguments = arguments("1/1");
+    let mut queue = Queue::of(&profiles(), KILLS, &arguments);
+    let Waiting { crashes, .. } = queue.due(false).last().unwrap();
+    let member = Member {
+        crashes: crashes.clone(),
+        point: crashes.point(),
+        state: 0,
+        operations: 0,
+    };
+    queue.entries.push(Entry::State(Saved {
+        worker: 1,
+        task: Task::Check(vec![member]),
+        floor: Cell::new(Some(Rank::default())),
+    }));
+    let mut next_worker = |worker, trials| {
+        let opening = Opening {
+            worker: Some(worker),
+            trials: Some(trials),
+            ..TRIAL
+        };
+        let (_, job) = queue.next(opening).unwrap();
+        job.as_ref().map(Job::worker)
+    };
+
+    assert_eq!(next_worker(1, Precedence::OverdueTrial), None);
+    assert_eq!(next_worker(2, Precedence::Trial), None);
+    assert_eq!(next_worker(1, Precedence::Trial), Some(1));
+    assert_eq!(next_worker(1, Precedence::Trial), None);
+}
+
+#[test]
 fn a_shard_borrows_points_only_until_it_has_seen_a_recovery() {
     let arguments = arguments("1/2");
     let points_after = |calls: Vec<Calls>| {
         let mut rows = profiles();
         let mut queue = Queue::of(&rows, KILLS, &arguments);
-        while let Some(crashes) = queue.next(&HashSet::new(), false) {
-            let trial = Trial::Crashes(crashes.clone());
+        while let Some((crashes, _)) = queue.next(TRIAL) {
+            let trial = Trial::Crashes(crashes);
             rows.push(row(trial, Outcome::Passed, calls.clone()));
             queue.learn(&rows);
         }
@@ -121,7 +153,7 @@ fn a_recovery_is_tried_only_after_a_crash_that_passes_by_itself() {
     let mut queue = Queue::of(&rows, KILLS, &arguments);
     for outcome in [failed, Outcome::Passed] {
         assert!(queue.due(false).all(|it| it.crashes.second.is_none()));
-        let crashes = queue.next(&HashSet::new(), false).unwrap().clone();
+        let (crashes, _) = queue.next(TRIAL).unwrap();
         rows.push(row(
             Trial::Crashes(crashes),
             outcome,
