@@ -6,15 +6,19 @@ mod text;
 
 use std::{
     fmt,
-    fs::{self, File, OpenOptions},
+    fs::{self, File, OpenOptions, Permissions},
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    os::unix::fs::PermissionsExt as _,
     path::Path,
 };
+
+use tempfile::NamedTempFile;
 
 use self::telling::LAST_LINES;
 
 pub use copied::CopiedLog;
 pub use telling::{SEARCHED_MAX, report};
+pub(crate) use text::line_at;
 pub use text::{LogPart, Marker, parts, without_escapes};
 
 /// The maximum length of a shown line.
@@ -108,18 +112,20 @@ pub fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
     let Some(left_out) = length.checked_sub(first + last).filter(|bytes| *bytes > 0) else {
         return Ok(());
     };
-    let part = path.with_extension("part");
-    let mut copy = || -> io::Result<()> {
-        let mut short = File::create(&part)?;
-        io::copy(&mut (&mut file).take(first), &mut short)?;
-        writeln!(short, "\n{}", Marker::LeftOut(left_out))?;
-        file.seek(SeekFrom::Start(length - last))?;
-        io::copy(&mut file, &mut short)?;
-        fs::rename(&part, path)
-    };
-    copy().inspect_err(|_| {
-        let _ = fs::remove_file(&part);
-    })
+    let mut short = replacement_of(path)?;
+    io::copy(&mut (&mut file).take(first), &mut short)?;
+    writeln!(short, "\n{}", Marker::LeftOut(left_out))?;
+    file.seek(SeekFrom::Start(length - last))?;
+    io::copy(&mut file, &mut short)?;
+    short.persist(path)?;
+    Ok(())
+}
+
+/// A temporary file beside `path`, with the permissions of an ordinary file.
+pub(crate) fn replacement_of(path: &Path) -> io::Result<NamedTempFile> {
+    tempfile::Builder::new()
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(path.with_file_name(""))
 }
 
 /// The last `lines` lines of the log at `path`, without reading all of it. A missing log is empty.
@@ -223,7 +229,9 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("node.log");
         fs::write(&path, "begin....middle....end").unwrap();
+        let permissions = path.metadata().unwrap().permissions();
         cut_middle(&path, (5, 3)).unwrap();
+        assert_eq!(path.metadata().unwrap().permissions(), permissions);
         let short = "begin\n--- 14 bytes left out ---\nend";
         assert_eq!(fs::read_to_string(&path).unwrap(), short);
         cut_middle(&path, (100, 100)).unwrap();

@@ -1,28 +1,22 @@
 //! The addresses of public peers, which nodes with a network of their own must still reach.
 
+use url::Url;
+
 /// The host and port of a multiaddr, a URL, or `[ID@]HOST:PORT`.
 pub(super) fn host_and_port(peer: &str) -> Result<(String, u16), String> {
-    let found = if peer.starts_with('/') {
-        match peer.split('/').collect::<Vec<_>>()[..] {
-            [_, _, host, "tcp" | "udp", port, ..] => port.parse().ok().map(|port| (host, port)),
-            _ => None,
-        }
-    } else {
-        let (scheme, rest) = peer.split_once("://").unwrap_or(("", peer));
-        let authority = rest.split(['/', '?']).next().unwrap_or(rest);
-        let authority = authority.rsplit('@').next().unwrap_or(authority);
-        let written = authority.rsplit_once(':');
-        let written = written.and_then(|(host, port)| Some((host, port.parse().ok()?)));
-        written.or(match scheme {
-            "http" | "ws" => Some((authority, 80)),
-            "https" | "wss" => Some((authority, 443)),
-            _ => None,
-        })
+    let found = match peer.split('/').collect::<Vec<_>>()[..] {
+        ["", _, host, "tcp" | "udp", port, ..] => port.parse().ok().map(|it| (host.to_owned(), it)),
+        _ if peer.contains("://") => of_url(peer),
+        _ => of_url(&format!("tcp://{peer}")),
     };
-    let (host, port) = found.ok_or_else(|| {
+    found.ok_or_else(|| {
         format!("cannot find a host and a port in the peer {peer:?}; with network faults, write a multiaddr, a URL or HOST:PORT")
-    })?;
-    Ok((host.to_owned(), port))
+    })
+}
+
+fn of_url(text: &str) -> Option<(String, u16)> {
+    let url = Url::parse(text).ok()?;
+    Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
 }
 
 #[cfg(test)]

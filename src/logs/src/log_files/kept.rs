@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use walkdir::WalkDir;
 
 use crate::node_log::{self, Marker};
 
@@ -35,7 +36,6 @@ impl Status {
     /// Replaces the file atomically, because steps read it meanwhile.
     pub(super) fn save(&self, log: &Path) -> io::Result<()> {
         let path = log.with_file_name(STATUS);
-        let part = path.with_extension("part");
         let masked = Self {
             error: self
                 .error
@@ -43,8 +43,10 @@ impl Status {
                 .map(|it| readable::masked(it).into_owned()),
             matched: self.matched.clone(),
         };
-        fs::write(&part, serde_json::to_vec(&masked)?)?;
-        fs::rename(part, path)
+        let mut file = node_log::replacement_of(&path)?;
+        file.write_all(&serde_json::to_vec(&masked)?)?;
+        file.persist(path)?;
+        Ok(())
     }
 
     fn of_node(folder: &Path) -> Self {
@@ -76,18 +78,14 @@ pub fn named_logs(log: &Path) -> impl Iterator<Item = String> + use<> {
 /// The log files that the application does not name, of the node with this `log`: the name of each, and its copy.
 pub fn unnamed_logs(log: &Path) -> Vec<(String, PathBuf)> {
     let root = log.with_file_name(COPIES);
-    let mut folders = vec![root.clone()];
-    let mut copies = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if let Ok(name) = path.strip_prefix(&root) {
-                copies.push((name.display().to_string(), path));
-            }
-        }
-    }
+    let entries = WalkDir::new(&root).min_depth(1).into_iter().flatten();
+    let files = entries.filter(|entry| !entry.file_type().is_dir());
+    let mut copies: Vec<_> = files
+        .filter_map(|file| {
+            let name = file.path().strip_prefix(&root).ok()?.display().to_string();
+            Some((name, file.into_path()))
+        })
+        .collect();
     copies.sort();
     copies
 }

@@ -62,6 +62,15 @@ pub fn without_escapes(output: &[u8]) -> Cow<'_, [u8]> {
     ESCAPE.replace_all(output, b"")
 }
 
+/// The text before the line at `position`, the line, and the text after it.
+pub(crate) fn line_at(text: &str, position: usize) -> (&str, &str, &str) {
+    let begin = text[..position].rfind('\n').map_or(0, |end| end + 1);
+    let (line, after) = text[begin..]
+        .split_once('\n')
+        .unwrap_or((&text[begin..], ""));
+    (&text[..begin], line, after)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
