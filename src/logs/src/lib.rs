@@ -4,6 +4,7 @@
 //! A [`LogReader`] finds its alarms and its first error, and a [`Scan`] searches it for a text.
 
 mod alarms;
+mod level;
 mod log_files;
 pub mod node_log;
 mod own_words;
@@ -12,6 +13,7 @@ mod reader;
 mod scan;
 
 pub use alarms::{AlarmPatternError, LogAlarms};
+pub use level::{Severity, severity};
 pub use log_files::{
     FileSource, FoundFile, LOST_FILE, LogFiles, Search, Selection, UNFINISHED, copy_new_lines,
     files_in_archive, named_logs, naming_advice, unnamed_logs, unread_reason,

@@ -1,4 +1,4 @@
-//! Patterns for panics and errors in the logs of common languages.
+//! Patterns for panics in the logs of common languages.
 
 use std::sync::LazyLock;
 
@@ -33,14 +33,6 @@ const PANICS: &[&str] = &[
 /// Matches a panic in a text of several lines.
 pub(crate) static PANIC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!("(?m){}", PANICS.join("|"))).expect("the expressions are valid")
-});
-
-/// Matches a line that reports an error.
-pub(crate) static ERROR: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(?m)\b(?:ERROR|FATAL|CRITICAL|SEVERE)\b|^(?:error|Error)\b|No space left on device",
-    )
-    .expect("the expression is valid")
 });
 
 #[cfg(test)]

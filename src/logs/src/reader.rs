@@ -15,8 +15,9 @@ pub use self::times::ExcerptPart;
 use self::times::LogTimes;
 use crate::{
     LOST_FILE, LogAlarms, UNFINISHED,
-    node_log::{self, Marker},
-    panics::{ERROR, PANIC},
+    level::first_error,
+    node_log::{self, Marker, line_at},
+    panics::PANIC,
 };
 
 /// The number of bytes per read.
@@ -286,11 +287,8 @@ impl LogReader {
 
     /// Searches the `text` between two alarms.
     fn find_first_error(&mut self, text: &str) {
-        if self.digest.first_error.is_none()
-            && !self.is_ending
-            && let Some(found) = ERROR.find(text)
-        {
-            self.digest.first_error = Some(shown(line_at(text, found.start()).1));
+        if self.digest.first_error.is_none() && !self.is_ending {
+            self.digest.first_error = first_error(text).map(shown);
         }
     }
 }
@@ -322,15 +320,6 @@ fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str
         position += ended.len();
     }
     None
-}
-
-/// The text before the line at `position`, the line, and the text after it.
-fn line_at(text: &str, position: usize) -> (&str, &str, &str) {
-    let begin = text[..position].rfind('\n').map_or(0, |end| end + 1);
-    let (line, after) = text[begin..]
-        .split_once('\n')
-        .unwrap_or((&text[begin..], ""));
-    (&text[..begin], line, after)
 }
 
 /// A line without control characters.

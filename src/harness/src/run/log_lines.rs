@@ -5,13 +5,11 @@ use std::{
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom},
     path::{Path, PathBuf},
-    sync::LazyLock,
 };
 
-use regex::RegexSet;
 use trellis_bootstrap::log_file;
 use trellis_domain::NodeName;
-use trellis_logs::node_log;
+use trellis_logs::{Severity, node_log, severity};
 use trellis_report::LogLine;
 use trellis_runtime::Cluster;
 
@@ -147,14 +145,6 @@ fn read_around(log: &Path, position: u64) -> io::Result<(String, String)> {
 
 /// The lines of `after` that differ from all earlier ones in more than numbers and ids. Errors come first, then warnings.
 fn new_messages(before: &str, after: &str) -> Vec<String> {
-    static LEVELS: LazyLock<RegexSet> = LazyLock::new(|| {
-        RegexSet::new([
-            r"(?i-u)\b(?:error|fatal|crit(?:ical)?)\b",
-            r"(?i-u)\bwarn(?:ing)?\b",
-            "",
-        ])
-        .expect("the expressions are valid")
-    });
     let wording = |line: &str| -> String {
         let words = line.split(|it: char| !it.is_alphanumeric());
         words
@@ -166,7 +156,12 @@ fn new_messages(before: &str, after: &str) -> Vec<String> {
         .lines()
         .filter(|line| known.insert(wording(line)))
         .collect();
-    new.sort_by_cached_key(|line| LEVELS.matches(line).into_iter().next());
+    new.sort_by_cached_key(|line| match severity(line) {
+        Severity::Fatal | Severity::Error => 0,
+        Severity::Complaint => 1,
+        Severity::Warning => 2,
+        Severity::Unmarked | Severity::Harmless => 3,
+    });
     let shown = |line: &str| {
         let line = readable::masked(line.trim_end());
         let (kept, rest) = line.split_at(line.floor_char_boundary(LINE_BYTES_MAX));

@@ -3,11 +3,8 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::LazyLock;
-
-use regex::Regex;
-
 use super::{Marker, parts, shown};
+use crate::level::{Severity, is_frame, is_indented, severity};
 
 /// Stands between the telling lines of a [`LogTail`](crate::LogTail) and its last ones.
 pub(crate) const LAST_LINES: &str = "--- last lines ---";
@@ -15,17 +12,6 @@ const TELLING_MAX: usize = 4;
 const LAST_MAX: usize = 10;
 /// The number of lines at the end of a log that are searched.
 pub const SEARCHED_MAX: usize = 5_000;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Severity {
-    /// Its level is below that of an error.
-    Harmless,
-    Unmarked,
-    /// It has no level, and words such as `cannot`.
-    Complaint,
-    Error,
-    Fatal,
-}
 
 /// The lines for the message of a failure: the telling ones, and then the last ones.
 ///
@@ -118,7 +104,7 @@ fn telling(lines: &[String]) -> Option<(Severity, Vec<String>)> {
         .take_while(|it| **it >= Severity::Error);
     let first = last - earlier.count();
     let is_continued = |index: &usize| {
-        *index <= last || severities[*index] != Severity::Harmless && !is_frame(&lines[*index])
+        *index <= last || severities[*index] >= Severity::Unmarked && !is_frame(&lines[*index])
     };
     let chosen = (first..lines.len())
         .take_while(is_continued)
@@ -153,54 +139,4 @@ fn innermost_cause(lines: &[String], mut index: usize) -> Option<usize> {
         index = next;
     }
     cause
-}
-
-/// By the first level in `line`: plain, in JSON, in logfmt or as glog writes it.
-fn severity(line: &str) -> Severity {
-    static LEVEL: LazyLock<Regex> = LazyLock::new(|| {
-        let names = "fatal|ftl|panic|emerg|alert|crit|critical|severe|error|erro?|eror|warn|warning|wrn|info|inf|notice|note|debug|dbg|trace";
-        let upper = names.to_uppercase();
-        Regex::new(&format!(
-            r#"(?-u)\b(?:level|lvl|severity|s)"? ?[:=] ?"?(?i:({names}|[fewid]|[1-6]0))\b|^([FEWI])\d{{4}} |[\[<\t](?i:({names})) *[\]>\t]|\b({upper}|LOG)\b|(?:^|: )(?i:({names}))(?: error)?:"#
-        ))
-        .expect("the pattern is valid")
-    });
-    static COMPLAINT: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"(?i-u)error\b|exception\b|\b(?:cannot|can't|could not|unable|failed|fatal|invalid|unknown|unrecognized|denied|corrupt|no such|no space|not found|in use)")
-            .expect("the pattern is valid")
-    });
-    if line.starts_with("Traceback (")
-        || line.starts_with("Exception in thread")
-        || line.contains(" panicked at ")
-    {
-        return Severity::Fatal;
-    }
-    let level = LEVEL
-        .captures(line)
-        .and_then(|it| Some(it.iter().flatten().nth(1)?.as_str().to_lowercase()));
-    match level.as_deref() {
-        _ if is_frame(line) => Severity::Unmarked,
-        Some("f" | "60" | "fatal" | "ftl" | "panic" | "emerg" | "alert" | "crit" | "critical") => {
-            Severity::Fatal
-        }
-        Some("e" | "50" | "severe" | "error" | "erro" | "err" | "eror") => Severity::Error,
-        // PostgreSQL gives the reason of a failed start this level.
-        None | Some("log") if COMPLAINT.is_match(line) => {
-            if level.is_some() {
-                Severity::Error
-            } else {
-                Severity::Complaint
-            }
-        }
-        Some(_) => Severity::Harmless,
-        None => Severity::Unmarked,
-    }
-}
-
-fn is_indented(line: &str) -> bool {
-    line.starts_with(char::is_whitespace)
-}
-
-fn is_frame(line: &str) -> bool {
-    is_indented(line) && line.trim_start().starts_with("at ")
 }

@@ -29,6 +29,42 @@ pub(crate) fn product() -> TrellisCommand {
 }
 
 #[test]
+fn a_failure_shows_the_first_error_in_each_format() {
+    let errors = [
+        r#"{"level":"error","msg":"no cache"}"#,
+        "E0105 12:00:00 main.go:1] no cache",
+        "[ERR] no cache",
+        "Error opening the cache",
+    ];
+    for error in errors {
+        let trellis = with_file(&format!(
+            "program = 'sh'\nargs = ['-c', 'printf \"%s\\n\" \"$@\"; exec sleep 1000', 'sh', 'level=info msg=ERROR', '{error}', 'up']\nready = ['log up']"
+        ));
+        let steps = "Given a cluster of 1 node\nThen NODE_1 is stopped";
+        let shown = format!("NODE_1 (first error): {error}");
+        assert_steps(&trellis, steps, 1, &[&shown]);
+    }
+}
+
+#[test]
+fn a_harmless_line_that_mentions_an_error_comes_after_errors_and_warnings() {
+    let steps = format!(
+        r#"{CLUSTER}
+        When I stop DB
+        And I run "sh say {{{{ node.data }}}} 'level=info error=<nil>' 'level=warn slow' '[ERR] store gone'" on NODE_1
+        Then NODE_1 logs "store gone" within 30 seconds
+        And 5 nodes are running"#
+    );
+    let lines = [
+        "[ERR] store gone",
+        "level=warn slow",
+        "level=info error=<nil>",
+    ];
+    let shown = lines.map(|line| format!("NODE_1 (api, since the fault): {line}"));
+    assert_steps(&product(), &steps, 1, &[&shown.join(" ")]);
+}
+
+#[test]
 fn a_failure_shows_kinds_dependencies_and_what_was_logged_since_the_fault() {
     let trellis = product();
     trellis.write_scenario(&format!(
