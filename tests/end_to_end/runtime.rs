@@ -248,16 +248,24 @@ async fn data_can_be_saved_and_restored_only_on_a_stopped_node() {
     let test_folder = TestFolder::new("data");
     let cluster = cluster(&test_folder, &Sleeper::default(), &["A"]).await;
     let a = name("A");
-    assert!(cluster.save_data(&a, "early").await.is_err());
+    assert!(cluster.data_copies().save_data(&a, "early").await.is_err());
     cluster.stop(&a).await.unwrap();
-    cluster.save_data(&a, "early").await.unwrap();
-    let unknown = cluster.restore_data(&a, "late", &a).await.unwrap_err();
+    cluster.data_copies().save_data(&a, "early").await.unwrap();
+    let unknown = cluster
+        .data_copies()
+        .restore_data(&a, "late", &a)
+        .await
+        .unwrap_err();
     let reason = std::error::Error::source(&unknown).map_or_default(ToString::to_string);
     assert!(
         reason.contains("late") && reason.contains("early"),
         "{unknown}: {reason}"
     );
-    cluster.restore_data(&a, "early", &a).await.unwrap();
+    cluster
+        .data_copies()
+        .restore_data(&a, "early", &a)
+        .await
+        .unwrap();
     cluster.release().await.unwrap();
     cluster
         .release()

@@ -2,13 +2,12 @@
 
 use std::{
     path::Path,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures::FutureExt as _;
 use opaque::Opaque;
-use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
@@ -26,12 +25,13 @@ use trellis_observation::{
 use trellis_report::ClusterEvent;
 
 use crate::{
-    Journal, NodeSources, OperationError, OperationHook, Tasks, Timeline,
-    faults::{Damaged, IncompleteLoss, Links},
+    Journal, NodeSources, OperationError, OperationHooks, Tasks, Timeline,
+    faults::Links,
     kept::Kept,
     logs::NodeLogs,
-    monitor::{has_run, watch_exits},
+    monitor::{has_run, start_monitor},
     recording::NodeRecord,
+    supervision::SupervisionState,
 };
 
 /// The deadline for background tasks to end after cancellation.
@@ -67,13 +67,8 @@ pub(crate) struct Inner {
     pub(crate) links: Option<Arc<Links>>,
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
-    pub(crate) hooks: Mutex<Vec<Weak<dyn OperationHook>>>,
-    /// Whether a step has counted earlier writes as written back.
-    pub(crate) has_written_back: OnceLock<()>,
-    pub(crate) incomplete_losses: Mutex<Vec<IncompleteLoss>>,
-    pub(crate) crash_records: Mutex<crate::crash_data::CrashRecords>,
-    pub(crate) armed: Mutex<crate::faults::ArmedFaults>,
-    pub(crate) damaged: Mutex<Damaged>,
+    pub(crate) hooks: OperationHooks,
+    pub(crate) supervision: SupervisionState,
     /// Held while an announced node starts, since its files must list exactly the members.
     pub(crate) announcing: tokio::sync::Mutex<()>,
 }
@@ -165,21 +160,17 @@ impl Cluster {
                 dependencies: OnceLock::new(),
                 links,
                 pending_starts: Arc::default(),
-                hooks: Mutex::default(),
-                has_written_back: OnceLock::new(),
-                incomplete_losses: Mutex::default(),
-                crash_records: Mutex::default(),
-                armed: Mutex::default(),
-                damaged: Mutex::default(),
+                hooks: OperationHooks::default(),
+                supervision: SupervisionState::default(),
                 announcing: tokio::sync::Mutex::default(),
             }),
         };
-        cluster.serve_config();
+        serve_config(&cluster);
         cluster.record_nodes();
         let states = NodeRecord::of(&cluster).follow();
         cluster.tasks().rewindable().spawn("node states", states);
         for node in cluster.inventory().snapshot().nodes() {
-            cluster.monitor(node.name());
+            start_monitor(&cluster, node.name());
             cluster.note_ready(node.name());
         }
         if let Some(kept) = &cluster.inner.kept {
@@ -191,18 +182,6 @@ impl Cluster {
                 .spawn("kept nodes", Arc::clone(kept).follow(record));
         }
         Ok(cluster)
-    }
-
-    /// Serves cfgsync, if the templates of the application name its address.
-    fn serve_config(&self) {
-        let fleet = self.inner.fleet.as_ref();
-        if let Some(server) = fleet.and_then(|fleet| fleet.serve_config()) {
-            let journal = self.journal().clone();
-            self.tasks().rewindable().spawn("cfgsync", async move {
-                let error = server.await;
-                journal.failed(error.verdict_kind(), error.to_string());
-            });
-        }
     }
 
     /// Its nodes.
@@ -239,6 +218,12 @@ impl Cluster {
     #[doc(hidden)]
     pub fn timeline(&self) -> &Timeline {
         &self.inner.timeline
+    }
+
+    /// The hooks that run before each of its operations.
+    #[doc(hidden)]
+    pub fn hooks(&self) -> &OperationHooks {
+        &self.inner.hooks
     }
 
     /// Shows the progress of waits.
@@ -363,13 +348,13 @@ impl Cluster {
             if let Some(links) = &self.inner.links {
                 links.finish().await;
             }
-            Box::pin(self.confirm_crash_points()).await;
-            Box::pin(self.confirm_interferences()).await;
-            Box::pin(self.show_refused_calls()).await;
+            Box::pin(self.supervision().confirm_crash_points()).await;
+            Box::pin(self.supervision().confirm_interferences()).await;
+            Box::pin(self.supervision().show_refused_calls()).await;
             Box::pin(self.read_log_files_for_alarms()).await;
             self.inner.logs.catch_up().await;
-            self.confirm_power_losses();
-            self.show_excused_ends();
+            self.supervision().confirm_power_losses();
+            self.supervision().show_excused_ends();
         }
         end(&self.inner.tasks).await;
         self.record_nodes();
@@ -424,6 +409,12 @@ impl Cluster {
         }
     }
 
+    /// Shows `text` below the step, and keeps it in the journal.
+    pub(crate) fn tell(&self, text: String) {
+        self.progress().note(&text);
+        self.journal().note(text);
+    }
+
     /// Waits for started nodes.
     pub(crate) fn barrier(&self, within: Duration) -> ReadinessBarrier<'_> {
         ReadinessBarrier {
@@ -440,18 +431,17 @@ impl Cluster {
     pub(crate) fn record_nodes(&self) {
         NodeRecord::of(self).update();
     }
+}
 
-    pub(crate) fn monitor(&self, name: &NodeName) {
-        let managed = self.node(name).is_ok_and(|node| node.is_managed());
-        if let Some(fleet) = self.inner.fleet.as_ref().filter(|_| managed) {
-            let watch = watch_exits(
-                name.clone(),
-                Arc::clone(fleet.control()),
-                NodeRecord::of(self),
-            );
-            let tasks = self.tasks().rewindable();
-            tasks.spawn(format!("monitor of {name}"), watch);
-        }
+/// Serves cfgsync, if the templates of the application name its address.
+fn serve_config(cluster: &Cluster) {
+    let fleet = cluster.inner.fleet.as_ref();
+    if let Some(server) = fleet.and_then(|fleet| fleet.serve_config()) {
+        let journal = cluster.journal().clone();
+        cluster.tasks().rewindable().spawn("cfgsync", async move {
+            let error = server.await;
+            journal.failed(error.verdict_kind(), error.to_string());
+        });
     }
 }
 

@@ -8,7 +8,7 @@ use parking_lot::MutexGuard;
 use trellis_bootstrap::{in_one_line, log_file};
 use trellis_domain::{NodeName, OwnedNode};
 
-use crate::Cluster;
+use crate::ClusterSupervision;
 
 const MIB: u64 = 1 << 20;
 /// The largest data folder that is copied, without the holes of its files.
@@ -35,30 +35,28 @@ pub(crate) struct CrashRecords {
     keeps_data: bool,
 }
 
-impl Cluster {
+impl<'a> ClusterSupervision<'a> {
     /// Its crashes so far, in their order.
-    #[doc(hidden)]
-    pub fn crash_records(&self) -> Vec<CrashRecord> {
+    pub fn crash_records(self) -> Vec<CrashRecord> {
         self.locked_crash_records().all.clone()
     }
 
     /// From now on, copies the data of a crashed node before its next start.
-    #[doc(hidden)]
-    pub fn keep_crash_data(&self) {
+    pub fn keep_crash_data(self) {
         self.locked_crash_records().keeps_data = true;
     }
 
-    pub(crate) fn record_crash(&self, node: &NodeName, text: String) {
+    pub(crate) fn record_crash(self, node: &NodeName, text: String) {
         self.locked_crash_records().all.push(CrashRecord {
             node: node.clone(),
-            at_us: self.timeline().now_us(),
+            at_us: self.cluster.timeline().now_us(),
             text,
             data: None,
         });
     }
 
     /// Replaces all records by the crashes that have led to a saved state.
-    pub(crate) fn replace_crashes(&self, node: &NodeName, texts: &[String]) {
+    pub(crate) fn replace_crashes(self, node: &NodeName, texts: &[String]) {
         self.locked_crash_records().all.clear();
         for text in texts {
             self.record_crash(node, text.clone());
@@ -66,19 +64,19 @@ impl Cluster {
         self.set_crash_data(Err("its state has passed".to_owned()));
     }
 
-    pub(crate) fn set_crash_data(&self, data: Result<PathBuf, String>) {
+    pub(crate) fn set_crash_data(self, data: Result<PathBuf, String>) {
         if let Some(last) = self.locked_crash_records().all.last_mut() {
             last.data = Some(data);
         }
     }
 
     /// The place for the data of the crash of `node` with this `number`, from 1.
-    pub(crate) fn crash_folder(&self, node: &NodeName, number: usize) -> PathBuf {
-        log_file(self.logs_folder(), node).with_file_name(format!("crash-{number}"))
+    pub(crate) fn crash_folder(self, node: &NodeName, number: usize) -> PathBuf {
+        log_file(self.cluster.logs_folder(), node).with_file_name(format!("crash-{number}"))
     }
 
     /// Call before a start of `node`.
-    pub(crate) async fn copy_crash_data(&self, node: &NodeName) {
+    pub(crate) async fn copy_crash_data(self, node: &NodeName) {
         let (indices, is_due) = {
             let records = self.locked_crash_records();
             let all = records.all.iter().enumerate();
@@ -108,11 +106,13 @@ impl Cluster {
         }
     }
 
-    async fn copy_data(&self, name: &NodeName, target: PathBuf) -> Result<PathBuf, String> {
+    async fn copy_data(self, name: &NodeName, target: PathBuf) -> Result<PathBuf, String> {
         let not_local = || "Trellis copies it only for local nodes".to_owned();
-        let node = self.node(name).ok();
+        let node = self.cluster.node(name).ok();
         let node = node.and_then(|node| OwnedNode::try_from(&node).ok());
-        let (node, fleet) = node.zip(self.inner.fleet.as_ref()).ok_or_else(not_local)?;
+        let (node, fleet) = node
+            .zip(self.cluster.inner.fleet.as_ref())
+            .ok_or_else(not_local)?;
         let size = fleet.control().data_size(&node).await;
         if size.ok_or_else(not_local)? > BYTES_MAX {
             return Err(format!("it is larger than {} MiB", BYTES_MAX / MIB));
@@ -121,7 +121,7 @@ impl Cluster {
         copied.map(|()| target).map_err(|error| in_one_line(&error))
     }
 
-    fn locked_crash_records(&self) -> MutexGuard<'_, CrashRecords> {
-        self.inner.crash_records.lock()
+    fn locked_crash_records(self) -> MutexGuard<'a, CrashRecords> {
+        self.state.crash_records.lock()
     }
 }

@@ -20,7 +20,7 @@ pub use declared::*;
 pub use disk::*;
 pub use file_calls::*;
 pub use interference::*;
-pub(crate) use links::Links;
+pub use links::Links;
 pub(crate) use power::IncompleteLoss;
 pub use power::*;
 pub use process::*;

@@ -2,10 +2,9 @@
 
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use trellis_domain::{Impact, NodeName, Operation};
 use trellis_macros::async_trait;
-
-use crate::Cluster;
 
 /// Is told of operations before they begin.
 #[async_trait]
@@ -14,11 +13,14 @@ pub trait OperationHook: Send + Sync {
     async fn before(&self, operation: Operation, node: &NodeName) -> Box<dyn Send>;
 }
 
-impl Cluster {
+/// The hooks of one cluster.
+#[derive(Default)]
+pub struct OperationHooks(Mutex<Vec<Weak<dyn OperationHook>>>);
+
+impl OperationHooks {
     /// Calls `hook` before each operation, for as long as it exists.
-    #[doc(hidden)]
-    pub fn add_hook(&self, hook: Weak<dyn OperationHook>) {
-        let mut hooks = self.inner.hooks.lock();
+    pub fn add(&self, hook: Weak<dyn OperationHook>) {
+        let mut hooks = self.0.lock();
         hooks.retain(|it| it.strong_count() > 0);
         hooks.push(hook);
     }
@@ -30,14 +32,14 @@ impl Cluster {
     ) -> Vec<Box<dyn Send>> {
         let announced = Impact::of(operation).announced_as;
         let mut results = Vec::new();
-        for hook in self.hooks() {
+        for hook in self.living() {
             results.push(hook.before(announced, node).await);
         }
         results
     }
 
-    fn hooks(&self) -> Vec<Arc<dyn OperationHook>> {
-        let hooks = self.inner.hooks.lock();
+    fn living(&self) -> Vec<Arc<dyn OperationHook>> {
+        let hooks = self.0.lock();
         hooks.iter().filter_map(Weak::upgrade).collect()
     }
 }

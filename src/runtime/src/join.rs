@@ -6,7 +6,7 @@ use tokio::task::JoinHandle;
 use trellis_bootstrap::{BootstrapError, JoinRequest, join};
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, Operation};
 
-use crate::{Cluster, FaultKind, OperationError};
+use crate::{Cluster, FaultKind, OperationError, monitor::start_monitor};
 
 impl Cluster {
     /// Adds a node and waits up to `ready_within` until it is ready.
@@ -38,7 +38,7 @@ impl Cluster {
         self.inner
             .journal
             .note(format!("starting new node {}", node.name));
-        let _turn = self.turn_to_join(&node.name).await;
+        let _turn = self.membership().turn_to_join(&node.name).await;
         let is_new = self.node(&node.name).is_err();
         self.timeline().set(FaultKind::Join, &node.name, is_new);
         let joined = Box::pin(join(JoinRequest {
@@ -55,7 +55,7 @@ impl Cluster {
         // Also if it has failed.
         self.timeline().set(FaultKind::Join, &node.name, false);
         if is_new {
-            self.monitor(&node.name);
+            start_monitor(self, &node.name);
         }
         joined
     }

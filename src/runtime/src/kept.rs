@@ -10,8 +10,7 @@ use std::{
 
 use tokio::sync::Mutex;
 use trellis_bootstrap::{
-    Application, DynError, ExitReport, Lease, NetworkControl, NodeAction, ProviderError,
-    in_one_line, log_file,
+    Application, DynError, ExitReport, Lease, NodeAction, ProviderError, in_one_line, log_file,
 };
 use trellis_clock::sleep;
 use trellis_domain::{NodeHandle, NodeName, NodeState, VerdictKind};
@@ -80,12 +79,6 @@ impl Cluster {
         let restart = async |cluster: Self, node: NodeName| cluster.restart(&node).await;
         self.on_all(&stale, restart).await?;
         Ok(!stale.is_empty())
-    }
-
-    /// Its links, for a scenario of another process; `None` if it has none.
-    #[doc(hidden)]
-    pub fn network_to_lend(&self) -> Option<Arc<dyn NetworkControl>> {
-        self.inner.links.as_ref().map(|it| Arc::clone(&it.control))
     }
 }
 

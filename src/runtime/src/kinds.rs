@@ -7,7 +7,7 @@ use trellis_bootstrap::BootstrapError;
 use trellis_clock::Instant;
 use trellis_domain::{KindName, NodeHandle, NodeName, Operation};
 
-use crate::{Cluster, OperationError};
+use crate::{Cluster, OperationError, restart::Restart};
 
 impl Cluster {
     /// Sets the kind of a node that [joins](Cluster::join) later.
@@ -36,7 +36,8 @@ impl Cluster {
         if !permit.node().state.is_down() {
             self.stop(name).await?;
         }
-        self.prepare_start(&self.permit(name, Operation::Restart)?)
+        Restart::of(self, &self.permit(name, Operation::Restart)?)
+            .prepare()
             .await?;
         self.timeline().explain_downtime(name, "upgrade");
         // The new kind may have other alarms.
@@ -49,7 +50,7 @@ impl Cluster {
             self.journal().node_ended(&stopped, &report, is_disrupted);
         }
         self.journal().close_incarnation(&stopped);
-        let announced = self.announce(permit.operation(), name).await;
+        let announced = self.hooks().announce(permit.operation(), name).await;
         let begun = Instant::now();
         let instance = fleet.launch_as(name, kind).await.map_err(failed)?;
         drop(announced);
@@ -57,7 +58,7 @@ impl Cluster {
         inventory.update(|nodes| nodes.set_kind(name, Some(kind.clone())))?;
         let result = format!("as {:?}, {}", kind.as_str(), instance.label);
         self.record_operation(&permit, begun.elapsed(), &result);
-        let ready = self.admit(&permit, instance).await?;
+        let ready = Restart::of(self, &permit).admit(instance).await?;
         let (nodes, cluster) = (slice::from_ref(&ready), inventory.snapshot());
         fleet.set_up(nodes, &cluster).await.map_err(failed)?;
         Ok(ready)

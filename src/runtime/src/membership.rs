@@ -7,17 +7,31 @@ use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, FaultKind, OperationError};
 
-#[doc(hidden)]
+/// Adds and removes the members of a cluster.
+#[derive(Clone, Copy)]
+pub struct Membership<'a> {
+    cluster: &'a Cluster,
+}
+
 impl Cluster {
+    /// Its members, as its nodes agree on them.
+    #[doc(hidden)]
+    pub fn membership(&self) -> Membership<'_> {
+        Membership { cluster: self }
+    }
+}
+
+impl<'a> Membership<'a> {
     /// Whether the application has `request` for this node.
-    pub fn declares(&self, request: AdminRequest<'_>, name: &NodeName) -> bool {
-        let provisioning = self.app().provisioning();
+    pub fn declares(self, request: AdminRequest<'_>, name: &NodeName) -> bool {
+        let provisioning = self.cluster.app().provisioning();
         provisioning.is_some_and(|it| it.declares(request, name))
     }
 
     /// Whether the node was removed from the members, and has not started since.
-    pub fn is_removed(&self, name: &NodeName) -> bool {
-        self.timeline()
+    pub fn is_removed(self, name: &NodeName) -> bool {
+        self.cluster
+            .timeline()
             .view()
             .open_on(FaultKind::Removal, name)
             .is_some()
@@ -28,19 +42,20 @@ impl Cluster {
     /// # Errors
     /// A refusal, or a change that did not happen in time.
     pub async fn request_change(
-        &self,
+        self,
         request: AdminRequest<'_>,
         name: &NodeName,
     ) -> Result<(), OperationError> {
-        let permit = self.permit(name, Operation::ChangeMembership)?;
+        let cluster = self.cluster;
+        let permit = cluster.permit(name, Operation::ChangeMembership)?;
         let (operation, node) = (permit.operation(), name.clone());
-        let app = self.app().provisioning();
+        let app = cluster.app().provisioning();
         let app = app.ok_or(OperationError::NoOperations { operation, node })?;
-        let (nodes, opt_ins) = (self.inventory().snapshot(), &self.spec().opt_ins);
+        let (nodes, opt_ins) = (cluster.inventory().snapshot(), &cluster.spec().opt_ins);
         let permits = nodes
             .nodes()
-            .flat_map(|it| self.permit(it.name(), operation));
-        permits.for_each(|permit| self.record_opt_in(&permit));
+            .flat_map(|it| cluster.permit(it.name(), operation));
+        permits.for_each(|permit| cluster.record_opt_in(&permit));
         let changed = change_membership(&*app, request, permit.node(), &nodes, opt_ins).await;
         changed.map_err(OperationError::bootstrap(operation, name))
     }
@@ -50,19 +65,21 @@ impl Cluster {
     /// # Errors
     /// A removed node, or the error of `change`.
     pub async fn add_member<E: From<OperationError>>(
-        &self,
+        self,
         name: &NodeName,
         change: impl Future<Output = Result<(), E>>,
     ) -> Result<(), E> {
+        let cluster = self.cluster;
         if self.is_removed(name) {
             let problem = "it was removed and is down; start it first";
             return Err(OperationError::pointless(format!("add {name}"), problem).into());
         }
-        self.timeline().set(FaultKind::Join, name, true);
+        cluster.timeline().set(FaultKind::Join, name, true);
         let changed = change.await;
-        self.timeline().set(FaultKind::Join, name, false);
+        cluster.timeline().set(FaultKind::Join, name, false);
         changed?;
-        self.journal()
+        cluster
+            .journal()
             .note(format!("{name} was added to the voters"));
         Ok(())
     }
@@ -72,34 +89,38 @@ impl Cluster {
     /// # Errors
     /// A refusal, a node that is removed already, or the error of `change`.
     pub async fn remove_member<E: From<OperationError>>(
-        &self,
+        self,
         name: &NodeName,
         change: impl Future<Output = Result<(), E>>,
     ) -> Result<(), E> {
-        let permit = self.permit(name, Operation::ChangeMembership)?;
+        let cluster = self.cluster;
+        let permit = cluster.permit(name, Operation::ChangeMembership)?;
         let begun = Instant::now();
         let name = permit.name();
         if self.is_removed(name) {
             let problem = "it was removed before";
             return Err(OperationError::pointless(format!("remove {name}"), problem).into());
         }
-        let _announced = self.announce(permit.operation(), name).await;
-        let set = |is_open| self.timeline().set(FaultKind::Removal, name, is_open);
+        let _announced = cluster.hooks().announce(permit.operation(), name).await;
+        let set = |is_open| cluster.timeline().set(FaultKind::Removal, name, is_open);
         set(true);
-        self.expect_crashes(permit.node(), true).await;
+        cluster
+            .supervision()
+            .expect_crashes(permit.node(), true)
+            .await;
         change.await.inspect_err(|_| set(false))?;
-        if let Some(fleet) = &self.inner.fleet {
+        if let Some(fleet) = &cluster.inner.fleet {
             fleet.set_removed(name);
         }
-        self.record_operation(&permit, begun.elapsed(), "removed");
-        Ok(self.take_down(name).await?)
+        cluster.record_operation(&permit, begun.elapsed(), "removed");
+        Ok(cluster.supervision().take_down(name).await?)
     }
 
     /// Waits until no other node joins, if nodes are announced.
-    pub(crate) async fn turn_to_join(&self, name: &NodeName) -> Option<MutexGuard<'_, ()>> {
+    pub(crate) async fn turn_to_join(self, name: &NodeName) -> Option<MutexGuard<'a, ()>> {
         if !self.declares(AdminRequest::Announce, name) {
             return None;
         }
-        Some(self.inner.announcing.lock().await)
+        Some(self.cluster.inner.announcing.lock().await)
     }
 }

@@ -16,13 +16,27 @@ impl Cluster {
     }
 }
 
+/// Begins to watch a managed node, for as long as the cluster runs.
+pub(crate) fn start_monitor(cluster: &Cluster, name: &NodeName) {
+    let managed = cluster.node(name).is_ok_and(|node| node.is_managed());
+    if let Some(fleet) = cluster.inner.fleet.as_ref().filter(|_| managed) {
+        let watch = watch_exits(
+            name.clone(),
+            Arc::clone(fleet.control()),
+            NodeRecord::of(cluster),
+        );
+        let tasks = cluster.tasks().rewindable();
+        tasks.spawn(format!("monitor of {name}"), watch);
+    }
+}
+
 /// Before the first start, a backend reports the end of the last `init` command as that of the node.
 pub(crate) fn has_run(node: &NodeHandle) -> bool {
     node.incarnation > 0
 }
 
 /// Watches a node over all its starts, until the task is cancelled or the node leaves the inventory.
-pub(crate) async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, record: NodeRecord) {
+async fn watch_exits(node: NodeName, control: Arc<dyn NodeControl>, record: NodeRecord) {
     let inventory = &record.inventory;
     let mut changes = inventory.watch();
     loop {

@@ -9,7 +9,7 @@ use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
 
-use crate::{Cluster, OperationError};
+use crate::{Cluster, OperationError, restart::Restart};
 
 /// The default time for a node to end after a stop request; then it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(5);
@@ -78,7 +78,7 @@ impl Cluster {
     /// A refusal, or a failed pause.
     pub async fn pause(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Pause)?;
-        self.require_time("pause", name).await?;
+        self.supervision().require_time("pause", name).await?;
         let ((), took) = self.execute(&permit, |node| node.pause(&permit)).await?;
         self.record_state(&permit, took, NodeState::Paused, "")
     }
@@ -98,9 +98,9 @@ impl Cluster {
     /// # Errors
     /// A refusal, or a node that ends or is not ready before the scenario's deadline. The error contains its log.
     pub async fn start(&self, name: &NodeName) -> Result<NodeHandle, OperationError> {
-        self.await_armed_crash(name).await?;
+        self.supervision().await_armed_crash(name).await?;
         let permit = self.permit(name, Operation::Start)?;
-        self.start_again(&permit).await
+        Restart::of(self, &permit).run().await
     }
 
     /// Like [`Cluster::start`], with the peers in `node`.
@@ -108,13 +108,13 @@ impl Cluster {
     /// # Errors
     /// See [`Cluster::start`]; also invalid peers.
     pub async fn start_as(&self, node: &ManagedNode) -> Result<NodeHandle, OperationError> {
-        self.await_armed_crash(&node.name).await?;
+        self.supervision().await_armed_crash(&node.name).await?;
         let permit = self.permit(&node.name, Operation::Start)?;
         if permit.node().is_managed() {
             let reconnected = self.fleet(&permit)?.reconnect(node).await;
             reconnected.map_err(OperationError::bootstrap(permit.operation(), &node.name))?;
         }
-        self.start_again(&permit).await
+        Restart::of(self, &permit).run().await
     }
 
     /// Stops a node if it runs, starts it with its old data, and waits until it is ready.
@@ -127,7 +127,7 @@ impl Cluster {
             self.stop(name).await?;
             self.timeline().explain_downtime(name, "restart");
         }
-        self.start_again(&permit).await
+        Restart::of(self, &permit).run().await
     }
 
     /// Restarts a node with configuration overrides: dotted path to YAML value. They also apply to later starts.
@@ -164,44 +164,6 @@ impl Cluster {
     {
         let run = |node: &NodeName| operation(self.clone(), node.clone());
         require_all(join_all(nodes.iter().map(run)).await)
-    }
-
-    /// Saves the data folder of a stopped node as `label`.
-    ///
-    /// # Errors
-    /// A refusal, or a failed copy.
-    pub async fn save_data(&self, name: &NodeName, label: &str) -> Result<(), OperationError> {
-        let permit = self.permit(name, Operation::SaveData)?;
-        let ((), took) = self
-            .execute(&permit, |node| node.save_data(&permit, label))
-            .await?;
-        if let Some(fleet) = &self.inner.fleet {
-            fleet.saved(label, name);
-        }
-        self.record_operation(&permit, took, &format!("as {label:?}"));
-        Ok(())
-    }
-
-    /// Replaces the data folder of a stopped node with the copy that `source` saved as `label`.
-    ///
-    /// # Errors
-    /// A refusal, or an unknown copy.
-    pub async fn restore_data(
-        &self,
-        name: &NodeName,
-        label: &str,
-        source: &NodeName,
-    ) -> Result<(), OperationError> {
-        let permit = self.permit(name, Operation::RestoreData)?;
-        let ((), took) = self
-            .execute(&permit, |node| node.restore_data(&permit, label, source))
-            .await?;
-        if let Some(fleet) = &self.inner.fleet {
-            fleet.set_wiped(permit.name(), false);
-        }
-        self.timeline().explain_downtime(name, "restore");
-        self.record_operation(&permit, took, &format!("{label:?} of {source}"));
-        Ok(())
     }
 
     /// The last `lines` lines of a node's log.
@@ -263,7 +225,10 @@ impl Cluster {
         F: Future<Output = Result<T, ProviderError>>,
     {
         let operations = self.operations(permit)?;
-        let _announced = self.announce(permit.operation(), permit.name()).await;
+        let _announced = self
+            .hooks()
+            .announce(permit.operation(), permit.name())
+            .await;
         let injection = self.timeline().begin(permit.operation(), permit.name());
         let begun = Instant::now();
         let source = match operation(operations).await {

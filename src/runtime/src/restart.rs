@@ -9,71 +9,89 @@ use crate::{
     excuses::{Excuses, Symptom},
 };
 
-impl Cluster {
-    pub(crate) async fn start_again(&self, permit: &Permit) -> Result<NodeHandle, OperationError> {
-        let name = permit.name();
-        let _turn = if self.is_removed(name) {
-            self.turn_to_join(name).await
+/// One start of a node that has run before.
+pub(crate) struct Restart<'a> {
+    cluster: &'a Cluster,
+    permit: &'a Permit,
+}
+
+impl<'a> Restart<'a> {
+    pub(crate) fn of(cluster: &'a Cluster, permit: &'a Permit) -> Self {
+        Self { cluster, permit }
+    }
+
+    pub(crate) async fn run(&self) -> Result<NodeHandle, OperationError> {
+        let name = self.permit.name();
+        let _turn = if self.cluster.membership().is_removed(name) {
+            self.cluster.membership().turn_to_join(name).await
         } else {
             None
         };
-        let instance = self.launch_again(permit).await?;
-        self.admit(permit, instance).await
+        let instance = self.launch().await?;
+        self.admit(instance).await
     }
 
-    /// Starts its process. [`Cluster::admit`] must follow.
-    pub(crate) async fn launch_again(&self, permit: &Permit) -> Result<Instance, OperationError> {
+    /// Starts its process. [`Self::admit`] must follow.
+    pub(crate) async fn launch(&self) -> Result<Instance, OperationError> {
+        let Self { cluster, permit } = *self;
         let name = permit.name();
-        let (instance, took) = if self.prepare_start(permit).await? {
-            let _announced = self.announce(permit.operation(), name).await;
+        let (instance, took) = if self.prepare().await? {
+            let _announced = cluster.hooks().announce(permit.operation(), name).await;
             let begun = Instant::now();
             let failed = OperationError::bootstrap(permit.operation(), name);
-            let instance = self.fleet(permit)?.relaunch(name).await.map_err(failed)?;
+            let instance = cluster
+                .fleet(permit)?
+                .relaunch(name)
+                .await
+                .map_err(failed)?;
             (instance, begun.elapsed())
         } else {
-            self.execute(permit, |node| node.start(permit)).await?
+            cluster.execute(permit, |node| node.start(permit)).await?
         };
-        self.record_operation(permit, took, &instance.label);
+        cluster.record_operation(permit, took, &instance.label);
         Ok(instance)
     }
 
     /// Does what earlier faults require before a start. Returns whether the node needs new files and a new command.
-    pub(crate) async fn prepare_start(&self, permit: &Permit) -> Result<bool, OperationError> {
-        let (name, node) = (permit.name(), permit.node());
-        Box::pin(self.copy_crash_data(name)).await;
-        self.expect_crashes(node, self.may_crash(name) || self.may_refuse(name))
-            .await;
-        let Some(fleet) = self.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
+    pub(crate) async fn prepare(&self) -> Result<bool, OperationError> {
+        let Self { cluster, permit } = *self;
+        let name = permit.name();
+        let node = permit.node();
+        let supervision = cluster.supervision();
+        Box::pin(supervision.copy_crash_data(name)).await;
+        let are_expected = supervision.may_crash(name) || supervision.may_refuse(name);
+        supervision.expect_crashes(node, are_expected).await;
+        let Some(fleet) = cluster.inner.fleet.as_ref().filter(|_| node.is_managed()) else {
             return Ok(false);
         };
-        let prepared = fleet.prepare_restart(name, self.inventory(), &self.spec().opt_ins);
+        let prepared = fleet.prepare_restart(name, cluster.inventory(), &cluster.spec().opt_ins);
         let failed = OperationError::bootstrap(permit.operation(), name);
         Box::pin(prepared).await.map_err(failed)
     }
 
     /// Records a start, and waits until the node is ready. A damaged node may stay down instead, if the scenario allows that.
-    pub(crate) async fn admit(
-        &self,
-        permit: &Permit,
-        instance: Instance,
-    ) -> Result<NodeHandle, OperationError> {
+    pub(crate) async fn admit(&self, instance: Instance) -> Result<NodeHandle, OperationError> {
+        let Self { cluster, permit } = *self;
         let name = permit.name();
         let failed = OperationError::bootstrap(permit.operation(), name);
-        self.inventory().started(name, instance).map_err(failed)?;
-        let barrier = self.barrier(self.spec().ready_within);
-        let logs = &self.inner.logs;
+        cluster
+            .inventory()
+            .started(name, instance)
+            .map_err(failed)?;
+        let barrier = cluster.barrier(cluster.spec().ready_within);
+        let logs = &cluster.inner.logs;
         let ready = Box::pin(barrier.admit_one(name));
-        let ready = logs.unless_alarm(self.journal(), name, ready).await;
-        self.record_nodes();
+        let ready = logs.unless_alarm(cluster.journal(), name, ready).await;
+        cluster.record_nodes();
         let how = match ready {
             Ok(node) => {
-                self.timeline().set(FaultKind::Removal, name, false);
-                self.note_ready(name);
+                cluster.timeline().set(FaultKind::Removal, name, false);
+                cluster.note_ready(name);
                 Box::pin(self.confirm_checks(&node)).await;
                 return Ok(node);
             }
-            Err(error) if !self.may_refuse(name) => {
-                self.suggest_write_back(name);
+            Err(error) if !cluster.supervision().may_refuse(name) => {
+                cluster.supervision().suggest_write_back(name);
                 return Err(failed(error));
             }
             Err(BootstrapError::Exited { report, .. }) => {
@@ -87,40 +105,41 @@ impl Cluster {
             }
             Err(error) => return Err(failed(error)),
         };
-        self.take_down(name).await?;
-        self.tell(format!(
+        cluster.supervision().take_down(name).await?;
+        cluster.tell(format!(
             "{name} refused to start with its damaged data: {how}"
         ));
-        Ok(self.node(name)?)
+        Ok(cluster.node(name)?)
     }
 
     /// Fails the scenario if a check of the application does not hold for a `node` that has recovered, unless a fault excuses that.
     async fn confirm_checks(&self, node: &NodeHandle) {
-        let provisioning = self.app().provisioning();
-        let Some(provisioning) = provisioning.filter(|_| self.is_ours(node)) else {
+        let cluster = self.cluster;
+        let provisioning = cluster.app().provisioning();
+        let Some(provisioning) = provisioning.filter(|_| cluster.is_ours(node)) else {
             return;
         };
-        let begun_us = self.timeline().now_us();
+        let begun_us = cluster.timeline().now_us();
         let Some(failed) = provisioning.failed_check(node).await else {
             return;
         };
         let (check, seen) = (failed.name, failed.seen);
-        let (name, view) = (node.name(), self.timeline().view());
-        let mut faults = view.during(begun_us, self.timeline().now_us());
+        let (name, view) = (node.name(), cluster.timeline().view());
+        let mut faults = view.during(begun_us, cluster.timeline().now_us());
         let is_disturbed = faults.any(|it| it.affects(name) && it.begin_us > begun_us)
             || Excuses(&view).of(name, Symptom::Failure).is_some();
-        if is_disturbed || self.may_refuse(name) {
-            self.tell(format!(
+        if is_disturbed || cluster.supervision().may_refuse(name) {
+            cluster.tell(format!(
                 "note: the check {check} fails on {name}, which a fault may explain: {seen}"
             ));
         } else if !failed.is_answered {
             let text = format!(
                 "the check {check} gets no answer after a recovery: {name}: {seen}; if it needs longer, give it `answer_within`"
             );
-            self.journal().failed(VerdictKind::Inconclusive, text);
+            cluster.journal().failed(VerdictKind::Inconclusive, text);
         } else {
             let text = format!("the check {check} fails after a recovery: {name}: {seen}");
-            self.journal().failed(VerdictKind::Violation, text);
+            cluster.journal().failed(VerdictKind::Violation, text);
         }
     }
 }

@@ -41,7 +41,7 @@ impl UndeclaredFaults {
             injected: watch::Sender::new(Instant::now()),
         });
         let hook = Arc::downgrade(&faults);
-        cluster.add_hook(hook);
+        cluster.hooks().add(hook);
         faults
     }
 

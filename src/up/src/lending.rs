@@ -56,7 +56,7 @@ pub(crate) fn router() -> Router<Arc<ClusterServer>> {
 }
 
 async fn has_network(State(server): Shared) -> ApiResult<bool> {
-    Ok(Json(server.cluster()?.network_to_lend().is_some()))
+    Ok(Json(server.cluster()?.links().is_ok()))
 }
 
 /// Responds with a line that has the terms, and keeps the response open.
@@ -254,7 +254,8 @@ async fn ended(
 }
 
 fn network_of(server: &ClusterServer) -> Result<Arc<dyn NetworkControl>, (StatusCode, String)> {
-    let network = server.cluster()?.network_to_lend();
+    let cluster = server.cluster()?;
+    let network = cluster.links().ok().map(|it| it.control().clone());
     network.ok_or_else(|| refuse("it was started without --network-faults"))
 }
 
@@ -269,7 +270,8 @@ async fn apply(State(server): Shared, Json(state): Json<NetworkState>) -> ApiRes
     let lending = &server.lending;
     let _operation = lending.operations.read().await;
     let network = network_of(&server)?;
-    if !server.cluster()?.network_faults().borrow().is_empty() {
+    let cluster = server.cluster()?;
+    if cluster.links().is_ok_and(|it| !it.faults().is_empty()) {
         return Err(refuse(
             "it has a fault of `trellis network`, which this one would replace; heal that first",
         ));

@@ -233,9 +233,9 @@ async fn network(
         match action {
             NetworkAction::Show => {}
             NetworkAction::Inject(fault) => fault.inject(&cluster).await?,
-            NetworkAction::Heal => cluster.heal_network().await?,
+            NetworkAction::Heal => cluster.links()?.heal_all().await?,
         }
-        let described = cluster.describe_network(LINKS_MAX);
+        let described = cluster.links().ok().and_then(|it| it.describe(LINKS_MAX));
         Ok(described.unwrap_or_else(|| "network: no fault so far".to_owned()))
     };
     complete(&server, &cluster, "network", work).await
@@ -301,11 +301,14 @@ async fn execute(
         Action::Pause => cluster.pause(node).await.map(|()| "paused".into())?,
         Action::Resume => cluster.resume(node).await.map(|()| "resumed".into())?,
         Action::SaveData { label } => {
-            cluster.save_data(node, &label).await?;
+            cluster.data_copies().save_data(node, &label).await?;
             format!("saved as {label:?}")
         }
         Action::RestoreData { label, source } => {
-            cluster.restore_data(node, &label, &source).await?;
+            cluster
+                .data_copies()
+                .restore_data(node, &label, &source)
+                .await?;
             format!("restored from {label:?}")
         }
     };

@@ -56,7 +56,9 @@ async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
         return Ok(());
     }
     start_nodes(world, slice::from_ref(&name)).await?;
-    if world.cluster()?.may_refuse(&name) && world.cluster()?.node(&name)?.state.is_down() {
+    if world.cluster()?.supervision().may_refuse(&name)
+        && world.cluster()?.node(&name)?.state.is_down()
+    {
         return Ok(());
     }
     await_online(world, &name).await

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use trellis_bootstrap::{BootstrapError, FaultSupport};
 use trellis_domain::NodeName;
-use trellis_runtime::{Cluster, ClusterPlan};
+use trellis_runtime::ClusterPlan;
 use trellis_scenario::Observable;
 use trellis_sessions::{StepError, StepResult, Trial};
 
@@ -91,7 +91,9 @@ impl TrellisWorld {
         let owned = tokio::spawn(boot).await?.map_err(with_advice)?;
         // Most trials of a search pass, and the copies would slow them down.
         if Trial::current().is_none_or(|it| it == Trial::Patient) {
-            owned.all().for_each(Cluster::keep_crash_data);
+            for cluster in owned.all() {
+                cluster.supervision().keep_crash_data();
+            }
         }
         parts.wallets = std::mem::take(&mut self.draft.wallets);
         self.add_session(Holders::default());

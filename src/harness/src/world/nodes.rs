@@ -53,7 +53,7 @@ pub fn managed_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<N
 /// The same without those that were removed from the members.
 pub fn member_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
     let mut nodes = managed_nodes(cluster, wanted);
-    nodes.retain(|node| !cluster.is_removed(node));
+    nodes.retain(|node| !cluster.membership().is_removed(node));
     nodes
 }
 

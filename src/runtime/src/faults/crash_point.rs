@@ -20,7 +20,7 @@ use super::{
     interference::{TOUCHED_WITHIN, kind_of_delay},
     power::CAUSE,
 };
-use crate::{Cluster, Fault, FaultKind, OperationError};
+use crate::{Cluster, ClusterSupervision, Fault, FaultKind, OperationError, restart::Restart};
 
 /// The node does nothing meanwhile, so this only delays its end.
 const POLL_EVERY: Duration = Duration::from_millis(10);
@@ -102,7 +102,10 @@ impl AimedFault {
     pub async fn arm(self, cluster: &Cluster) -> Result<(), OperationError> {
         self.begin(cluster).await?;
         let done = CancellationToken::new();
-        cluster.armed().push((self.clone(), done.clone()));
+        cluster
+            .supervision()
+            .armed()
+            .push((self.clone(), done.clone()));
         let (name, owned) = (self.to_string(), cluster.clone());
         cluster.tasks().spawn(name, async move {
             let happened = async { self.act(&owned, self.fired(&owned).await?).await };
@@ -134,9 +137,10 @@ impl AimedFault {
         } else {
             cluster.permit(name, Operation::Kill)?;
             // Observers take their last look now, since the node cannot wait for them at the point.
-            cluster.announce(Operation::Kill, name).await;
+            cluster.hooks().announce(Operation::Kill, name).await;
         }
         if cluster
+            .supervision()
             .armed()
             .iter()
             .any(|it| it.0.node == *name && !it.1.is_cancelled())
@@ -146,16 +150,20 @@ impl AimedFault {
             return Err(OperationError::pointless(action, problem));
         }
         if point.action == PointAction::FailSyncs {
-            cluster.begin_failing_disk(name).await?;
+            cluster.supervision().begin_failing_disk(name).await?;
         }
         let armed = move |it: &Supervisor| it.take_calls().and(it.arm(point));
-        cluster.supervise(name, armed).await
+        cluster.supervision().supervise(name, armed).await
     }
 
     /// Waits without a deadline, and returns the path of the call.
     async fn fired(&self, cluster: &Cluster) -> Result<PathBuf, OperationError> {
         loop {
-            if let Some(path) = cluster.supervise(&self.node, Supervisor::fired).await? {
+            if let Some(path) = cluster
+                .supervision()
+                .supervise(&self.node, Supervisor::fired)
+                .await?
+            {
                 return Ok(path);
             }
             sleep(POLL_EVERY).await;
@@ -167,11 +175,11 @@ impl AimedFault {
         let mut launched = None;
         if self.starts {
             let permit = cluster.permit(&self.node, Operation::Start)?;
-            launched = Some((cluster.launch_again(&permit).await?, permit));
+            launched = Some((Restart::of(cluster, &permit).launch().await?, permit));
         }
         let ended = async {
             if let Some((instance, permit)) = launched {
-                cluster.admit(&permit, instance).await?;
+                Restart::of(cluster, &permit).admit(instance).await?;
                 cluster.tell(format!(
                     "{} is ready, and has not reached its point yet",
                     self.node
@@ -181,7 +189,10 @@ impl AimedFault {
             let ended = nodes.wait_for(|it| it.node(&self.node).is_ok_and(|it| it.state.is_down()));
             drop(timeout(self.within, ended).await);
             // A node may end at the first error of its disk.
-            cluster.supervise(&self.node, Supervisor::fired).await
+            cluster
+                .supervision()
+                .supervise(&self.node, Supervisor::fired)
+                .await
         };
         tokio::select! {
             // The start must be entered before the node is killed.
@@ -203,7 +214,7 @@ impl AimedFault {
         sleep(self.delay).await;
         cluster.tell(format!("{name}: reached the point {place}"));
         let crashed = match self.crash {
-            Some(crash) => cluster.crash_held(name, crash, &place).await,
+            Some(crash) => cluster.supervision().crash_held(name, crash, &place).await,
             None => Ok(()),
         };
         let disarmed = self.disarm(cluster, Listing::Reached).await;
@@ -214,8 +225,11 @@ impl AimedFault {
     }
 
     async fn disarm(&self, cluster: &Cluster, cause: Listing) -> Result<FileCalls, OperationError> {
-        cluster.supervise(&self.node, Supervisor::disarm).await?;
-        cluster.record_calls(&self.node, cause).await
+        cluster
+            .supervision()
+            .supervise(&self.node, Supervisor::disarm)
+            .await?;
+        cluster.supervision().record_calls(&self.node, cause).await
     }
 
     /// Ends a fault whose point was not reached, and returns that as an error.
@@ -224,7 +238,7 @@ impl AimedFault {
             let listed = self.disarm(cluster, Listing::Missed).await?;
             if self.point.action == PointAction::FailSyncs {
                 let repair = |it: &Supervisor| it.set_syncs(Syncs::Normal);
-                cluster.supervise(&self.node, repair).await?;
+                cluster.supervision().supervise(&self.node, repair).await?;
                 let timeline = cluster.timeline();
                 timeline.set(FaultKind::FailingDisk, &self.node, false);
             }
@@ -255,6 +269,7 @@ impl AimedFault {
             return Ok(());
         }
         if cluster
+            .supervision()
             .supervise(&self.node, Supervisor::fired)
             .await?
             .is_some()
@@ -326,7 +341,7 @@ impl Fault for AimedFault {
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
         if self.point.action == PointAction::FailSyncs {
-            cluster.repair_disk(&self.node).await?;
+            cluster.supervision().repair_disk(&self.node).await?;
         }
         if cluster.node(&self.node)?.state.is_down() {
             cluster.start(&self.node).await?;
@@ -335,14 +350,14 @@ impl Fault for AimedFault {
     }
 }
 
-impl Cluster {
+impl<'a> ClusterSupervision<'a> {
     /// Kills a node, or cuts its power.
     ///
     /// # Errors
-    /// As for [`Cluster::kill`] and [`Cluster::cut_power`].
-    pub async fn crash(&self, name: &NodeName, crash: Crash) -> Result<(), OperationError> {
+    /// As for [`Cluster::kill`] and [`ClusterSupervision::cut_power`].
+    pub async fn crash(self, name: &NodeName, crash: Crash) -> Result<(), OperationError> {
         match crash {
-            Crash::Kill => self.kill(name).await,
+            Crash::Kill => self.cluster.kill(name).await,
             Crash::PowerLoss(loss) => self.cut_power(std::slice::from_ref(name), loss).await,
         }
     }
@@ -352,7 +367,7 @@ impl Cluster {
     /// # Errors
     /// There is none, or its point is not reached `within` the time.
     pub async fn await_crash_point(
-        &self,
+        self,
         name: &NodeName,
         within: Duration,
     ) -> Result<(), OperationError> {
@@ -360,51 +375,55 @@ impl Cluster {
         let action = || format!("wait for the crash point of {name}");
         let (fault, done) =
             last.ok_or_else(|| OperationError::pointless(action(), "it has none"))?;
-        fault.await_done(self, &done, within).await
+        fault.await_done(self.cluster, &done, within).await
     }
 
     /// Lets a start wait for the armed crash of a node that still counts as running. Its clients may notice the crash first.
-    pub(crate) async fn await_armed_crash(&self, name: &NodeName) -> Result<(), OperationError> {
+    pub(crate) async fn await_armed_crash(self, name: &NodeName) -> Result<(), OperationError> {
         let last = self.armed().iter().rfind(|it| it.0.node == *name).cloned();
         match last {
-            Some((fault, done)) if fault.crash.is_some() && self.node(name)?.state.is_running() => {
-                fault.await_done(self, &done, TOUCHED_WITHIN).await
+            Some((fault, done))
+                if fault.crash.is_some() && self.cluster.node(name)?.state.is_running() =>
+            {
+                fault.await_done(self.cluster, &done, TOUCHED_WITHIN).await
             }
             _ => Ok(()),
         }
     }
 
     /// Makes it an incident if a point was armed and is never reached.
-    pub(crate) async fn confirm_crash_points(&self) {
+    pub(crate) async fn confirm_crash_points(self) {
         let armed = std::mem::take(&mut *self.armed());
         let awaited = armed.iter();
-        let awaited = awaited.map(|(fault, done)| fault.await_done(self, done, TOUCHED_WITHIN));
+        let awaited =
+            awaited.map(|(fault, done)| fault.await_done(self.cluster, done, TOUCHED_WITHIN));
         for error in join_all(awaited).await.into_iter().filter_map(Result::err) {
-            self.journal().fault_failed(&error);
+            self.cluster.journal().fault_failed(&error);
         }
     }
 
     /// Ends a node that its supervisor holds at this `place`.
     async fn crash_held(
-        &self,
+        self,
         name: &NodeName,
         crash: Crash,
         place: &str,
     ) -> Result<(), OperationError> {
-        let permit = self.permit(name, crash.operation())?;
-        let _injection = self.timeline().begin(permit.operation(), name);
-        let control = Arc::clone(self.fleet(&permit)?.control());
+        let cluster = self.cluster;
+        let permit = cluster.permit(name, crash.operation())?;
+        let _injection = cluster.timeline().begin(permit.operation(), name);
+        let control = Arc::clone(cluster.fleet(&permit)?.control());
         let failed = OperationError::provider(&permit);
         let Crash::PowerLoss(loss) = crash else {
             control.kill(&permit).await.map_err(failed)?;
             self.record_crash(name, crash.describe(name, Some(place)));
-            return self.record_state(&permit, Duration::ZERO, NodeState::Stopped, place);
+            return cluster.record_state(&permit, Duration::ZERO, NodeState::Stopped, place);
         };
         control.freeze_writes(&permit).await.map_err(failed)?;
         self.lose_power(&permit, loss, Some(place)).await.map(drop)
     }
 
-    fn armed(&self) -> MutexGuard<'_, ArmedFaults> {
-        self.inner.armed.lock()
+    fn armed(self) -> MutexGuard<'a, ArmedFaults> {
+        self.state.armed.lock()
     }
 }

@@ -56,7 +56,10 @@ impl CrashStates {
         request: impl FnOnce(States<'_>) -> Result<T, E> + Send + 'static,
     ) -> Result<T, OperationError> {
         let request = |it: &Supervisor| request(States(it));
-        self.cluster.supervise(&self.node, request).await
+        self.cluster
+            .supervision()
+            .supervise(&self.node, request)
+            .await
     }
 
     /// Runs `work` during a recording, or without a `recording` only lists its calls.
@@ -109,7 +112,9 @@ impl CrashStates {
         journal.forget_entries();
         journal.note(format!("restored the saved state of the {text}"));
         let texts = [earlier, &[text]].concat();
-        self.cluster.replace_crashes(&self.node, &texts);
+        self.cluster
+            .supervision()
+            .replace_crashes(&self.node, &texts);
         Ok(Some(texts))
     }
 
@@ -119,7 +124,7 @@ impl CrashStates {
     /// A node that cannot be killed.
     pub async fn forget_failure(&self) -> Result<(), OperationError> {
         let journal = self.cluster.journal();
-        self.cluster.take_down(&self.node).await?;
+        self.cluster.supervision().take_down(&self.node).await?;
         // The report of its own end may still be on its way.
         journal.close_incarnation(&self.cluster.node(&self.node)?);
         self.cluster.inner.logs.forget_alarms().await;
@@ -134,15 +139,15 @@ impl CrashStates {
 
     /// Copies the data of the last restored `state`, which has followed so many `crashes`, for the report of its failure.
     pub async fn keep(&self, state: State, crashes: usize) {
-        let folder = self.cluster.crash_folder(&self.node, crashes);
+        let folder = self.cluster.supervision().crash_folder(&self.node, crashes);
         let target = std::path::absolute(&folder).unwrap_or_else(|_| folder.clone());
         let copied = self.ask(move |it| it.export(state.number, target)).await;
         let data = copied.map(|()| folder).map_err(|it| in_one_line(&it));
-        self.cluster.set_crash_data(data);
+        self.cluster.supervision().set_crash_data(data);
     }
 
     /// The notes on calls that the supervisor could not follow.
     pub async fn blind_spots(&self) -> Vec<String> {
-        self.cluster.blind_spots().await
+        self.cluster.supervision().blind_spots().await
     }
 }

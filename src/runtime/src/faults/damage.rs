@@ -8,7 +8,7 @@ use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 use trellis_macros::async_trait;
 
-use crate::{Cluster, Fault, OperationError};
+use crate::{Cluster, ClusterSupervision, Fault, OperationError};
 
 /// Stops a node and damages its files; healing starts it with them.
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ pub(crate) struct Damaged {
 }
 
 impl DamagedFiles {
-    /// The fault of `node`; see [`Cluster::damage`].
+    /// The fault of `node`; see [`ClusterSupervision::damage`].
     pub fn of(node: NodeName, damage: Damage, seed: u64) -> Self {
         Self { node, damage, seed }
     }
@@ -42,7 +42,10 @@ impl fmt::Display for DamagedFiles {
 impl Fault for DamagedFiles {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
         cluster.stop(&self.node).await?;
-        cluster.damage(&self.node, &self.damage, self.seed).await
+        cluster
+            .supervision()
+            .damage(&self.node, &self.damage, self.seed)
+            .await
     }
 
     /// Injecting it fails unless a file has changed.
@@ -55,7 +58,7 @@ impl Fault for DamagedFiles {
     }
 }
 
-impl Cluster {
+impl<'a> ClusterSupervision<'a> {
     /// Damages the data of a stopped node. `seed` and the number of earlier calls decide among files and bytes.
     ///
     /// After a wipe, the next start initialises the node again.
@@ -63,13 +66,14 @@ impl Cluster {
     /// # Errors
     /// A refusal, or nothing to damage.
     pub async fn damage(
-        &self,
+        self,
         name: &NodeName,
         damage: &Damage,
         seed: u64,
     ) -> Result<(), OperationError> {
-        let (permit, begun) = (self.permit(name, Operation::DamageData)?, Instant::now());
-        let (fleet, name) = (self.fleet(&permit)?, permit.name());
+        let cluster = self.cluster;
+        let (permit, begun) = (cluster.permit(name, Operation::DamageData)?, Instant::now());
+        let (fleet, name) = (cluster.fleet(&permit)?, permit.name());
         let seed = seed ^ self.damaged().count.rotate_right(16);
         let done = fleet.control().damage(&permit, damage, seed).await;
         let done = done.map_err(OperationError::provider(&permit))?;
@@ -77,30 +81,30 @@ impl Cluster {
         if is_wipe {
             fleet.set_wiped(name, true);
             // The backend reports the end of each command of the new initialisation like that of the node.
-            self.journal().close_incarnation(permit.node());
+            cluster.journal().close_incarnation(permit.node());
         }
         let mut damaged = self.damaged();
         damaged.count += 1;
         // A removed node without data is a new one, which has no reason to refuse.
-        if is_wipe && self.is_removed(name) {
+        if is_wipe && cluster.membership().is_removed(name) {
             damaged.nodes.remove(name);
         } else {
             damaged.nodes.insert(name.clone());
-            self.timeline()
+            cluster
+                .timeline()
                 .explain_downtime(name, if is_wipe { "wipe" } else { "damage" });
         }
-        self.progress().note(&format!("{name}: {done}"));
-        self.record_operation(&permit, begun.elapsed(), &done);
+        cluster.progress().note(&format!("{name}: {done}"));
+        cluster.record_operation(&permit, begun.elapsed(), &done);
         Ok(())
     }
 
     /// Whether the node has damaged data, and the scenario [allows](crate::Journal::allow_refusals) it to stay down for that.
-    #[doc(hidden)]
-    pub fn may_refuse(&self, name: &NodeName) -> bool {
-        self.journal().allows_refusals() && self.damaged().nodes.contains(name)
+    pub fn may_refuse(self, name: &NodeName) -> bool {
+        self.cluster.journal().allows_refusals() && self.damaged().nodes.contains(name)
     }
 
-    fn damaged(&self) -> MutexGuard<'_, Damaged> {
-        self.inner.damaged.lock()
+    fn damaged(self) -> MutexGuard<'a, Damaged> {
+        self.state.damaged.lock()
     }
 }

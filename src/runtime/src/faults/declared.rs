@@ -24,7 +24,9 @@ impl DeclaredFault {
     }
 
     fn is_lasting(&self, cluster: &Cluster) -> bool {
-        cluster.declares(AdminRequest::Heal(&self.name), &self.node)
+        cluster
+            .membership()
+            .declares(AdminRequest::Heal(&self.name), &self.node)
     }
 
     /// Returns whether that is a change.
@@ -64,6 +66,7 @@ impl fmt::Display for DeclaredFault {
 impl Fault for DeclaredFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
         let _announced = cluster
+            .hooks()
             .announce(Operation::InjectDeclared, &self.node)
             .await;
         if !self.set_open(cluster, true) {

@@ -7,7 +7,7 @@ use trellis_clock::Instant;
 use trellis_domain::{NodeName, Operation};
 use trellis_macros::async_trait;
 
-use crate::{Cluster, Fault, FaultKind, OperationError};
+use crate::{Cluster, ClusterSupervision, Fault, FaultKind, OperationError};
 
 /// Takes all free space of the disk of a node; healing gives it back.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,10 @@ impl fmt::Display for FullDisk {
 impl Fault for FullDisk {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
         let result = "no space is left";
-        cluster.change_disk(&self.0, DiskChange::Fill, result).await
+        cluster
+            .supervision()
+            .change_disk(&self.0, DiskChange::Fill, result)
+            .await
     }
 
     /// The node may have deleted files meanwhile, so their space is taken too.
@@ -40,32 +43,36 @@ impl Fault for FullDisk {
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
         let result = "its space is free again";
-        cluster.change_disk(&self.0, DiskChange::Free, result).await
+        cluster
+            .supervision()
+            .change_disk(&self.0, DiskChange::Free, result)
+            .await
     }
 }
 
-impl Cluster {
+impl ClusterSupervision<'_> {
     /// Sets the size of the disk of a node.
     ///
     /// # Errors
     /// A refusal, a cluster that was started without such disks, or a size below the data of the node.
-    pub async fn limit_disk(&self, name: &NodeName, mebibytes: u32) -> Result<(), OperationError> {
+    pub async fn limit_disk(self, name: &NodeName, mebibytes: u32) -> Result<(), OperationError> {
         let change = DiskChange::Limit(u64::from(mebibytes) << 20);
         let result = format!("{mebibytes} MiB");
         self.change_disk(name, change, &result).await
     }
 
     async fn change_disk(
-        &self,
+        self,
         name: &NodeName,
         change: DiskChange,
         result: &str,
     ) -> Result<(), OperationError> {
-        let (permit, begun) = (self.permit(name, Operation::LimitDisk)?, Instant::now());
-        let (control, timeline) = (self.fleet(&permit)?.control(), self.timeline());
+        let cluster = self.cluster;
+        let (permit, begun) = (cluster.permit(name, Operation::LimitDisk)?, Instant::now());
+        let (control, timeline) = (cluster.fleet(&permit)?.control(), cluster.timeline());
         let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
         if fills {
-            self.announce(Operation::LimitDisk, name).await;
+            cluster.hooks().announce(Operation::LimitDisk, name).await;
             timeline.set(FaultKind::FullDisk, permit.name(), true);
         }
         let changed = control.change_disk(&permit, change).await;
@@ -73,7 +80,7 @@ impl Cluster {
             timeline.set(FaultKind::FullDisk, permit.name(), false);
         }
         changed.map_err(OperationError::provider(&permit))?;
-        self.record_operation(&permit, begun.elapsed(), result);
+        cluster.record_operation(&permit, begun.elapsed(), result);
         Ok(())
     }
 }

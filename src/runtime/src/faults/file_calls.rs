@@ -7,7 +7,7 @@ use trellis_bootstrap::{CallCount, DynError, NodeAction, Supervisor, refused_cal
 use trellis_domain::{NodeName, Operation};
 use trellis_report::Fact;
 
-use crate::{Cluster, OperationError};
+use crate::{ClusterSupervision, OperationError};
 
 /// The kind of the fact with a note on calls that a supervisor could not follow. A search repeats that note.
 pub const BLIND_SPOT: &str = "blind_spot";
@@ -44,50 +44,52 @@ impl FileCalls {
     pub const KIND: &str = "file_calls";
 }
 
-impl Cluster {
+impl ClusterSupervision<'_> {
     /// Shows and records the file calls of a node since the last list or crash point.
     ///
     /// # Errors
     /// A refusal, or a node without a supervisor.
-    pub async fn list_file_calls(&self, name: &NodeName) -> Result<FileCalls, OperationError> {
+    pub async fn list_file_calls(self, name: &NodeName) -> Result<FileCalls, OperationError> {
         let listed = self.record_calls(name, Listing::Requested).await?;
-        self.tell(format!("{name}: {}", shown_calls(&listed.calls)));
+        self.cluster
+            .tell(format!("{name}: {}", shown_calls(&listed.calls)));
         Ok(listed)
     }
 
     /// Counts all writes of a node so far as written back, so that no power loss takes them.
     ///
     /// # Errors
-    /// As for [`Cluster::list_file_calls`]; or a failing disk.
-    pub async fn write_back(&self, name: &NodeName) -> Result<(), OperationError> {
-        self.inner.has_written_back.get_or_init(|| ());
+    /// As for [`ClusterSupervision::list_file_calls`]; or a failing disk.
+    pub async fn write_back(self, name: &NodeName) -> Result<(), OperationError> {
+        self.state.has_written_back.get_or_init(|| ());
         self.supervise(name, Supervisor::write_back).await
     }
 
     /// From now on, a power loss of a node also takes sizes and names that were not synced, and writes of any age.
     ///
     /// # Errors
-    /// As for [`Cluster::list_file_calls`].
-    pub async fn make_disk_strict(&self, name: &NodeName) -> Result<(), OperationError> {
+    /// As for [`ClusterSupervision::list_file_calls`].
+    pub async fn make_disk_strict(self, name: &NodeName) -> Result<(), OperationError> {
         self.supervise(name, Supervisor::make_strict).await
     }
 
     /// A node that falls back to other calls is tested on another path than in production.
-    pub(crate) async fn show_refused_calls(&self) {
+    pub(crate) async fn show_refused_calls(self) {
         for note in self.blind_spots().await {
-            self.journal()
+            self.cluster
+                .journal()
                 .observe(|| vec![Fact::new(BLIND_SPOT, None, &note)]);
-            self.tell(note);
+            self.cluster.tell(note);
         }
     }
 
     /// A note for each kind of call that the supervisor of a node could not follow.
-    pub(super) async fn blind_spots(&self) -> Vec<String> {
+    pub(super) async fn blind_spots(self) -> Vec<String> {
         let mut notes = Vec::new();
-        let Some(fleet) = &self.inner.fleet else {
+        let Some(fleet) = &self.cluster.inner.fleet else {
             return notes;
         };
-        let inventory = self.inventory().snapshot();
+        let inventory = self.cluster.inventory().snapshot();
         for node in inventory.nodes() {
             let control = &**fleet.control();
             let refused = refused_calls(control, node).await;
@@ -100,29 +102,34 @@ impl Cluster {
     }
 
     pub(super) async fn record_calls(
-        &self,
+        self,
         name: &NodeName,
         cause: Listing,
     ) -> Result<FileCalls, OperationError> {
         let listed = FileCalls {
             calls: self.supervise(name, Supervisor::take_calls).await?,
-            at_us: self.journal().elapsed_us(),
+            at_us: self.cluster.journal().elapsed_us(),
             cause,
         };
         let fact = Fact::new(FileCalls::KIND, Some(name.as_str()), &listed);
-        self.journal().observe(|| vec![fact]);
+        self.cluster.journal().observe(|| vec![fact]);
         Ok(listed)
     }
 
     /// Runs blocking `work` on the supervisor of a node.
     pub(super) async fn supervise<T: Send + 'static, E: Into<DynError>>(
-        &self,
+        self,
         name: &NodeName,
         work: impl FnOnce(&Supervisor) -> Result<T, E> + Send + 'static,
     ) -> Result<T, OperationError> {
-        let permit = self.permit(name, Operation::TraceFiles)?;
+        let permit = self.cluster.permit(name, Operation::TraceFiles)?;
         let failed = OperationError::provider(&permit);
-        let supervisor = self.fleet(&permit)?.control().supervisor(&permit).await;
+        let supervisor = self
+            .cluster
+            .fleet(&permit)?
+            .control()
+            .supervisor(&permit)
+            .await;
         let supervisor = supervisor.map_err(&failed)?;
         let done = spawn_blocking(move || work(&supervisor).map_err(Into::into)).await;
         let action = NodeAction::Operate(permit.operation());

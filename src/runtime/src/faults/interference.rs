@@ -8,7 +8,7 @@ use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation, VerdictKind};
 use trellis_macros::async_trait;
 
-use crate::{Cluster, Fault, FaultKind, OperationError};
+use crate::{Cluster, ClusterSupervision, Fault, FaultKind, OperationError};
 
 /// How long a running node may take to make a call that a fault changes.
 pub(super) const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
@@ -75,21 +75,35 @@ impl fmt::Display for CallFault {
 #[async_trait]
 impl Fault for CallFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        let earlier = cluster.open_among(rivals(self.kind), &self.node);
+        let earlier = cluster
+            .supervision()
+            .open_among(rivals(self.kind), &self.node);
         if let Some(earlier) = earlier {
-            cluster.confirm_calls(earlier, &self.node).await?;
+            cluster
+                .supervision()
+                .confirm_calls(earlier, &self.node)
+                .await?;
         }
         if self.kind == FaultKind::WrongClock {
-            cluster.require_time("set the clock of", &self.node).await?;
+            cluster
+                .supervision()
+                .require_time("set the clock of", &self.node)
+                .await?;
         } else {
-            cluster.announce(Operation::DisturbSyncs, &self.node).await;
+            cluster
+                .hooks()
+                .announce(Operation::DisturbSyncs, &self.node)
+                .await;
         }
         let node = cluster.node(&self.node)?;
         cluster.timeline().set(self.kind, &self.node, true);
-        if cluster.may_crash(&self.node) {
-            cluster.expect_crashes(&node, true).await;
+        if cluster.supervision().may_crash(&self.node) {
+            cluster.supervision().expect_crashes(&node, true).await;
         }
-        let changed = cluster.interfere(self.kind, &self.node, self.how).await;
+        let changed = cluster
+            .supervision()
+            .interfere(self.kind, &self.node, self.how)
+            .await;
         let ended = if changed.is_ok() {
             earlier
         } else {
@@ -102,11 +116,17 @@ impl Fault for CallFault {
     }
 
     async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.confirm_calls(self.kind, &self.node).await
+        cluster
+            .supervision()
+            .confirm_calls(self.kind, &self.node)
+            .await
     }
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.end_interference(self.kind, &self.node).await
+        cluster
+            .supervision()
+            .end_interference(self.kind, &self.node)
+            .await
     }
 }
 
@@ -151,7 +171,10 @@ impl Fault for DiskFailure {
             self.fault.heal(cluster).await?;
             sleep(Duration::from_secs(1)).await;
         }
-        cluster.cut_power(slice::from_ref(node), Loss::All).await?;
+        cluster
+            .supervision()
+            .cut_power(slice::from_ref(node), Loss::All)
+            .await?;
         if !self.is_repaired_first {
             self.fault.heal(cluster).await?;
         }
@@ -159,12 +182,12 @@ impl Fault for DiskFailure {
     }
 }
 
-impl Cluster {
+impl ClusterSupervision<'_> {
     /// Confirms that the slow or failing disk of a node has had an effect, and ends that fault.
     ///
     /// # Errors
     /// No such fault, or one without an effect.
-    pub async fn repair_disk(&self, name: &NodeName) -> Result<(), OperationError> {
+    pub async fn repair_disk(self, name: &NodeName) -> Result<(), OperationError> {
         self.confirm_and_end(DISK_FAULTS, name, "repair the disk")
             .await
     }
@@ -173,38 +196,41 @@ impl Cluster {
     ///
     /// # Errors
     /// No such fault, or one without an effect.
-    pub async fn correct_clock(&self, name: &NodeName) -> Result<(), OperationError> {
+    pub async fn correct_clock(self, name: &NodeName) -> Result<(), OperationError> {
         self.confirm_and_end(CLOCK_FAULTS, name, "correct the clock")
             .await
     }
 
     /// Opens the fault of a disk that a crash point will make fail.
-    pub(super) async fn begin_failing_disk(&self, name: &NodeName) -> Result<(), OperationError> {
+    pub(super) async fn begin_failing_disk(self, name: &NodeName) -> Result<(), OperationError> {
         if self.open_among(DISK_FAULTS, name).is_some() {
             let action = format!("make the disk of {name} fail");
             return Err(OperationError::pointless(action, "it has a fault already"));
         }
-        self.timeline().set(FaultKind::FailingDisk, name, true);
-        self.expect_crashes(&self.node(name)?, true).await;
+        self.cluster
+            .timeline()
+            .set(FaultKind::FailingDisk, name, true);
+        self.expect_crashes(&self.cluster.node(name)?, true).await;
         Ok(())
     }
 
     /// Makes it an incident if one of these faults was never ended, and has had no effect.
-    pub(crate) async fn confirm_interferences(&self) {
-        let view = self.timeline().view();
+    pub(crate) async fn confirm_interferences(self) {
+        let cluster = self.cluster;
+        let view = cluster.timeline().view();
         let is_ours = |kind| DISK_FAULTS.contains(kind) || CLOCK_FAULTS.contains(kind);
         // The clusters of dependencies share the timeline.
         let open = view
             .open()
-            .filter(|it| is_ours(&it.kind) && self.node(&it.nodes[0]).is_ok());
+            .filter(|it| is_ours(&it.kind) && cluster.node(&it.nodes[0]).is_ok());
         let confirmed = join_all(open.map(|it| self.confirm_calls(it.kind, &it.nodes[0]))).await;
         for error in confirmed.into_iter().filter_map(Result::err) {
-            self.journal().fault_failed(&error);
+            cluster.journal().fault_failed(&error);
         }
     }
 
     async fn confirm_and_end(
-        &self,
+        self,
         kinds: &[FaultKind],
         name: &NodeName,
         action: &str,
@@ -216,8 +242,8 @@ impl Cluster {
         self.end_interference(kind, name).await.and(confirmed)
     }
 
-    fn open_among(&self, kinds: &[FaultKind], name: &NodeName) -> Option<FaultKind> {
-        let view = self.timeline().view();
+    fn open_among(self, kinds: &[FaultKind], name: &NodeName) -> Option<FaultKind> {
+        let view = self.cluster.timeline().view();
         kinds
             .iter()
             .copied()
@@ -225,7 +251,7 @@ impl Cluster {
     }
 
     async fn end_interference(
-        &self,
+        self,
         kind: FaultKind,
         name: &NodeName,
     ) -> Result<(), OperationError> {
@@ -234,35 +260,45 @@ impl Cluster {
             _ => Interference::NormalSyncs,
         };
         self.interfere(kind, name, normal).await?;
-        self.timeline().set(kind, name, false);
+        self.cluster.timeline().set(kind, name, false);
         Ok(())
     }
 
     async fn interfere(
-        &self,
+        self,
         kind: FaultKind,
         name: &NodeName,
         how: Interference,
     ) -> Result<(), OperationError> {
-        let (permit, begun) = (self.permit(name, operation(kind))?, Instant::now());
-        let changed = self.fleet(&permit)?.control().interfere(&permit, how).await;
+        let cluster = self.cluster;
+        let (permit, begun) = (cluster.permit(name, operation(kind))?, Instant::now());
+        let changed = cluster
+            .fleet(&permit)?
+            .control()
+            .interfere(&permit, how)
+            .await;
         changed.map_err(OperationError::provider(&permit))?;
-        if let (Interference::ClockOffset(offset_ns), Some(hooks)) = (how, self.app().hooks()) {
+        if let (Interference::ClockOffset(offset_ns), Some(hooks)) = (how, cluster.app().hooks()) {
             hooks.clock_set(name, offset_ns);
         }
-        self.record_operation(&permit, begun.elapsed(), &describe(how));
+        cluster.record_operation(&permit, begun.elapsed(), &describe(how));
         Ok(())
     }
 
     /// Refuses an `action` from which a running node could not recover, or that it would not notice, for lack of a time server.
     pub(crate) async fn require_time(
-        &self,
+        self,
         action: &str,
         name: &NodeName,
     ) -> Result<(), OperationError> {
         let deadline = Instant::now() + TOUCHED_WITHIN;
-        while let Some(problem) = self.app().hooks().and_then(|it| it.lack_of_time(name)) {
-            let node = self.node(name)?;
+        while let Some(problem) = self
+            .cluster
+            .app()
+            .hooks()
+            .and_then(|it| it.lack_of_time(name))
+        {
+            let node = self.cluster.node(name)?;
             if !node.is_managed() || !node.state.is_running() {
                 break;
             }
@@ -279,15 +315,19 @@ impl Cluster {
     }
 
     /// Waits while the node runs, since many systems sync only every second or so.
-    async fn confirm_calls(&self, kind: FaultKind, name: &NodeName) -> Result<(), OperationError> {
-        let permit = self.permit(name, operation(kind))?;
-        let control = self.fleet(&permit)?.control();
+    async fn confirm_calls(self, kind: FaultKind, name: &NodeName) -> Result<(), OperationError> {
+        let cluster = self.cluster;
+        let permit = cluster.permit(name, operation(kind))?;
+        let control = cluster.fleet(&permit)?.control();
         let deadline = Instant::now() + TOUCHED_WITHIN;
         loop {
-            let is_last = Instant::now() >= deadline || !self.node(name)?.state.is_running();
+            let is_last = Instant::now() >= deadline || !cluster.node(name)?.state.is_running();
             let count = control.changed_calls(&permit).await;
             let has_old_time = kind == FaultKind::WrongClock
-                && self.app().hooks().is_some_and(|it| it.has_old_time(name));
+                && cluster
+                    .app()
+                    .hooks()
+                    .is_some_and(|it| it.has_old_time(name));
             if count.map_err(OperationError::provider(&permit))? > 0 && !has_old_time {
                 return Ok(());
             }

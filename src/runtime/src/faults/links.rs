@@ -31,8 +31,8 @@ const CONFIRM_EVERY: Duration = Duration::from_millis(50);
 const CHARTED_MAX: usize = 24;
 
 /// The network of a cluster that was started with support for faults.
-pub(crate) struct Links {
-    pub(crate) control: Arc<dyn NetworkControl>,
+pub struct Links {
+    control: Arc<dyn NetworkControl>,
     journal: Journal,
     timeline: Timeline,
     /// Locked during a change and a sample.
@@ -95,8 +95,32 @@ impl Links {
         })
     }
 
-    pub(super) fn watch(&self) -> watch::Receiver<Vec<NetworkFault>> {
-        self.faults.subscribe()
+    /// The port of the backend, for a scenario of another process.
+    pub fn control(&self) -> &Arc<dyn NetworkControl> {
+        &self.control
+    }
+
+    /// The active faults, oldest first.
+    pub fn faults(&self) -> Vec<NetworkFault> {
+        self.faults.borrow().clone()
+    }
+
+    /// The packets on each link so far.
+    ///
+    /// # Errors
+    /// A router that has ended.
+    pub async fn counters(&self) -> Result<Counters, OperationError> {
+        Ok(self.control.counters().await?)
+    }
+
+    /// Confirms all faults, and heals them at once, confirmed or not.
+    ///
+    /// # Errors
+    /// No active fault, a fault that touched no packet, or a router that has ended.
+    pub async fn heal_all(&self) -> Result<(), OperationError> {
+        let confirmed = self.confirm(|_| true).await;
+        self.heal(|_| true).await?;
+        confirmed.map_err(|error| ended(error, "the network is healed"))
     }
 
     /// Adds a fault. An impairment that it replaces is confirmed first.
@@ -182,7 +206,8 @@ impl Links {
         }
     }
 
-    pub(super) fn describe(&self, links_max: usize) -> Option<String> {
+    /// The active faults and the recent counters of at most `links_max` links, as lines of text. `None` if there never was a fault.
+    pub fn describe(&self, links_max: usize) -> Option<String> {
         self.is_sampled.get()?;
         let mut text = match &self.faults.borrow()[..] {
             [] => "network: healed".to_owned(),
@@ -276,7 +301,7 @@ impl Links {
 }
 
 /// Adds what became of a fault that had no effect, since the failed operation did change the network.
-pub(super) fn ended(mut error: OperationError, how: &str) -> OperationError {
+fn ended(mut error: OperationError, how: &str) -> OperationError {
     if let OperationError::Unconfirmed { seen, .. } = &mut error {
         *seen = format!("{seen} ({how})");
     }

@@ -8,7 +8,7 @@ use trellis_clock::Instant;
 use trellis_domain::{NodeName, NodeState, Operation, Permit, VerdictKind};
 use trellis_macros::async_trait;
 
-use crate::{Cluster, Crash, Fault, FaultKind, OperationError};
+use crate::{Cluster, ClusterSupervision, Crash, Fault, FaultKind, OperationError};
 
 const WRITTEN_BACK_AFTER_US: u64 = 30_000_000;
 /// The cause of the downtime in the timeline.
@@ -47,7 +47,10 @@ impl fmt::Display for PowerLoss {
 #[async_trait]
 impl Fault for PowerLoss {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.cut_power(slice::from_ref(&self.0), self.1).await
+        cluster
+            .supervision()
+            .cut_power(slice::from_ref(&self.0), self.1)
+            .await
     }
 
     /// Injecting it fails unless the node has ended, and had written.
@@ -60,21 +63,25 @@ impl Fault for PowerLoss {
     }
 }
 
-impl Cluster {
+impl ClusterSupervision<'_> {
     /// Kills these nodes, in any state, and undoes their writes that were not synced, as far as `loss` says. None of them syncs once it could see the end of another.
     /// The seed of a partial loss gives each node and each cut another choice.
     ///
     /// # Errors
     /// A refusal, nodes that have never written to their data folders, or writes whose fate is unknown.
-    pub async fn cut_power(&self, names: &[NodeName], loss: Loss) -> Result<(), OperationError> {
-        let permits = names.iter().map(|it| self.permit(it, Operation::CutPower));
+    pub async fn cut_power(self, names: &[NodeName], loss: Loss) -> Result<(), OperationError> {
+        let cluster = self.cluster;
+        let permits = names
+            .iter()
+            .map(|it| cluster.permit(it, Operation::CutPower));
         let permits: Vec<Permit> = permits.collect::<Result<_, _>>()?;
         let up = || permits.iter().filter(|it| !it.node().state.is_down());
-        let _announced = join_all(up().map(|it| self.announce(it.operation(), it.name()))).await;
-        let begin = |permit: &Permit| self.timeline().begin(permit.operation(), permit.name());
+        let _announced =
+            join_all(up().map(|it| cluster.hooks().announce(it.operation(), it.name()))).await;
+        let begin = |permit: &Permit| cluster.timeline().begin(permit.operation(), permit.name());
         let _injections: Vec<_> = up().map(begin).collect();
         let freeze = async |permit: &Permit| {
-            let frozen = self.fleet(permit)?.control().freeze_writes(permit).await;
+            let frozen = cluster.fleet(permit)?.control().freeze_writes(permit).await;
             frozen.map_err(OperationError::provider(permit))
         };
         try_join_all(permits.iter().map(freeze)).await?;
@@ -94,8 +101,8 @@ impl Cluster {
     }
 
     /// For a node that does not start, if it has lost power before the files of its first start were written back.
-    pub(crate) fn suggest_write_back(&self, name: &NodeName) {
-        let view = self.timeline().view();
+    pub(crate) fn suggest_write_back(self, name: &NodeName) {
+        let view = self.cluster.timeline().view();
         let joined_us = view
             .members()
             .find(|it| it.name == *name)
@@ -103,8 +110,8 @@ impl Cluster {
         let downtime = view.open_on(FaultKind::Downtime, name);
         let loss = downtime.filter(|it| it.cause.as_deref() == Some(CAUSE));
         let is_early = loss.is_some_and(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);
-        if is_early && self.inner.has_written_back.get().is_none() {
-            self.tell(format!(
+        if is_early && self.state.has_written_back.get().is_none() {
+            self.cluster.tell(format!(
                 "note: if {name} lacks a file of its first start, write `all earlier writes have reached the disks` before its power loss"
             ));
         }
@@ -113,31 +120,35 @@ impl Cluster {
     /// Fails the scenario if a node was started with writes that a real power loss might have taken.
     ///
     /// Any later claim may rest on those writes. Call it last, because such a claim can still find a violation.
-    pub(crate) fn confirm_power_losses(&self) {
+    pub(crate) fn confirm_power_losses(self) {
         let has_stayed_down = |loss: &IncompleteLoss| {
-            self.node(&loss.node)
+            self.cluster
+                .node(&loss.node)
                 .is_ok_and(|node| node.incarnation == loss.incarnation)
         };
-        let losses = self.inner.incomplete_losses.lock();
+        let losses = self.state.incomplete_losses.lock();
         if let Some(IncompleteLoss { node, files, .. }) =
             losses.iter().find(|it| !has_stayed_down(it))
         {
             let text = format!(
                 "cannot tell whether {node} recovers from a power loss: Trellis could not undo all writes to {files}; it follows up to 32 MiB of data in a mapped file and 256 MiB of unsynced overwrites, so write less, or configure smaller files"
             );
-            self.journal().failed(VerdictKind::Inconclusive, text);
+            self.cluster
+                .journal()
+                .failed(VerdictKind::Inconclusive, text);
         }
     }
 
     /// Ends a frozen node, which its supervisor may hold at a `place`. Returns whether it had written.
     pub(super) async fn lose_power(
-        &self,
+        self,
         permit: &Permit,
         loss: Loss,
         place: Option<&str>,
     ) -> Result<bool, OperationError> {
+        let cluster = self.cluster;
         let (name, begun) = (permit.name(), Instant::now());
-        let control = self.fleet(permit)?.control();
+        let control = cluster.fleet(permit)?.control();
         let failed = OperationError::provider(permit);
         if !permit.node().state.is_down()
             && let Err(error) = control.kill(permit).await
@@ -158,13 +169,13 @@ impl Cluster {
             Ok(None) => "it had not written",
             Err(_) => "nothing was undone",
         };
-        self.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
-        self.timeline().explain_downtime(name, CAUSE);
+        cluster.record_state(permit, begun.elapsed(), NodeState::Stopped, result)?;
+        cluster.timeline().explain_downtime(name, CAUSE);
         let text = Crash::PowerLoss(loss).describe(name, place);
         self.record_crash(name, format!("{text}\n{result}"));
-        self.progress().note(&format!("{name}: {result}"));
+        cluster.progress().note(&format!("{name}: {result}"));
         if let Some(files) = incomplete_files(&**control, permit.node()).await {
-            self.inner.incomplete_losses.lock().push(IncompleteLoss {
+            self.state.incomplete_losses.lock().push(IncompleteLoss {
                 node: name.clone(),
                 incarnation: permit.node().incarnation,
                 files,

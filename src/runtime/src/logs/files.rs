@@ -13,13 +13,13 @@ use crate::{Cluster, Journal, recording::NodeRecord};
 impl Cluster {
     /// Waits until the logs of the managed nodes have all that those have written to their own log files so far.
     pub async fn read_log_files(&self) {
-        self.read_log_files_of(&self.managed_names()).await;
+        self.read_log_files_of(&managed_names(self)).await;
     }
 
     /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
-        let mut nodes = self.managed_names();
+        let mut nodes = managed_names(self);
         self.read_log_files_of(&nodes).await;
         nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         for node in nodes {
@@ -40,12 +40,6 @@ impl Cluster {
                 .map(|node| fleet.control().read_log_files(node));
             join_all(reads.collect::<Vec<_>>()).await;
         }
-    }
-
-    fn managed_names(&self) -> Vec<NodeName> {
-        let inventory = self.inventory().snapshot();
-        let managed = inventory.nodes().filter(|node| self.is_ours(node));
-        managed.map(|node| node.name().clone()).collect()
     }
 }
 
@@ -92,4 +86,10 @@ impl NodeLogs {
             }
         }
     }
+}
+
+fn managed_names(cluster: &Cluster) -> Vec<NodeName> {
+    let inventory = cluster.inventory().snapshot();
+    let managed = inventory.nodes().filter(|node| cluster.is_ours(node));
+    managed.map(|node| node.name().clone()).collect()
 }

@@ -76,7 +76,7 @@ impl ChainSession {
     pub(super) fn guard_finality(&self) {
         let hook = Arc::new(LastLook(self.clone()));
         let weak = Arc::downgrade(&hook);
-        self.cluster().add_hook(weak);
+        self.cluster().hooks().add(weak);
         let mut snapshots = self.chain().snapshots();
         self.cluster().tasks().spawn_to_end("finality", async move {
             while let Some(seen) = snapshots.changed().await {

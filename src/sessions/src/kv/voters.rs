@@ -27,7 +27,7 @@ impl KvSession {
     /// A change that did not happen in time.
     pub async fn make_voter(&self, name: &NodeName) -> StepResult {
         let change = self.change_voters(AdminRequest::Add, name);
-        self.cluster().add_member(name, change).await
+        self.cluster().membership().add_member(name, change).await
     }
 
     /// Removes a node from the voters, and kills it unless it ends by itself. Its next start makes it join again.
@@ -36,13 +36,16 @@ impl KvSession {
     /// A refusal, or a change that did not happen in time.
     pub async fn remove_voter(&self, name: &NodeName) -> StepResult {
         let change = self.change_voters(AdminRequest::Remove, name);
-        self.cluster().remove_member(name, change).await
+        self.cluster()
+            .membership()
+            .remove_member(name, change)
+            .await
     }
 
     async fn change_voters(&self, request: AdminRequest<'_>, name: &NodeName) -> StepResult {
         let cluster = self.cluster();
-        if cluster.declares(AdminRequest::Remove, name) {
-            let change = Box::pin(cluster.request_change(request, name));
+        if cluster.membership().declares(AdminRequest::Remove, name) {
+            let change = Box::pin(cluster.membership().request_change(request, name));
             return Ok(self.store.waiter.interruptible(change).await??);
         }
         let (node, votes) = (cluster.node(name)?, request == AdminRequest::Add);
@@ -103,7 +106,10 @@ impl Fault for MemberChange {
     }
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster.damage(&self.node, &Damage::Wipe, 0).await?;
+        cluster
+            .supervision()
+            .damage(&self.node, &Damage::Wipe, 0)
+            .await?;
         cluster.start(&self.node).await?;
         self.kv
             .make_voter(&self.node)

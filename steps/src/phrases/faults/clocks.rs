@@ -70,7 +70,7 @@ async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResu
 async fn correct(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     Ok(world
-        .interruptible(world.cluster()?.correct_clock(&name))
+        .interruptible(world.cluster()?.supervision().correct_clock(&name))
         .await??)
 }
 

@@ -150,7 +150,8 @@ async fn arm(world: &mut TrellisWorld, node: NodeRef, ending: Ending, point: Poi
 #[when(expr = "the crash point of {node} is reached within {duration}")]
 async fn reached(world: &mut TrellisWorld, node: NodeRef, within: Within) -> StepResult {
     let name = world.resolve(&node).await?;
-    let reached = world.cluster()?.await_crash_point(&name, *within);
+    let supervision = world.cluster()?.supervision();
+    let reached = supervision.await_crash_point(&name, *within);
     world.interruptible(reached).await??;
     confirm_commands_to(world, &name);
     Ok(())
@@ -281,7 +282,8 @@ async fn crash_leader_within(
 #[when(expr = "I list the file calls of {node}")]
 async fn list(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.list_file_calls(&name).await.map(drop)?)
+    let supervision = world.cluster()?.supervision();
+    Ok(supervision.list_file_calls(&name).await.map(drop)?)
 }
 
 /// Prints the file operations of each managed node since the last list or crash point.
@@ -295,7 +297,7 @@ async fn list(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 async fn list_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     for name in member_nodes(cluster, |_| true) {
-        cluster.list_file_calls(&name).await?;
+        cluster.supervision().list_file_calls(&name).await?;
     }
     name_victims(world)
 }
@@ -320,7 +322,7 @@ async fn inject(world: &TrellisWorld, fault: AimedFault, point: &Point) -> StepR
 async fn crash_now(world: &TrellisWorld, name: &NodeName, ending: Ending) -> StepResult {
     let seen = Instant::now();
     let crash = ending.seeded(world.seed());
-    world.cluster()?.crash(name, crash).await?;
+    world.cluster()?.supervision().crash(name, crash).await?;
     let late = readable::rounded(seen.elapsed());
     world.report(&format!("{name} was down {late:?} after that was seen"));
     Ok(())

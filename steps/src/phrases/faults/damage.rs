@@ -105,6 +105,7 @@ async fn damage(world: &TrellisWorld, node: &NodeRef, damage: Damage) -> StepRes
     let name = world.resolve(node).await?;
     Ok(world
         .cluster()?
+        .supervision()
         .damage(&name, &damage, world.seed())
         .await?)
 }

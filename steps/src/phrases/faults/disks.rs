@@ -47,7 +47,8 @@ async fn has_disk(world: &mut TrellisWorld, node: NodeRef, size: Count) -> StepR
         return Ok(());
     }
     let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.limit_disk(&name, size).await?)
+    let supervision = world.cluster()?.supervision();
+    Ok(supervision.limit_disk(&name, size).await?)
 }
 
 /// Takes up all free space on the node's disk, and confirms that none is left.

@@ -224,7 +224,7 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
     let to = world.resolve(&to).await?;
     let cut = NetworkFault::Cut { from, to };
     let cluster = world.cluster()?;
-    let mut active = cluster.network_faults().borrow().clone();
+    let mut active = cluster.links().map_or_default(|it| it.faults());
     active.retain(|fault| *fault.without_port() == cut);
     if active.is_empty() {
         return Err(StepError::mistake(format!("there is no {cut}")));
@@ -251,7 +251,7 @@ async fn heal_link(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> Step
 )]
 #[when(expr = "I heal the network")]
 async fn heal(world: &mut TrellisWorld) -> StepResult {
-    let healed = world.cluster()?.heal_network();
+    let healed = world.cluster()?.links()?.heal_all();
     Ok(world.interruptible(healed).await??)
 }
 

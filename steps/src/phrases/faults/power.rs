@@ -91,7 +91,8 @@ pub(super) fn delay(delay: Within) -> Result<Duration, String> {
 #[when(expr = "I cut the power of {node}")]
 async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    Ok(world.cluster()?.cut_power(&[name], Loss::All).await?)
+    let supervision = world.cluster()?.supervision();
+    Ok(supervision.cut_power(&[name], Loss::All).await?)
 }
 
 /// Simulates a power loss on all managed nodes at the same moment.
@@ -108,7 +109,7 @@ async fn cut(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 async fn cut_all(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     let nodes = member_nodes(cluster, |_| true);
-    Ok(cluster.cut_power(&nodes, Loss::All).await?)
+    Ok(cluster.supervision().cut_power(&nodes, Loss::All).await?)
 }
 
 /// Simulates a power loss in which a part of the unsynced changes has reached the disk.
@@ -120,7 +121,8 @@ async fn cut_all(world: &mut TrellisWorld) -> StepResult {
 #[when(expr = "I cut the power of {node} with {outcome}")]
 async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> StepResult {
     let (name, loss) = (world.resolve(&node).await?, outcome.seeded(world.seed()));
-    Ok(world.cluster()?.cut_power(&[name], loss).await?)
+    let supervision = world.cluster()?.supervision();
+    Ok(supervision.cut_power(&[name], loss).await?)
 }
 
 /// Simulates a power loss on all managed nodes at the same moment, in which a part of the unsynced changes has reached the disks.
@@ -133,7 +135,7 @@ async fn cut_with(world: &mut TrellisWorld, node: NodeRef, outcome: Outcome) -> 
 async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult {
     let (cluster, loss) = (world.cluster()?, outcome.seeded(world.seed()));
     let nodes = member_nodes(cluster, |_| true);
-    Ok(cluster.cut_power(&nodes, loss).await?)
+    Ok(cluster.supervision().cut_power(&nodes, loss).await?)
 }
 
 /// Treats everything that the managed nodes have written so far as safely on disk, as if 30 seconds had passed.
@@ -149,7 +151,8 @@ async fn cut_all_with(world: &mut TrellisWorld, outcome: Outcome) -> StepResult 
 async fn write_back(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     for name in traced_nodes(world)? {
-        cluster.of_node(&name).write_back(&name).await?;
+        let supervision = cluster.of_node(&name).supervision();
+        supervision.write_back(&name).await?;
     }
     Ok(())
 }
@@ -169,7 +172,8 @@ async fn write_back(world: &mut TrellisWorld) -> StepResult {
 async fn make_strict(world: &mut TrellisWorld) -> StepResult {
     let cluster = world.cluster()?;
     for name in traced_nodes(world)? {
-        cluster.of_node(&name).make_disk_strict(&name).await?;
+        let supervision = cluster.of_node(&name).supervision();
+        supervision.make_disk_strict(&name).await?;
     }
     Ok(())
 }
@@ -229,7 +233,7 @@ async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 async fn repair(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     Ok(world
-        .interruptible(world.cluster()?.repair_disk(&name))
+        .interruptible(world.cluster()?.supervision().repair_disk(&name))
         .await??)
 }
 

@@ -276,7 +276,7 @@ impl<'a> LastLook<'a> {
         let network = world
             .cluster()
             .ok()
-            .and_then(|it| it.describe_network(LINKS_MAX));
+            .and_then(|it| it.links().ok()?.describe(LINKS_MAX));
         let tables = self.nodes.clone().into_iter().chain(network);
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.attempt.journal.entries();

@@ -54,7 +54,8 @@ impl TrellisWorld {
             .check_chain(chain.as_ref())
             .map_err(StepError::mistake)?;
         let data = snapshot.data()?;
-        self.interruptible(cluster.import_data(&data)).await??;
+        self.interruptible(cluster.data_copies().import_data(&data))
+            .await??;
         self.note_restored(name, &[]);
         Ok(())
     }
@@ -67,7 +68,10 @@ impl TrellisWorld {
         if permit.node().is_managed() {
             self.provide_snapshot(name).await?;
         }
-        cluster.restore_data(node, &name.label, &name.node).await?;
+        cluster
+            .data_copies()
+            .restore_data(node, &name.label, &name.node)
+            .await?;
         self.note_restored(name, std::slice::from_ref(node));
         Ok(())
     }

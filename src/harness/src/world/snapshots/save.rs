@@ -41,7 +41,9 @@ impl TrellisWorld {
     #[doc(hidden)]
     pub async fn save_stopped(&self, label: &str, nodes: &[NodeName], heads: &Heads) -> StepResult {
         let cluster = self.cluster()?;
-        let save = async |cluster: Cluster, node: NodeName| cluster.save_data(&node, label).await;
+        let save = async |cluster: Cluster, node: NodeName| {
+            cluster.data_copies().save_data(&node, label).await
+        };
         cluster.on_all(nodes, save).await?;
         for node in nodes {
             let manifest = self.manifest(label, node, heads.0.get(node))?;
@@ -119,7 +121,7 @@ impl TrellisWorld {
         Ok(Manifest {
             name,
             app: cluster.app().name().to_string(),
-            outputs: cluster.init_outputs(node),
+            outputs: cluster.data_copies().init_outputs(node),
             chain: self.chain_identity(),
             block,
         })
@@ -151,6 +153,9 @@ async fn write(cluster: &Cluster, manifest: &Manifest, folder: &Path) -> StepRes
     }
     let (own, folder) = (manifest.clone(), folder.to_owned());
     let partial = spawn_blocking(move || Partial::create(&folder, own)).await??;
-    cluster.export_data(label, node, partial.archive()?).await?;
+    cluster
+        .data_copies()
+        .export_data(label, node, partial.archive()?)
+        .await?;
     Ok(partial)
 }

@@ -117,7 +117,8 @@ impl Round {
         }
         let available = self.scope.victims(cluster);
         // A cluster that lacks a member may have no quorum for a change.
-        let has_refused = |it: &NodeName| !available.contains(it) && !cluster.is_removed(it);
+        let has_refused =
+            |it: &NodeName| !available.contains(it) && !cluster.membership().is_removed(it);
         let lacks_quorum =
             self.faults[0].kind == FaultKind::MemberChanges && nodes.iter().any(has_refused);
         let down = nodes.iter().filter(|it| has_refused(it)).count();
@@ -250,7 +251,10 @@ impl Planned {
 
 /// The printed steps that heal a round would end the faults of other steps too.
 fn require_health(cluster: &Cluster) -> StepResult {
-    let active = cluster.network_faults().borrow().first().cloned();
+    let active = cluster
+        .links()
+        .ok()
+        .and_then(|it| it.faults().into_iter().next());
     let mut down = managed(cluster, |it| !it.is_running());
     down.retain(|node| !stays_down(cluster, node));
     let problem = match (down.first(), active) {
@@ -281,14 +285,14 @@ pub(super) fn available(cluster: &Cluster) -> Vec<NodeName> {
 /// Whether it was removed, or is down with damaged data as the scenario allows.
 fn stays_down(cluster: &Cluster, node: &NodeName) -> bool {
     let is_down = cluster.node(node).is_ok_and(|it| it.state.is_down());
-    cluster.is_removed(node) || is_down && cluster.may_refuse(node)
+    cluster.membership().is_removed(node) || is_down && cluster.supervision().may_refuse(node)
 }
 
 /// Fewer than half of the members, and the same for all schedules of a scenario.
 fn minority(context: &Context) -> Vec<NodeName> {
     let mut nodes = managed(&context.cluster, |_| true);
     context.random(&"damaged nodes").shuffle(&mut nodes);
-    nodes.retain(|node| !context.cluster.is_removed(node));
+    nodes.retain(|node| !context.cluster.membership().is_removed(node));
     nodes.truncate(nodes.len().saturating_sub(1) / 2);
     nodes
 }

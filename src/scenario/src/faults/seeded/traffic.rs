@@ -19,7 +19,7 @@ impl Round {
             return Ok(None);
         }
         if !self.scope.is_default() {
-            return Ok(Some(cluster.link_counters().await?));
+            return Ok(Some(cluster.links()?.counters().await?));
         }
         let nodes = cluster.running();
         let is_product =
@@ -35,7 +35,7 @@ impl Round {
         baseline: &Counters,
         victims: &[NodeName],
     ) -> StepResult<bool> {
-        let counters = cluster.link_counters().await?;
+        let counters = cluster.links()?.counters().await?;
         let busy = counters
             .links()
             .filter(|(from, to, link)| link.sent > baseline.link(from, to).sent);
