@@ -43,7 +43,7 @@ pub(crate) struct Needed {
 }
 
 /// The operations that a checker judges. Only they are evidence.
-struct Judged<'a> {
+pub(crate) struct Judged<'a> {
     history: &'a History,
     registers: Vec<&'a Register>,
 }
@@ -90,14 +90,12 @@ impl History {
             .map(|key| Gap::UncheckedKey(key.to_owned()))
             .or_else(|| judged.gap_of_faults());
         let gap = gap.or_else(|| judged.gap_of_successes(since_us));
-        match self.kind() {
-            ClientKind::Keys => gap.or_else(|| judged.gap_of_keys()).or_else(of_nodes),
+        let of_kind = || (self.kind().rules().gap)(self, &judged);
+        if self.kind() == ClientKind::Keys {
+            gap.or_else(of_kind).or_else(of_nodes)
+        } else {
             // Their own gaps take the longest to find.
-            ClientKind::Transactions => gap
-                .or_else(of_nodes)
-                .or_else(|| self.gap_of_transactions(judged.counts_since(0))),
-            ClientKind::Logs => gap.or_else(of_nodes).or_else(|| self.gap_of_logs()),
-            ClientKind::Queues => gap.or_else(of_nodes).or_else(|| self.gap_of_queues()),
+            gap.or_else(of_nodes).or_else(of_kind)
         }
     }
 
@@ -248,7 +246,7 @@ impl Judged<'_> {
         calls.filter(move |it| it.client.is_some() && it.begin_us >= begin_us)
     }
 
-    fn counts_since(&self, begin_us: u64) -> Counts {
+    pub(crate) fn counts_since(&self, begin_us: u64) -> Counts {
         let mut counts = Counts::default();
         self.since(begin_us).for_each(|it| counts.add(it));
         counts
@@ -293,7 +291,7 @@ impl Judged<'_> {
         (lately.reads.min(lately.writes) == 0).then_some(Gap::Unavailable)
     }
 
-    fn gap_of_keys(&self) -> Option<Gap> {
+    pub(crate) fn gap_of_keys(&self) -> Option<Gap> {
         let entries = || self.registers.iter().flat_map(|it| &it.entries);
         let swaps = || entries().filter(|it| it.client.is_some() && it.kind == Kind::Cas);
         if !self.registers.iter().any(|it| it.has_contention()) {

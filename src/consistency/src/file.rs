@@ -10,14 +10,12 @@ use smol_str::{SmolStr, format_smolstr};
 use thiserror::Error;
 
 use crate::{
-    Action, ClientKind, FaultSpan, History, Isolation, ListAction, OPERATIONS_MAX, Operation,
-    Outcome, coverage::Needed, history::Entry,
+    Action, CLIENT_KINDS, ClientKind, FaultSpan, History, Isolation, ListAction, OPERATIONS_MAX,
+    Operation, Outcome, coverage::Needed, history::Entry,
 };
 
 /// The latest version of the text form, which is in its header.
-const FORMAT_VERSION: u64 = 3;
-/// The version of a history without queues.
-const VERSION_OF_LISTS: u64 = 2;
+const FORMAT_VERSION: u64 = CLIENT_KINDS[CLIENT_KINDS.len() - 1].rules().format_version;
 /// The version of a history without deletes, transactions and logs.
 const VERSION_OF_KEYS: u64 = 1;
 
@@ -146,8 +144,7 @@ impl History {
         let header = Line::History(Header {
             version: match self.kind() {
                 ClientKind::Keys if !entries.any(Entry::is_delete) => VERSION_OF_KEYS,
-                ClientKind::Queues => FORMAT_VERSION,
-                _ => VERSION_OF_LISTS,
+                kind => kind.rules().format_version,
             },
             lines: self.faults.len() + self.len() + self.final_reads.len(),
             claim: self.claim.clone(),
@@ -158,7 +155,7 @@ impl History {
         let operations = self.operations().map(|it| (it, false));
         let operations = operations.chain(self.final_reads.iter().map(|it| (it.clone(), true)));
         let operations = operations.map(move |(mut operation, is_final)| {
-            change_texts(&mut operation, &mut mask);
+            operation.change_texts(&mut mask);
             operation.error = operation.error.map(|error| masked(&error).into());
             Line::of(operation, is_final)
         });
@@ -235,40 +232,15 @@ impl History {
         if self.kind() == ClientKind::Transactions && !self.of_logs.is_empty() {
             return Err("a history has transactions or logs, not both".to_owned());
         }
-        if self
-            .of_logs
-            .last()
-            .is_some_and(|it| it.action.is_of_queue() != (self.kind() == ClientKind::Queues))
+        if let Some(last) = self.of_logs.last()
+            && last.action.kind() != self.kind()
         {
-            return Err("a history has logs or queues, not both".to_owned());
+            let mut kinds = [last.action.kind(), self.kind()];
+            kinds.sort_by_key(|it| *it as usize);
+            let [one, other] = kinds.map(|it| it.rules().shared);
+            return Err(format!("a history has {one} or {other}, not both"));
         }
         Ok(())
-    }
-}
-
-/// Calls `change` with each key and value of `operation`.
-fn change_texts(operation: &mut Operation, change: &mut impl FnMut(&mut SmolStr)) {
-    change(&mut operation.key);
-    match &mut operation.action {
-        Action::Write { value } | Action::Send { value, .. } | Action::Enqueue { value } => {
-            change(value);
-        }
-        Action::Delete => {}
-        Action::Read { value } | Action::Dequeue { value } => value.iter_mut().for_each(change),
-        Action::Cas { old, value } => [old, value].into_iter().for_each(change),
-        Action::Poll { messages, .. } => messages.iter_mut().for_each(|it| change(&mut it.1)),
-        Action::Transaction { ops } => {
-            for op in ops {
-                match op {
-                    ListAction::Append { key, value } => {
-                        [key, value].into_iter().for_each(&mut *change);
-                    }
-                    ListAction::Read { key, value } => {
-                        value.iter_mut().chain([key]).for_each(&mut *change);
-                    }
-                }
-            }
-        }
     }
 }
 

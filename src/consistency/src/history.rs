@@ -6,7 +6,7 @@ use indexmap::{IndexMap, IndexSet};
 use smol_str::SmolStr;
 
 use crate::{
-    Action, FaultSpan, Isolation, Operation, Outcome, coverage::Needed,
+    Action, ClientKind, FaultSpan, Isolation, Operation, Outcome, coverage::Needed,
     linearizable::search::Cache, transactions::Transactions,
 };
 
@@ -24,7 +24,7 @@ pub(crate) const NEVER: u64 = u64::MAX;
 pub struct History {
     pub(crate) keys: IndexMap<SmolStr, Register>,
     pub(crate) transactions: Transactions,
-    /// The operations on all logs, or on all queues.
+    /// The operations of any other kind, such as those on logs or on queues.
     pub(crate) of_logs: Vec<Operation>,
     pub(crate) nodes: IndexSet<SmolStr>,
     /// The number of an error is its index plus one.
@@ -45,40 +45,6 @@ pub struct History {
     /// If it was imported, the value that [`ABSENT`] stands for, unless that is `nil`.
     pub(crate) initial_value: Option<SmolStr>,
     len: usize,
-}
-
-/// What the clients of a history do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClientKind {
-    /// They read, write and swap single keys.
-    Keys,
-    /// They run transactions on lists.
-    Transactions,
-    /// They send to logs, and poll them.
-    Logs,
-    /// They enqueue to queues, and dequeue from them.
-    Queues,
-}
-
-/// All kinds, in the order of their declaration.
-pub const CLIENT_KINDS: [ClientKind; 4] = [
-    ClientKind::Keys,
-    ClientKind::Transactions,
-    ClientKind::Logs,
-    ClientKind::Queues,
-];
-
-impl ClientKind {
-    /// For messages: what clients of this kind do, and what they share.
-    #[doc(hidden)]
-    pub fn words(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Keys => ("use single keys", "keys"),
-            Self::Transactions => ("run transactions", "lists"),
-            Self::Logs => ("use logs", "logs"),
-            Self::Queues => ("use queues", "queues"),
-        }
-    }
 }
 
 /// Identifies an operation that has begun.
@@ -168,10 +134,7 @@ impl History {
                 let index = self.transactions.push(Call { error, ..call }, ops);
                 return Ticket(Slot::Transaction(index));
             }
-            Action::Send { .. }
-            | Action::Poll { .. }
-            | Action::Enqueue { .. }
-            | Action::Dequeue { .. } => {
+            _ => {
                 self.of_logs.push(operation.clone());
                 return Ticket(Slot::Log(self.of_logs.len() - 1));
             }
@@ -261,13 +224,7 @@ impl History {
             Slot::Log(index) => {
                 let operation = &mut self.of_logs[index];
                 (operation.outcome, operation.end_us) = (outcome, Some(end_us));
-                if let Some(
-                    done @ (Action::Send { .. }
-                    | Action::Poll { .. }
-                    | Action::Enqueue { .. }
-                    | Action::Dequeue { .. }),
-                ) = done
-                {
+                if let Some(done) = done.filter(|it| it.kind() == operation.action.kind()) {
                     operation.action = done.clone();
                 }
             }
@@ -277,14 +234,10 @@ impl History {
     /// The kind of its clients, by the operations that it has.
     pub fn kind(&self) -> ClientKind {
         if !self.transactions.all.is_empty() {
-            ClientKind::Transactions
-        } else if self.of_logs.is_empty() {
-            ClientKind::Keys
-        } else if self.of_logs[0].action.is_of_queue() {
-            ClientKind::Queues
-        } else {
-            ClientKind::Logs
+            return ClientKind::Transactions;
         }
+        let first = self.of_logs.first();
+        first.map_or(ClientKind::Keys, |it| it.action.kind())
     }
 
     /// Begins those of the `active` faults that are new, and ends all others.

@@ -82,7 +82,7 @@ impl Claim {
                         Self::Isolated(isolation).violations(history)
                     }
                     ClientKind::Keys | ClientKind::Transactions => Vec::new(),
-                    ClientKind::Logs | ClientKind::Queues => only(history.anomalies(), &|it| {
+                    _ => only(history.anomalies(), &|it| {
                         it != LostWrite && (it != DoubledWrite || history.forbids_doubles)
                     }),
                 });
@@ -113,13 +113,7 @@ impl Claim {
 impl History {
     /// The first violation of each kind that the checker of its clients finds. Transactions are held to the strongest level.
     pub fn anomalies(&self) -> Vec<Violation> {
-        let strongest = Isolation::STRICTLY_SERIALIZABLE;
-        match self.kind() {
-            ClientKind::Keys => self.violations(),
-            ClientKind::Transactions => self.check_transactions(strongest).violations,
-            ClientKind::Logs => self.log_violations(),
-            ClientKind::Queues => self.queue_violations(),
-        }
+        (self.kind().rules().anomalies)(self)
     }
 
     /// Judges `claim`. A violation or a loss is certain with any amount of `evidence`, so it comes before a gap.

@@ -9,7 +9,7 @@ use std::{collections::HashSet, mem::discriminant};
 pub(crate) use self::account::Account;
 pub use self::account::Losses;
 use crate::{
-    Action, Anomaly, History, ListAction, Operation, Outcome, Violation,
+    Action, Anomaly, ClientKind, History, ListAction, Operation, Outcome, Violation,
     history::{Entry, Register},
 };
 
@@ -76,8 +76,8 @@ impl History {
                 _ => _ = read.insert(operation.key.as_str()),
             }
         }
-        let mut all = self.lists().chain(self.logs()).chain(self.queues());
-        all.find(|key| !read.contains(key))
+        let all = (self.kind().rules().to_read)(self);
+        all.into_iter().find(|key| !read.contains(key))
     }
 
     pub(crate) fn answered_final_reads(&self) -> impl Iterator<Item = &Operation> {
@@ -128,14 +128,17 @@ impl History {
     }
 
     fn accounts(&self) -> Vec<Account<'_>> {
-        let of_keys = self
-            .answered_final_reads()
-            .filter_map(|read| self.account_of_key(read));
-        of_keys
-            .chain(self.accounts_of_lists())
-            .chain(self.accounts_of_logs())
-            .chain(self.accounts_of_queues())
-            .collect()
+        // Steps can use single keys beside clients of any kind.
+        let mut accounts = self.accounts_of_keys();
+        if self.kind() != ClientKind::Keys {
+            accounts.extend((self.kind().rules().accounts)(self));
+        }
+        accounts
+    }
+
+    pub(crate) fn accounts_of_keys(&self) -> Vec<Account<'_>> {
+        let reads = self.answered_final_reads();
+        reads.filter_map(|read| self.account_of_key(read)).collect()
     }
 
     fn account_of_key<'a>(&self, read: &'a Operation) -> Option<Account<'a>> {

@@ -42,6 +42,19 @@ pub struct Operation {
     pub end_us: Option<u64>,
 }
 
+/// What the clients of a history do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClientKind {
+    /// They read, write and swap single keys.
+    Keys,
+    /// They run transactions on lists.
+    Transactions,
+    /// They send to logs, and poll them.
+    Logs,
+    /// They enqueue to queues, and dequeue from them.
+    Queues,
+}
+
 /// What an operation does to its key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "snake_case")]
@@ -243,6 +256,32 @@ impl Operation {
         begun.by(self.client).ended(Outcome::Unknown, at_us)
     }
 
+    /// Calls `change` with each key and value.
+    pub(crate) fn change_texts(&mut self, change: &mut impl FnMut(&mut SmolStr)) {
+        change(&mut self.key);
+        match &mut self.action {
+            Action::Write { value } | Action::Send { value, .. } | Action::Enqueue { value } => {
+                change(value);
+            }
+            Action::Delete => {}
+            Action::Read { value } | Action::Dequeue { value } => value.iter_mut().for_each(change),
+            Action::Cas { old, value } => [old, value].into_iter().for_each(change),
+            Action::Poll { messages, .. } => messages.iter_mut().for_each(|it| change(&mut it.1)),
+            Action::Transaction { ops } => {
+                for op in ops {
+                    match op {
+                        ListAction::Append { key, value } => {
+                            [key, value].into_iter().for_each(&mut *change);
+                        }
+                        ListAction::Read { key, value } => {
+                            value.iter_mut().chain([key]).for_each(&mut *change);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
     /// Its key, or the first one of its transaction.
     pub(crate) fn first_key(&self) -> &SmolStr {
         match &self.action {
@@ -253,6 +292,19 @@ impl Operation {
 }
 
 impl Action {
+    /// The kind of the clients that perform it.
+    #[doc(hidden)]
+    pub fn kind(&self) -> ClientKind {
+        match self {
+            Self::Write { .. } | Self::Read { .. } | Self::Cas { .. } | Self::Delete => {
+                ClientKind::Keys
+            }
+            Self::Transaction { .. } => ClientKind::Transactions,
+            Self::Send { .. } | Self::Poll { .. } => ClientKind::Logs,
+            Self::Enqueue { .. } | Self::Dequeue { .. } => ClientKind::Queues,
+        }
+    }
+
     /// The one value that it writes, sends or has read.
     pub fn value(&self) -> Option<&str> {
         match self {
@@ -266,7 +318,7 @@ impl Action {
     }
 
     pub(crate) fn is_of_queue(&self) -> bool {
-        matches!(self, Self::Enqueue { .. } | Self::Dequeue { .. })
+        self.kind() == ClientKind::Queues
     }
 
     /// Whether it changes nothing, or is a dequeue.

@@ -188,11 +188,7 @@ impl fmt::Display for Violation {
                 }
                 _ => meaning,
             };
-            let noun = match &self.operations[0].action {
-                Action::Send { .. } | Action::Poll { .. } => "log",
-                action if action.is_of_queue() => "queue",
-                _ => "key",
-            };
+            let noun = self.operations[0].action.kind().rules().noun;
             write!(
                 f,
                 "the history shows {name}{term} of {noun} {key}: {meaning}"
