@@ -342,7 +342,7 @@ impl Application for FileApp {
             return Ok(Probe::NotYet(seen));
         }
         if node.is_managed()
-            && let Err(seen) = client.finish_start().await
+            && let Err(seen) = client.starts().finish_start().await
         {
             return Ok(Probe::NotYet(seen));
         }

@@ -37,24 +37,36 @@ pub fn releases_of(node: &NodeHandle) -> Vec<String> {
     releases.unwrap_or_default()
 }
 
+/// Sends the requests around the starts of one node.
+pub(super) struct Starts<'a> {
+    client: &'a NodeClient,
+}
+
 impl NodeClient {
+    pub(super) fn starts(&self) -> Starts<'_> {
+        Starts { client: self }
+    }
+}
+
+impl Starts<'_> {
     /// Sends the entries of `after_start` that have not succeeded since the last start.
     ///
     /// # Errors
     /// The first that fails.
     pub(super) async fn finish_start(&self) -> Result<(), String> {
-        let (name, start) = (self.node().name(), self.node().incarnation);
-        let progress = self.cluster.with_node(name, |it| it.after_start);
+        let (name, start) = (self.client.node().name(), self.client.node().incarnation);
+        let progress = self.client.cluster.with_node(name, |it| it.after_start);
         let done = progress.filter(|it| it.0 == start).map_or(0, |it| it.1);
-        for (index, request) in self.file.after_start.iter().enumerate().skip(done) {
+        for (index, request) in self.client.file.after_start.iter().enumerate().skip(done) {
             // In the first start, `setup` has not run yet.
             if results_in(request)
                 .iter()
-                .all(|name| self.cluster.results().contains_key(name))
+                .all(|name| self.client.cluster.results().contains_key(name))
             {
                 self.send_for_setup(request, ANSWER_WITHIN).await?;
             }
-            self.cluster
+            self.client
+                .cluster
                 .with_node(name, |it| it.after_start = Some((start, index + 1)));
         }
         Ok(())
@@ -65,7 +77,7 @@ impl NodeClient {
     /// # Errors
     /// The first that fails.
     pub(super) async fn run_setup(&self, within: Duration) -> Result<(), String> {
-        for entry in &self.file.setup {
+        for entry in &self.client.file.setup {
             let answer = self.send_for_setup(&entry.request, within).await?;
             let Some(name) = &entry.name else { continue };
             let text = result_of(&entry.request, answer);
@@ -75,7 +87,10 @@ impl NodeClient {
             if entry.is_secret {
                 readable::conceal(&text);
             }
-            self.cluster.results().insert(name.clone(), text.into());
+            self.client
+                .cluster
+                .results()
+                .insert(name.clone(), text.into());
         }
         Ok(())
     }
@@ -85,7 +100,7 @@ impl NodeClient {
     /// # Errors
     /// The first that fails.
     pub(super) async fn run_reset(&self, within: Duration) -> Result<(), String> {
-        for request in &self.file.reset {
+        for request in &self.client.file.reset {
             let sent = self.send_for_setup(request, within).await;
             sent.map_err(|error| format!("`reset` failed: {error}"))?;
         }
@@ -97,7 +112,7 @@ impl NodeClient {
     /// # Errors
     /// A request that fails.
     pub(super) async fn tell_stub(&self, request: &str, within: Duration) -> Result<(), String> {
-        if self.file.is_stub() {
+        if self.client.file.is_stub() {
             self.send_for_setup(&Request::parse(request)?, within)
                 .await?;
         }
@@ -106,7 +121,7 @@ impl NodeClient {
 
     /// A report can do without the version, so a failure is only noted there.
     pub(super) async fn ask_release(&self) {
-        let Some(request) = &self.file.release else {
+        let Some(request) = &self.client.file.release else {
             return;
         };
         let release = match self.send_for_setup(request, ANSWER_WITHIN).await {
@@ -114,13 +129,14 @@ impl NodeClient {
             Err(error) => format!("unknown: {error}"),
         };
         let release = readable::line(&shortened(&readable::masked(&release), RELEASE_CHARS_MAX));
-        self.cluster
-            .with_node(self.node().name(), |it| it.releases.push(release));
+        self.client
+            .cluster
+            .with_node(self.client.node().name(), |it| it.releases.push(release));
     }
 
     /// Polls the checks until all have held for the time `hold_for`. If they do not, returns the last that failed.
     pub(super) async fn failed_check(&self, hold_for: Duration) -> Option<FailedCheck> {
-        if self.file.checks.is_empty() {
+        if self.client.file.checks.is_empty() {
             return None;
         }
         let deadline = Instant::now() + CHECKS_HOLD_WITHIN;
@@ -138,9 +154,11 @@ impl NodeClient {
     }
 
     async fn first_failed_check(&self) -> Option<FailedCheck> {
-        let variables = self.variables(&Variables::new());
-        for (name, check) in &self.file.checks {
-            let probed = check.probe(self, &variables, None, PortAccess::Proxy).await;
+        let variables = self.client.variables(&Variables::new());
+        for (name, check) in &self.client.file.checks {
+            let probed = check
+                .probe(self.client, &variables, None, PortAccess::Proxy)
+                .await;
             let is_answered = probed.is_ok();
             let seen = match (probed, check) {
                 (Ok(Probe::Ready), _) => continue,
@@ -159,7 +177,9 @@ impl NodeClient {
 
     async fn send_for_setup(&self, request: &Request, within: Duration) -> Result<Answer, String> {
         let variables = Variables::new();
-        let sent = self.send_confirmed_for(Purpose::Setup, request, &variables, within);
+        let sent = self
+            .client
+            .send_confirmed_for(Purpose::Setup, request, &variables, within);
         Box::pin(sent).await
     }
 }

@@ -204,14 +204,15 @@ impl Provisioning for FileApp {
             let client = self.client(node);
             // Kinds that inherit the list share it.
             if self.cluster.begin_setup(client.file.setup_origin) {
-                client.run_setup(within).await?;
+                client.starts().run_setup(within).await?;
             }
         }
         for node in nodes.iter().filter(|node| node.state.is_running()) {
             let client = self.client(node);
-            client.ask_release().await;
+            client.starts().ask_release().await;
             // Otherwise a mistake in a check would be blamed on a recovery.
-            if let Some(FailedCheck { name, seen, .. }) = client.failed_check(Duration::ZERO).await
+            if let Some(FailedCheck { name, seen, .. }) =
+                client.starts().failed_check(Duration::ZERO).await
             {
                 return Err(
                     format!("the check {name} fails on {node} before any fault: {seen}").into(),
@@ -222,7 +223,7 @@ impl Provisioning for FileApp {
     }
 
     async fn failed_check(&self, node: &NodeHandle) -> Option<FailedCheck> {
-        self.client(node).failed_check(CHECKED_FOR).await
+        self.client(node).starts().failed_check(CHECKED_FOR).await
     }
 
     fn set_first_start(&self, node: &NodeName, is_first: bool) -> bool {
@@ -260,12 +261,18 @@ impl Provisioning for FileApp {
         let mut done = BTreeSet::new();
         for client in nodes.iter().map(|node| self.client(node)) {
             if may_change {
-                client.tell_stub("DELETE /_stub/requests", within).await?;
+                client
+                    .starts()
+                    .tell_stub("DELETE /_stub/requests", within)
+                    .await?;
             }
-            client.tell_stub("PUT /_stub/scenario", within).await?;
+            client
+                .starts()
+                .tell_stub("PUT /_stub/scenario", within)
+                .await?;
             // Kinds that inherit the list share it.
             if may_change && done.insert(client.file.reset_origin) {
-                client.run_reset(within).await?;
+                client.starts().run_reset(within).await?;
             }
         }
         Ok(())
@@ -273,7 +280,10 @@ impl Provisioning for FileApp {
 
     async fn end_lease(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
         for client in nodes.iter().map(|node| self.client(node)) {
-            client.tell_stub("DELETE /_stub/scenario", within).await?;
+            client
+                .starts()
+                .tell_stub("DELETE /_stub/scenario", within)
+                .await?;
         }
         Ok(())
     }
