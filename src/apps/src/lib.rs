@@ -30,8 +30,7 @@ pub use node::{
     },
     driver::renew_drivers,
     keys::{
-        KeyConnection, KeyError,
-        answerers::with_answerers,
+        KeyClient, KeyConnection, KeyError,
         doubts::{doubt_of_write, has_asked_to_wait, unknown_since},
         padding::{LARGEST_VALUE, pad_values},
     },

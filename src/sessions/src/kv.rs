@@ -28,9 +28,9 @@ pub(crate) mod writer;
 
 pub use file::FileKv;
 pub use observer::ReplicaObserver;
-pub use port::{KvError, KvFeature, Read, ReplicatedKv};
+pub use port::{KvError, KvFeature, Performed, Read, ReplicatedKv};
 pub use session::KvSession;
-pub use trellis_consistency::{Anomaly, ClientKind, Isolation, ListAction, Offset};
+pub use trellis_consistency::{Action, Anomaly, ClientKind, Isolation, ListAction, Offset};
 pub use view::{MemberView, ReplicaView};
 pub use voters::MemberChange;
 pub use writer::WriteCounts;

@@ -23,19 +23,12 @@ pub(crate) enum KeyAccess {
 /// A `[client]` table with a request for each operation.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyRequests {
-    /// It has both `write` and `read`, or neither.
-    pub(crate) write: Option<Request>,
-    pub(crate) read: Option<Request>,
-    pub(crate) local_read: Option<Request>,
-    pub(crate) cas: Option<Request>,
-    pub(crate) delete: Option<Request>,
-    pub(crate) transaction: Option<Request>,
+    /// Never empty.
+    pub(crate) kinds: Vec<ClientKind>,
+    /// By their keys in the file, such as `write` or `enqueue`. It has both `write` and `read`, or neither.
+    pub(crate) requests: BTreeMap<&'static str, Request>,
     pub(crate) transaction_console: Option<Console>,
-    pub(crate) send: Option<Request>,
-    pub(crate) poll: Option<Request>,
     pub(crate) log_console: Option<Console>,
-    pub(crate) enqueue: Option<Request>,
-    pub(crate) dequeue: Option<Request>,
     pub(crate) signs: Signs,
     /// Whether redirects to other nodes are followed.
     pub(crate) follows_redirects: bool,
@@ -109,14 +102,9 @@ impl Sign {
 
 impl KeyAccess {
     pub(crate) fn serves(&self, kind: ClientKind) -> bool {
-        match (self, kind) {
-            (Self::Driver(driver), _) => driver.kinds.contains(&kind),
-            (Self::Requests(it), ClientKind::Keys) => it.write.is_some(),
-            (Self::Requests(it), ClientKind::Transactions) => {
-                it.transaction.is_some() || it.transaction_console.is_some()
-            }
-            (Self::Requests(it), ClientKind::Logs) => it.send.is_some() || it.log_console.is_some(),
-            (Self::Requests(it), ClientKind::Queues) => it.enqueue.is_some(),
+        match self {
+            Self::Requests(keys) => keys.kinds.contains(&kind),
+            Self::Driver(driver) => driver.kinds.contains(&kind),
         }
     }
 }
@@ -131,7 +119,7 @@ impl AppFile {
     /// Whether each of its `[client]` tables has a compare-and-swap.
     pub fn has_cas(&self) -> bool {
         self.each_client(|client| match client {
-            KeyAccess::Requests(keys) => keys.cas.is_some(),
+            KeyAccess::Requests(keys) => keys.requests.contains_key("cas"),
             KeyAccess::Driver(driver) => driver.has_cas,
         })
     }
@@ -140,7 +128,7 @@ impl AppFile {
     #[doc(hidden)]
     pub fn has_delete(&self) -> bool {
         self.each_client(|client| match client {
-            KeyAccess::Requests(keys) => keys.delete.is_some(),
+            KeyAccess::Requests(keys) => keys.requests.contains_key("delete"),
             KeyAccess::Driver(driver) => driver.has_delete,
         })
     }

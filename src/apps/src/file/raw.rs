@@ -15,7 +15,7 @@ use trellis_settings::{FileVersion, deserialize_duration};
 pub(super) use self::{
     administration::{RawFault, RawMembership},
     chain_driver::RawChainDriver,
-    client::{RawClient, RawDriver, RawLog, RawTransaction},
+    client::{CLIENT_TABLES, DRIVER_FLAGS, RawClient, RawDriver, RawLog, RawTransaction},
 };
 pub(super) use super::spanned::Spanned;
 use crate::file::{promises::Promises, replica::ReplicaField};

@@ -1,29 +1,28 @@
 //! Operations on keys, lists, logs and queues, by the `[client]` table of an application file.
 
-pub(crate) mod answerers;
 mod call;
 mod classify;
 mod console;
 pub(crate) mod doubts;
-mod lists;
 pub(crate) mod missing;
 pub(crate) mod operands;
 pub(crate) mod padding;
 mod requests;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use node_http::Connections;
 use parking_lot::Mutex;
 use serde_json::Value;
 use thiserror::Error;
 use trellis_clock::timeout;
-use trellis_consistency::ClientKind;
-use trellis_requests::{RequestError, is_only_error, shortened};
+use trellis_consistency::{Action, ClientKind};
+use trellis_domain::NodeName;
+use trellis_requests::{RequestError, is_only_error, json, shortened};
 
 pub(super) use self::call::probe;
 use self::{
-    call::Call,
+    call::{Call, READ, Unexpected, with_result},
     classify::{Class, Doubt, Said, classify},
     requests::Outcome,
 };
@@ -92,10 +91,11 @@ pub enum KeyError {
     Other(String),
 }
 
-const PROBE: Call<'_> = Call::Read {
-    key: PROBE_KEY,
-    is_local: true,
-};
+/// The operations of `[client]` on one node.
+pub struct KeyClient {
+    client: NodeClient,
+    answerers: Mutex<BTreeSet<NodeName>>,
+}
 
 impl NodeClient {
     /// The same client, with `connection` for the operations on keys. Without one, each of them starts a driver.
@@ -105,53 +105,90 @@ impl NodeClient {
         self
     }
 
-    /// Writes a key by `client.write`.
+    /// A number that is equal for nodes with the same `[client]` table.
+    #[doc(hidden)]
+    pub fn client_table(&self) -> Option<usize> {
+        self.file.client_origin
+    }
+
+    /// The client for the operations of its `[client]` table.
+    #[doc(hidden)]
+    pub fn keys(self) -> KeyClient {
+        KeyClient {
+            client: self,
+            answerers: Mutex::default(),
+        }
+    }
+}
+
+impl KeyClient {
+    /// Performs `action` on a key, a log or a queue. Returns it with its results; none for a swap that has found another value.
     ///
     /// # Errors
-    /// The write was not acknowledged.
-    pub async fn write_key(&self, key: &str, value: &str) -> Result<(), KeyError> {
-        let value = &self.cluster.padded(value);
-        self.perform(Call::Write { key, value }).await.map(drop)
+    /// It was not acknowledged, or the response has no result.
+    pub async fn perform(&self, key: &str, action: &Action) -> Result<Option<Action>, KeyError> {
+        let sent = self.client.cluster.padded_action(action);
+        let result = self.send(Call::new(key, &sent)).await?;
+        let result = match (action, result) {
+            (Action::Read { .. }, Value::String(text)) => {
+                self.client.cluster.unpadded(&text).into()
+            }
+            (_, result) => result,
+        };
+        with_result(action.clone(), &result).map_err(|it| self.unexpected(&it, &result))
     }
 
     /// Reads a key by `client.read`, or with `is_local` by `client.local_read` if the file has it.
     ///
     /// # Errors
     /// The answer shows neither a value nor its absence.
-    pub async fn read_key(&self, key: &str, is_local: bool) -> Result<Option<String>, KeyError> {
-        let value = self.perform(Call::Read { key, is_local }).await?;
-        Ok(value.as_str().map(|text| self.cluster.unpadded(text)))
+    pub async fn read(&self, key: &str, is_local: bool) -> Result<Option<String>, KeyError> {
+        let call = Call {
+            key,
+            action: &READ,
+            is_local,
+        };
+        let value = self.send(call).await?;
+        Ok(value
+            .as_str()
+            .map(|text| self.client.cluster.unpadded(text)))
     }
 
-    /// Sets a key to `value` if it has the value `old`, by `client.cas`. Returns whether it had.
-    ///
-    /// # Errors
-    /// The answer is not a boolean, 1 or 0, and not listed in `client.mismatch`.
-    pub async fn swap_key(&self, key: &str, old: &str, value: &str) -> Result<bool, KeyError> {
-        let (old, value) = (&self.cluster.padded(old), &self.cluster.padded(value));
-        Ok(self.perform(Call::Swap { key, old, value }).await? == true)
+    /// The nodes that have answered its operations, if the file follows redirects.
+    pub fn into_answerers(self) -> BTreeSet<NodeName> {
+        self.answerers.into_inner()
     }
 
-    /// Deletes a key by `client.delete`.
-    ///
-    /// # Errors
-    /// As for [`Self::write_key`].
-    #[doc(hidden)]
-    pub async fn delete_key(&self, key: &str) -> Result<(), KeyError> {
-        self.perform(Call::Delete { key }).await.map(drop)
+    /// A client for the requests that Trellis adds to an operation, whose nodes are no evidence for it.
+    fn aside(&self) -> Self {
+        self.client.clone().keys()
+    }
+
+    /// A driver must keep to its protocol. A node may answer anything during a fault.
+    fn unexpected(&self, form: &Unexpected, result: &Value) -> KeyError {
+        let result = json::shown_up_to(result, SHOWN_CHARS_MAX);
+        let text = format!(
+            "{} gave {result}; expected {}",
+            form.operation, form.expected
+        );
+        match self.client.driver() {
+            Some(_) => KeyError::Driver(format!("the driver is wrong: {text}")),
+            None => KeyError::Other(text),
+        }
     }
 
     /// Waits until its connection has a driver that has started, if the file has one. Cancel-safe.
     ///
     /// # Errors
     /// The driver is broken, or has not answered `within` this time or its own limit.
-    #[doc(hidden)]
     pub async fn connect(&self, within: Option<Duration>) -> Result<(), KeyError> {
-        if let (Some(connection), Some(driver)) = (&self.connection, self.driver())
-            && !self.file.is_serverless
+        if let (Some(connection), Some(driver)) = (&self.client.connection, self.client.driver())
+            && !self.client.file.is_serverless
         {
             let within = within.unwrap_or(PATIENT_WITHIN);
-            let lease = self.lease_driver(&connection.drivers, probe(driver), within);
+            let lease = self
+                .client
+                .lease_driver(&connection.drivers, probe(driver), within);
             lease.await?.release();
         }
         Ok(())
@@ -161,19 +198,19 @@ impl NodeClient {
     ///
     /// # Errors
     /// Why it does not `within` this time.
-    #[doc(hidden)]
-    pub async fn probe_keys(&self, within: Duration) -> Result<(), String> {
-        let access = self.file.client.as_ref();
+    pub async fn probe(&self, within: Duration) -> Result<(), String> {
+        let access = self.client.file.client.as_ref();
         if access.is_some_and(|it| !it.serves(ClientKind::Keys)) {
             return Ok(());
         }
         self.connect(Some(within))
             .await
             .map_err(|it| it.to_string())?;
+        let call = Call::local_read(PROBE_KEY);
         let asked = async {
             match access {
-                Some(KeyAccess::Requests(keys)) => self.probe_by_request(keys, PROBE).await,
-                _ => self.perform(PROBE).await.map(drop),
+                Some(KeyAccess::Requests(keys)) => self.probe_by_request(keys, call).await,
+                _ => self.send(call).await.map(drop),
             }
         };
         match timeout(within, asked).await {
@@ -186,18 +223,12 @@ impl NodeClient {
         }
     }
 
-    /// A number that is equal for nodes with the same `[client]` table.
-    #[doc(hidden)]
-    pub fn client_table(&self) -> Option<usize> {
-        self.file.client_origin
-    }
-
     /// The value of `call`, as [`Class::Value`] has it; `null` for a missing key.
-    async fn perform(&self, call: Call<'_>) -> Result<Value, KeyError> {
-        if let Some(console) = self.console(call.kind()) {
+    async fn send(&self, call: Call<'_>) -> Result<Value, KeyError> {
+        if let Some(console) = self.console(call.action.kind()) {
             return Box::pin(self.by_console(console, call)).await;
         }
-        match &self.file.client {
+        match &self.client.file.client {
             Some(KeyAccess::Requests(keys)) => self.by_request(keys, call).await,
             Some(KeyAccess::Driver(driver)) => self.by_driver(driver, call).await,
             None => Err(KeyError::Other(
@@ -207,15 +238,17 @@ impl NodeClient {
     }
 
     async fn by_driver(&self, driver: &DriverCommand, call: Call<'_>) -> Result<Value, KeyError> {
-        let connection = self.connection.clone().unwrap_or_default();
+        let connection = self.client.connection.clone().unwrap_or_default();
         let (within, operation) = (connection.answer_within(), call.to_json());
-        let reply = if self.file.is_serverless {
+        let reply = if self.client.file.is_serverless {
             let unanswered = |error: RequestError| KeyError::NoAnswer(error.to_string());
-            let reply = timeout(within, self.ask_in_node(&operation)).await;
+            let reply = timeout(within, self.client.ask_in_node(&operation)).await;
             reply.map(|it| it.map_err(unanswered))
         } else {
             let free_within = driver.start_within.saturating_add(within);
-            let lease = self.lease_driver(&connection.drivers, probe(driver), free_within);
+            let lease = self
+                .client
+                .lease_driver(&connection.drivers, probe(driver), free_within);
             timeout(within, lease.await?.ask(&operation)).await
         };
         let late = |_| {
@@ -232,7 +265,7 @@ impl NodeClient {
         let class = match &reply {
             Reply::Ok(result)
                 if call.operation() == classify::Operation::Write
-                    && self.guesses()
+                    && self.client.guesses()
                     && is_only_error(result.get()) =>
             {
                 Class::Unknown(Doubt::Expected("true or null"))

@@ -98,7 +98,10 @@ impl Client {
             Err(KvError::Unreachable(format!("it is {}", node.state)))
         } else {
             tokio::select! {
-                result = pending.answer(&node, perform(port, &node, &key, &action)) => pending.performed(result),
+                performed = perform(port, &node, &key, &action) => {
+                    pending.performed(&node, &performed);
+                    performed.result
+                }
                 waited = self.give_up() => {
                     drop(pending);
                     Err(KvError::Unreachable(format!("no answer within {:?}", readable::rounded(waited))))

@@ -10,14 +10,15 @@ use std::{
 use futures::future::join_all;
 use parking_lot::Mutex;
 use trellis_apps::{
-    FileApp, ImpliedKeys, KeyConnection, KeyError, NodeClient, ReplicaField, ReplicaState,
+    FileApp, ImpliedKeys, KeyClient, KeyConnection, KeyError, NodeClient, ReplicaField,
+    ReplicaState,
 };
-use trellis_consistency::{ClientKind, ListAction, Offset};
+use trellis_consistency::{Action, CLIENT_KINDS, ClientKind};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_macros::async_trait;
 use trellis_observation::ObservedSource;
 
-use super::{KvError, KvFeature, MemberView, Read, ReplicaView, ReplicatedKv};
+use super::{KvError, KvFeature, MemberView, Performed, Read, ReplicaView, ReplicatedKv};
 
 /// How long a node without a role may take to show that it answers.
 const PROBE_WITHIN: Duration = Duration::from_secs(2);
@@ -57,13 +58,16 @@ impl FileKv {
         self.app.client(node).through(&self.connection)
     }
 
+    fn keys(&self, node: &NodeHandle) -> KeyClient {
+        self.client(node).keys()
+    }
+
     async fn state(&self, node: &NodeHandle) -> Result<ReplicaState, String> {
-        let client = self.client(node);
         if !self.app.file().has_leader() {
             let within = self.answer_within().unwrap_or(PROBE_WITHIN);
-            client.probe_keys(within).await?;
+            self.keys(node).probe(within).await?;
         }
-        client.replica_state().await
+        self.client(node).replica_state().await
     }
 
     fn view_of(&self, mut states: States) -> ReplicaView {
@@ -123,28 +127,10 @@ impl ReplicatedKv for FileKv {
         let seen = self.seen.lock();
         let reports = |field| file.reports(field) && !seen.implied.is_dropped(field);
         let (has, needed) = match feature {
-            KvFeature::Keys if file.has_client() => (
-                file.serves(ClientKind::Keys),
-                "`write` and `read` in each [client] table of its file",
-            ),
-            KvFeature::Keys | KvFeature::Clients => {
-                (file.has_client(), "a [client] table in its file")
-            }
+            KvFeature::Clients => (file.has_client(), "a [client] table in its file"),
             KvFeature::Deletes => (
                 file.has_delete(),
                 "`delete` in each [client] table of its file, or a driver with `delete = true`",
-            ),
-            KvFeature::Transactions => (
-                file.serves(ClientKind::Transactions),
-                "a table `transaction` in each [client] table of its file, or a driver with `transactions = true`",
-            ),
-            KvFeature::Logs => (
-                file.serves(ClientKind::Logs),
-                "a table `log` in each [client] table of its file, or a driver with `log = true`",
-            ),
-            KvFeature::Queues => (
-                file.serves(ClientKind::Queues),
-                "a table `queue` in each [client] table of its file, or a driver with `queue = true`",
             ),
             KvFeature::Leader => (file.has_leader(), "`roles.leader` in its file"),
             KvFeature::Followers => (
@@ -160,6 +146,10 @@ impl ReplicatedKv for FileKv {
                 "`replica.voters` in its file",
             ),
             KvFeature::Membership => (file.has_membership(), "a [membership] table in its file"),
+            _ => {
+                let kind = CLIENT_KINDS.into_iter().find(|it| feature == (*it).into());
+                return file.lacks_clients(kind.expect("each other feature is a kind of client"));
+            }
         };
         (!has).then_some(needed)
     }
@@ -176,13 +166,13 @@ impl ReplicatedKv for FileKv {
     }
 
     async fn connect(&self, node: &NodeHandle, kind: ClientKind) -> Result<(), KvError> {
-        let client = self.client(node);
-        client.connect_console(kind).await.map_err(Self::error)?;
-        client.connect(None).await.map_err(Self::error)
+        let keys = self.keys(node);
+        keys.connect_console(kind).await.map_err(Self::error)?;
+        keys.connect(None).await.map_err(Self::error)
     }
 
     async fn check_aborts(&self, node: &NodeHandle) -> Result<(), KvError> {
-        self.client(node).check_console().await.map_err(Self::error)
+        self.keys(node).check_console().await.map_err(Self::error)
     }
 
     fn request_group(&self, node: &NodeHandle) -> usize {
@@ -194,7 +184,7 @@ impl ReplicatedKv for FileKv {
     }
 
     fn quoting_doubt(&self, node: &NodeHandle, key: &str, value: &str) -> Option<String> {
-        self.client(node).quoting_doubt(key, value)
+        self.keys(node).quoting_doubt(key, value)
     }
 
     fn last_statements(&self) -> Vec<String> {
@@ -220,8 +210,10 @@ impl ReplicatedKv for FileKv {
     }
 
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
-        let written = self.client(node).write_key(key, value).await;
-        written.map_err(Self::error)
+        let write = Action::Write {
+            value: value.into(),
+        };
+        self.perform(node, key, &write).await.result.map(drop)
     }
 
     async fn get(
@@ -230,81 +222,17 @@ impl ReplicatedKv for FileKv {
         key: &str,
         read: Read,
     ) -> Result<Option<String>, KvError> {
-        let value = self.client(node).read_key(key, read == Read::Local).await;
+        let value = self.keys(node).read(key, read == Read::Local).await;
         value.map_err(Self::error)
     }
 
-    async fn swap(
-        &self,
-        node: &NodeHandle,
-        key: &str,
-        old: &str,
-        value: &str,
-    ) -> Result<bool, KvError> {
-        let swapped = self.client(node).swap_key(key, old, value).await;
-        swapped.map_err(Self::error)
-    }
-
-    async fn delete_key(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
-        self.client(node).delete_key(key).await.map_err(Self::error)
-    }
-
-    async fn transact(
-        &self,
-        node: &NodeHandle,
-        ops: &[ListAction],
-    ) -> Result<Vec<Vec<String>>, KvError> {
-        self.client(node).transact(ops).await.map_err(Self::error)
-    }
-
-    async fn send_message(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        value: &str,
-    ) -> Result<Offset, KvError> {
-        let sent = self.client(node).send_message(log, value).await;
-        sent.map_err(Self::error)
-    }
-
-    async fn send_to_log(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        value: &str,
-    ) -> Result<Option<Offset>, KvError> {
-        let sent = self.client(node).send_to_log(log, value).await;
-        sent.map_err(Self::error)
-    }
-
-    async fn poll_messages(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        after: Option<&Offset>,
-    ) -> Result<Vec<(Offset, String)>, KvError> {
-        let polled = self.client(node).poll_messages(log, after).await;
-        polled.map_err(Self::error)
-    }
-
-    async fn enqueue_message(
-        &self,
-        node: &NodeHandle,
-        queue: &str,
-        value: &str,
-    ) -> Result<(), KvError> {
-        self.client(node)
-            .enqueue(queue, value)
-            .await
-            .map_err(Self::error)
-    }
-
-    async fn dequeue_message(
-        &self,
-        node: &NodeHandle,
-        queue: &str,
-    ) -> Result<Option<String>, KvError> {
-        self.client(node).dequeue(queue).await.map_err(Self::error)
+    async fn perform(&self, node: &NodeHandle, key: &str, action: &Action) -> Performed {
+        let keys = self.keys(node);
+        let result = keys.perform(key, action).await.map_err(Self::error);
+        Performed {
+            result,
+            answerers: keys.into_answerers(),
+        }
     }
 
     async fn add_learner(&self, leader: &NodeHandle, _: &NodeHandle) -> Result<(), KvError> {

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use trellis_apps::with_answerers;
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeHandle, NodeName};
 
@@ -98,7 +97,12 @@ impl<'a> FinalReads<'a> {
         let mut round = Round::default();
         for node in nodes {
             let name = node.name();
-            let (read, answerers) = with_answerers(name, Box::pin(read_node(node))).await;
+            store.attempts.lock().answerers.clear();
+            let read = Box::pin(read_node(node)).await;
+            let mut answerers = std::mem::take(&mut store.attempts.lock().answerers);
+            if answerers.is_empty() {
+                answerers.insert(name.clone());
+            }
             let context = format!("cannot read from {node} in the end");
             match read {
                 Ok(()) if purpose == Purpose::Copies && answerers.iter().any(|it| it != name) => {

@@ -1,9 +1,9 @@
 //! The port: a replicated key-value application with a leader.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, mem::discriminant, sync::Arc, time::Duration};
 
 use thiserror::Error;
-use trellis_consistency::{Action, ClientKind, ListAction, Offset};
+use trellis_consistency::{Action, ClientKind};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_macros::async_trait;
 use trellis_observation::ObservedSource;
@@ -43,6 +43,45 @@ pub enum KvError {
     /// Any other error of the node.
     #[error("{0}")]
     Other(String),
+}
+
+/// How an operation has ended.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Performed {
+    /// The action with its results; none for a swap that has found another value.
+    ///
+    /// [`KvError::NotLeader`] stands for any certain refusal or abort. After another error, the operation may have taken effect.
+    pub result: Result<Option<Action>, KvError>,
+    /// The nodes that have answered, which are others after redirects. Empty stands for the node that was asked.
+    pub answerers: BTreeSet<NodeName>,
+}
+
+impl From<Result<Option<Action>, KvError>> for Performed {
+    fn from(result: Result<Option<Action>, KvError>) -> Self {
+        Self {
+            result,
+            answerers: BTreeSet::new(),
+        }
+    }
+}
+
+impl Performed {
+    fn of_read(found: Result<Option<String>, KvError>) -> Self {
+        let read = |value: Option<String>| Action::Read {
+            value: value.map(Into::into),
+        };
+        found.map(read).map(Some).into()
+    }
+
+    /// The value that a read has found.
+    pub(super) fn into_value(self) -> Result<Option<String>, KvError> {
+        Ok(self
+            .result?
+            .as_ref()
+            .and_then(Action::value)
+            .map(str::to_owned))
+    }
 }
 
 /// A part of [`ReplicatedKv`] that an application may lack.
@@ -153,7 +192,7 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether it implements [`ReplicatedKv::swap`].
+    /// Whether [`ReplicatedKv::perform`] takes an [`Action::Cas`].
     fn can_swap(&self) -> bool {
         false
     }
@@ -198,106 +237,23 @@ pub trait ReplicatedKv: Send + Sync + 'static {
         read: Read,
     ) -> Result<Option<String>, KvError>;
 
-    /// Compare-and-swap: sets a key to `value` if it has the value `old`. Returns whether it had.
+    /// Performs `action` on a key, a log or a queue of `node`, without a retry. `key` is empty for a transaction.
     ///
-    /// # Errors
-    /// As for [`ReplicatedKv::put`].
-    async fn swap(
-        &self,
-        node: &NodeHandle,
-        key: &str,
-        old: &str,
-        value: &str,
-    ) -> Result<bool, KvError> {
-        let _ = (node, key, old, value);
-        Err(not_implemented("swap"))
-    }
-
-    /// Deletes a key through `node`; returns when that is acknowledged.
-    ///
-    /// # Errors
-    /// As for [`ReplicatedKv::put`].
-    async fn delete_key(&self, node: &NodeHandle, key: &str) -> Result<(), KvError> {
-        let _ = (node, key);
-        Err(not_implemented("delete_key"))
-    }
-
-    /// Runs `ops` as one transaction, without a retry. Returns a list for each, which is empty for an append.
-    ///
-    /// # Errors
-    /// [`KvError::NotLeader`] stands for any certain abort. After another error, it may have committed.
-    async fn transact(
-        &self,
-        node: &NodeHandle,
-        ops: &[ListAction],
-    ) -> Result<Vec<Vec<String>>, KvError> {
-        let _ = (node, ops);
-        Err(not_implemented("transact"))
-    }
-
-    /// Sends `value` to `log`, and returns its offset.
-    ///
-    /// # Errors
-    /// As for [`ReplicatedKv::put`].
-    async fn send_message(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        value: &str,
-    ) -> Result<Offset, KvError> {
-        let _ = (node, log, value);
-        Err(not_implemented("send_message"))
-    }
-
-    /// Implement this instead of [`ReplicatedKv::send_message`] if an acknowledgement can lack its offset.
-    ///
-    /// # Errors
-    /// As for [`ReplicatedKv::put`].
-    async fn send_to_log(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        value: &str,
-    ) -> Result<Option<Offset>, KvError> {
-        self.send_message(node, log, value).await.map(Some)
-    }
-
-    /// Some of the next messages of `log`: those after an offset, or from its beginning.
-    async fn poll_messages(
-        &self,
-        node: &NodeHandle,
-        log: &str,
-        after: Option<&Offset>,
-    ) -> Result<Vec<(Offset, String)>, KvError> {
-        let _ = (node, log, after);
-        Err(not_implemented("poll_messages"))
-    }
-
-    /// Adds `value` to `queue`.
-    ///
-    /// # Errors
-    /// As for [`ReplicatedKv::put`].
-    async fn enqueue_message(
-        &self,
-        node: &NodeHandle,
-        queue: &str,
-        value: &str,
-    ) -> Result<(), KvError> {
-        let _ = (node, queue, value);
-        Err(not_implemented("enqueue_message"))
-    }
-
-    /// Takes a message from `queue` for good, unless that is empty.
-    ///
-    /// # Errors
-    /// Unless it is [`KvError::NotLeader`], a message may have been taken anyway.
-    async fn dequeue_message(
-        &self,
-        node: &NodeHandle,
-        queue: &str,
-    ) -> Result<Option<String>, KvError> {
-        let _ = (node, queue);
-        Err(not_implemented("dequeue_message"))
+    /// By default, writes and reads call [`ReplicatedKv::put`] and [`ReplicatedKv::get`], and other actions fail.
+    async fn perform(&self, node: &NodeHandle, key: &str, action: &Action) -> Performed {
+        match action {
+            Action::Write { value } => {
+                let written = self.put(node, key, value).await;
+                written.map(|()| Some(action.clone())).into()
+            }
+            Action::Read { .. } => {
+                Performed::of_read(self.get(node, key, Read::Linearizable).await)
+            }
+            _ => {
+                let text = "the port does not implement `ReplicatedKv::perform`";
+                Err(KvError::Client(text.to_owned())).into()
+            }
+        }
     }
 
     /// Adds `node` as a learner, through `leader`.
@@ -307,56 +263,65 @@ pub trait ReplicatedKv: Send + Sync + 'static {
     async fn set_voters(&self, leader: &NodeHandle, voters: &[NodeHandle]) -> Result<(), KvError>;
 }
 
-/// Returns `action` with its results; none for a swap that has found another value.
+/// Calls [`ReplicatedKv::perform`], and checks that the result belongs to `action`.
 pub(super) async fn perform(
     port: &dyn ReplicatedKv,
     node: &NodeHandle,
     key: &str,
     action: &Action,
-) -> Result<Option<Action>, KvError> {
-    let mut done = action.clone();
-    match &mut done {
-        Action::Write { value } => port.put(node, key, value).await?,
-        Action::Delete => port.delete_key(node, key).await?,
-        Action::Read { value } => {
-            let found = port.get(node, key, Read::Linearizable).await?;
-            *value = found.map(Into::into);
-        }
-        Action::Cas { old, value } => {
-            let is_swapped = port.swap(node, key, old, value).await?;
-            return Ok(is_swapped.then_some(done));
-        }
-        Action::Transaction { ops } => {
-            let lists = port.transact(node, ops).await?;
-            if lists.len() != ops.len() {
-                let found = lists.len();
-                let expected = ops.len();
-                let text = format!("the port gave {found} results for {expected} operations");
-                return Err(KvError::Client(text));
-            }
-            for (op, list) in ops.iter_mut().zip(lists) {
-                if let ListAction::Read { value, .. } = op {
-                    *value = list.into_iter().map(Into::into).collect();
-                }
-            }
-        }
-        Action::Send { value, offset } => {
-            *offset = port.send_to_log(node, key, value).await?;
-        }
-        Action::Poll { after, messages } => {
-            let polled = port.poll_messages(node, key, after.as_ref()).await?;
-            *messages = polled.into_iter().map(|(at, it)| (at, it.into())).collect();
-        }
-        Action::Enqueue { value } => port.enqueue_message(node, key, value).await?,
-        Action::Dequeue { value } => {
-            *value = port.dequeue_message(node, key).await?.map(Into::into);
-        }
+) -> Performed {
+    let mut performed = port.perform(node, key, action).await;
+    if let Ok(done) = &performed.result
+        && !is_result_of(action, done.as_ref())
+    {
+        let text = format!("the port gave {done:?} as the result of {action:?}");
+        performed.result = Err(KvError::Client(text));
     }
-    Ok(Some(done))
+    performed
 }
 
-fn not_implemented(method: &str) -> KvError {
-    KvError::Client(format!(
-        "the port does not implement `ReplicatedKv::{method}`"
-    ))
+/// Reads a key. Only a linearizable read can be answered by another node.
+pub(super) async fn read_key(
+    port: &dyn ReplicatedKv,
+    node: &NodeHandle,
+    key: &str,
+    read: Read,
+) -> Performed {
+    match read {
+        Read::Linearizable => perform(port, node, key, &Action::Read { value: None }).await,
+        Read::Local => Performed::of_read(port.get(node, key, read).await),
+    }
+}
+
+fn is_result_of(action: &Action, done: Option<&Action>) -> bool {
+    match (action, done) {
+        (Action::Transaction { ops }, Some(Action::Transaction { ops: results })) => {
+            ops.len() == results.len()
+        }
+        (_, Some(done)) => discriminant(done) == discriminant(action),
+        (_, None) => matches!(action, Action::Cas { .. }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use trellis_consistency::ListAction;
+
+    use super::*;
+
+    #[test]
+    fn a_result_must_have_the_form_of_its_action() {
+        let reads = |count| Action::Transaction {
+            ops: vec![ListAction::read("k"); count],
+        };
+        let swap = Action::Cas {
+            old: "a".into(),
+            value: "b".into(),
+        };
+        assert!(is_result_of(&reads(2), Some(&reads(2))));
+        assert!(is_result_of(&swap, None));
+        assert!(!is_result_of(&reads(2), Some(&reads(1))));
+        assert!(!is_result_of(&swap, Some(&Action::Delete)));
+        assert!(!is_result_of(&Action::Delete, None));
+    }
 }

@@ -13,14 +13,13 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard};
-use trellis_apps::with_answerers;
 use trellis_consistency::{Action, FaultSpan, History, Operation, Outcome, Ticket, Violation};
 use trellis_domain::NodeHandle;
 use trellis_observation::ObservationHandle;
 use trellis_report::{ClusterEvent, Fact, OperationRecord};
 use trellis_runtime::{Cluster, Excuses, FaultKind, Journal, Symptom, Timeline, TimelineView};
 
-use super::{KvError, ReplicaObserver};
+use super::{KvError, Performed, ReplicaObserver};
 
 /// How much of an error the history keeps.
 const ERROR_BYTES_MAX: usize = 300;
@@ -67,7 +66,10 @@ impl Recorder {
             has_anomaly: AtomicBool::default(),
         }));
         let leaders = recorder.clone().follow_leaders(replicas.clone());
-        cluster.tasks().spawn("leaders of the history", leaders);
+        cluster
+            .tasks()
+            .rewindable()
+            .spawn("leaders of the history", leaders);
         recorder
     }
 
@@ -208,47 +210,25 @@ impl Recorder {
 }
 
 impl Pending<'_> {
-    /// Awaits the operation, which is sent to `node`, and enters who has answered it.
-    pub(super) async fn answer<T>(
-        &self,
-        node: &NodeHandle,
-        operation: impl Future<Output = T>,
-    ) -> T {
-        let (result, answerers) = with_answerers(node.name(), operation).await;
+    /// Ends it with what `node` has given, and enters which node has answered.
+    pub(super) fn performed(mut self, node: &NodeHandle, performed: &Performed) {
+        let Performed { result, answerers } = performed;
         if let Some(ticket) = &self.ticket
             && let Some(other) = answerers.iter().find(|it| *it != node.name())
         {
             self.recorder.history().redirect(ticket, other.as_str());
         }
-        result
-    }
-
-    pub(super) fn read(
-        mut self,
-        result: Result<Option<String>, KvError>,
-    ) -> Result<Option<String>, KvError> {
-        let value = result.as_ref().ok().and_then(Option::as_deref);
-        let value = value.map(Into::into);
         self.explain(result.as_ref().err());
-        self.end(outcome(&result), Some(&Action::Read { value }));
-        result
-    }
-
-    /// Ends it with the result of [`perform`](super::port::perform).
-    pub(super) fn performed(
-        mut self,
-        result: Result<Option<Action>, KvError>,
-    ) -> Result<Option<Action>, KvError> {
-        self.explain(result.as_ref().err());
-        match &result {
+        match result {
             Ok(Some(done)) => self.end(Outcome::Ok, Some(done)),
             Ok(None) => {
                 let (ticket, end_us) = self.close();
                 self.recorder.history().end_as_mismatch(ticket, end_us);
             }
-            Err(_) => self.end(outcome(&result), None),
+            // Only a refusal shows that nothing was written.
+            Err(KvError::NotLeader { .. }) => self.end(Outcome::Failed, None),
+            Err(_) => self.end(Outcome::Unknown, None),
         }
-        result
     }
 
     /// The operation was not sent after all.
@@ -288,15 +268,6 @@ impl Drop for Pending<'_> {
         if self.ticket.is_some() {
             self.end(Outcome::Unknown, None);
         }
-    }
-}
-
-/// Only a refusal shows that nothing was written.
-fn outcome<T>(result: &Result<T, KvError>) -> Outcome {
-    match result {
-        Ok(_) => Outcome::Ok,
-        Err(KvError::NotLeader { .. }) => Outcome::Failed,
-        Err(_) => Outcome::Unknown,
     }
 }
 

@@ -9,7 +9,6 @@ use std::{
 use opaque::Opaque;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, watch};
-use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::Action;
 use trellis_domain::{Evidence, NodeHandle, NodeName, VerdictKind};
@@ -19,6 +18,7 @@ use super::{
     KvError, KvFeature, Read, ReplicaView, ReplicatedKv, WriteCounts,
     checkpoint::Unsettled,
     clients::Clients,
+    port::read_key,
     store::Store,
     writer::{Overwrites, Writer},
 };
@@ -262,8 +262,9 @@ impl KvSession {
     ) -> Result<Option<String>, KvError> {
         let unread = Action::Read { value: None };
         let pending = self.store.recorder.begin(None, node, key, unread);
-        let result = pending.answer(node, self.port().get(node, key, read)).await;
-        pending.read(result)
+        let performed = read_key(self.port(), node, key, read).await;
+        pending.performed(node, &performed);
+        performed.into_value()
     }
 
     /// Writes a key until a node acknowledges it. The caller sets the deadline.
@@ -338,10 +339,12 @@ impl KvSession {
         key: &str,
         value: Option<&str>,
     ) -> Result<NodeName, KvError> {
-        let action = || value.map_or(Action::Delete, |it| Action::Write { value: it.into() });
-        let changed = self.store.record(&node, key, action());
-        let (result, mut answerers) = with_answerers(node.name(), changed).await;
-        let result = result.map(|_| answerers.pop_last().expect("there is always one"));
+        let action = value.map_or(Action::Delete, |it| Action::Write { value: it.into() });
+        let mut performed = self.store.perform_recorded(&node, key, &action).await;
+        let answerer = performed.answerers.pop_last();
+        let result = performed
+            .result
+            .map(|_| answerer.unwrap_or_else(|| node.name().clone()));
         // The node's answer is newer than the last view.
         let Err(KvError::NotLeader {
             leader: Some(leader),
@@ -353,7 +356,7 @@ impl KvSession {
         let Ok(leader) = self.store.cluster.node(leader) else {
             return result;
         };
-        self.store.record(&leader, key, action()).await?;
+        self.store.record(&leader, key, action).await?;
         Ok(leader.name().clone())
     }
 }

@@ -1,9 +1,9 @@
 //! Single operations of steps, on a node that they name.
 
 use trellis_consistency::{Action, ClientKind};
-use trellis_domain::NodeHandle;
+use trellis_domain::{NodeHandle, NodeName};
 
-use super::{KvError, KvSession, Read};
+use super::{KvError, KvSession, Read, port::read_key};
 use crate::StepResult;
 
 impl KvSession {
@@ -36,18 +36,24 @@ impl KvSession {
         self.store.record(node, key, Action::Delete).await.map(drop)
     }
 
-    /// Reads a key from `node`, linearizably. A missing key counts only with evidence that this read works.
+    /// Reads a key from `node`, linearizably, and also returns the node that has answered. A missing key counts only with evidence that this read works.
     ///
     /// # Errors
     /// The answer of the node, or reads that never give a value.
     #[doc(hidden)]
-    pub async fn read_on(&self, node: &NodeHandle, key: &str) -> StepResult<Option<String>> {
+    pub async fn read_on(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+    ) -> StepResult<(Option<String>, NodeName)> {
         let read = Read::Linearizable;
-        let found = self.port().get(node, key, read).await?;
+        let mut performed = read_key(self.port(), node, key, read).await;
+        let answerer = performed.answerers.pop_first();
+        let found = performed.into_value()?;
         match found {
             Some(_) => self.store.note_working_read(node, read),
             None => self.store.require_working_read(node, read).await?,
         }
-        Ok(found)
+        Ok((found, answerer.unwrap_or_else(|| node.name().clone())))
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use opaque::Opaque;
 use parking_lot::{Mutex, MutexGuard};
 use readable::counted;
@@ -19,7 +19,7 @@ use trellis_observation::ObservationHandle;
 use trellis_runtime::{Cluster, Excuses, Symptom};
 
 use super::{
-    KvError, KvFeature, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
+    KvError, KvFeature, Performed, Read, ReplicaObserver, ReplicaView, ReplicatedKv, port::perform,
     recorder::Recorder, trial::Trial, unreadable::Attempts,
 };
 use crate::{Needs, StepError, StepResult, Waiter, tally::Tally};
@@ -235,6 +235,16 @@ impl Store {
         Ok(any.ok_or_else(no_node)??)
     }
 
+    /// Performs `action` for a preflight, outside the history.
+    pub(super) fn try_out<'a>(
+        &'a self,
+        node: &'a NodeHandle,
+        key: &'a str,
+        action: &'a Action,
+    ) -> BoxFuture<'a, Result<Option<Action>, KvError>> {
+        Box::pin(async move { perform(&*self.port, node, key, action).await.result })
+    }
+
     /// Performs `action` as an operation of the history, and returns it with its results.
     pub(super) async fn record(
         &self,
@@ -242,10 +252,21 @@ impl Store {
         key: &str,
         action: Action,
     ) -> Result<Action, KvError> {
+        let performed = self.perform_recorded(node, key, &action).await;
+        Ok(performed.result?.unwrap_or(action))
+    }
+
+    /// The same, with the nodes that have answered.
+    pub(super) async fn perform_recorded(
+        &self,
+        node: &NodeHandle,
+        key: &str,
+        action: &Action,
+    ) -> Performed {
         let pending = self.recorder.begin(None, node, key, action.clone());
-        let operation = perform(&*self.port, node, key, &action);
-        let result = pending.answer(node, operation).await;
-        Ok(pending.performed(result)?.unwrap_or(action))
+        let performed = perform(&*self.port, node, key, action).await;
+        pending.performed(node, &performed);
+        performed
     }
 }
 

@@ -2,7 +2,10 @@
 //!
 //! A read that fails shows nothing by itself. It must fail for long, and something must show that it is not misspelt.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use trellis_apps::{has_asked_to_wait, unknown_since};
 use trellis_clock::{Instant, sleep};
@@ -10,9 +13,9 @@ use trellis_consistency::{Action, Operation, Outcome};
 use trellis_domain::{NodeHandle, NodeName, VerdictKind};
 
 use super::{
-    KvError, Read,
+    KvError, Performed, Read,
     final_reads::{FinalReads, Purpose},
-    port::perform,
+    port::{perform, read_key},
     store::Store,
 };
 use crate::{StepError, StepResult};
@@ -45,6 +48,8 @@ pub(super) struct Attempts {
     served_at: Option<Instant>,
     /// The last one that each node has served.
     served: BTreeMap<NodeName, Query>,
+    /// The nodes that have answered for the node that is being read.
+    pub(super) answerers: BTreeSet<NodeName>,
 }
 
 /// A query that has kept failing on a node.
@@ -70,8 +75,10 @@ impl Query {
 
     /// Sends it as one of the final reads, and returns its action with the result.
     pub(super) async fn attempt(self, store: &Store, node: &NodeHandle) -> Result<Action, KvError> {
-        let result = self.send(store, node).await;
+        let Performed { result, answerers } = self.perform(store, node).await;
+        let result = result.map(|done| done.expect("only a swap has no result"));
         let mut attempts = store.attempts.lock();
+        attempts.answerers.extend(answerers);
         match &result {
             Ok(done) => {
                 attempts.failed = None;
@@ -86,18 +93,17 @@ impl Query {
     }
 
     async fn send(&self, store: &Store, node: &NodeHandle) -> Result<Action, KvError> {
-        match &self.action {
-            Action::Read { .. } => {
-                let found = store.port.get(node, &self.key, self.read).await?;
-                let value = found.map(Into::into);
-                Ok(Action::Read { value })
-            }
+        let done = self.perform(store, node).await.result?;
+        Ok(done.expect("only a swap has no result"))
+    }
+
+    async fn perform(&self, store: &Store, node: &NodeHandle) -> Performed {
+        let Self { key, action, read } = self;
+        match action {
+            Action::Read { .. } => read_key(&*store.port, node, key, *read).await,
             // It may take a message, so the history needs it.
-            Action::Dequeue { .. } => store.record(node, &self.key, self.action.clone()).await,
-            action => {
-                let done = perform(&*store.port, node, &self.key, action).await?;
-                Ok(done.expect("only a swap has no result"))
-            }
+            Action::Dequeue { .. } => store.perform_recorded(node, key, action).await,
+            _ => perform(&*store.port, node, key, action).await,
         }
     }
 

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use trellis_apps::with_answerers;
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeHandle};
 use trellis_harness::{
@@ -195,15 +194,10 @@ async fn expect_read(
     let node = world.cluster()?.node(&name)?;
     let expected = expected.map(|it| filled(world, it));
     let expected = expected.as_deref();
-    let read = with_answerers(&name, Box::pin(world.kv()?.read_on(&node, key)));
-    let (found, answerers) = world.interruptible(read).await?;
-    let found = found?;
+    let read = Box::pin(world.kv()?.read_on(&node, key));
+    let (found, answerer) = world.interruptible(read).await??;
     let text = match (found.as_deref(), expected) {
-        (found, _) if found == expected => {
-            return world.passed(Evidence::of(
-                answerers.get(&name).or(answerers.first()).unwrap_or(&name),
-            ));
-        }
+        (found, _) if found == expected => return world.passed(Evidence::of(&answerer)),
         (Some(found), Some(expected)) => format!("{found:?} on {name}, not {expected:?}"),
         (Some(found), None) => format!("{found:?} on {name}"),
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),

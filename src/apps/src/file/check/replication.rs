@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use minijinja::value::Serde;
-use trellis_consistency::{CLIENT_KINDS, ListAction};
+use trellis_consistency::{ClientKind, ListAction};
 use trellis_requests::{Request, ValueRef, template};
 
 use super::{Checked, Checker};
 use crate::file::{
     keys::{DriverCommand, KeyAccess, KeyRequests, START_WITHIN, Sign, Signs, ops_json},
-    raw::{RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
+    raw::{CLIENT_TABLES, DRIVER_FLAGS, RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
     replica::ReplicaField,
 };
 
@@ -28,65 +28,47 @@ impl Checker<'_> {
                 None => self.driver(driver),
             };
         }
-        let needs_keys = raw.requests_of_keys().next().is_some()
-            || raw.transaction.is_none() && raw.log.is_none() && raw.queue.is_none();
+        let kinds = raw.kinds();
+        let needs_keys = kinds.is_empty() || kinds.contains(&ClientKind::Keys);
         if needs_keys && (raw.write.is_none() || raw.read.is_none()) {
             let key = if raw.write.is_none() { "write" } else { "read" };
             let error = self.at(table.span(), format!("missing key `{key}`"));
-            return Err(error.with_help(
-                "[client] needs `write` and `read`, a table `transaction`, `log` or `queue`, or a `driver`",
-            ));
+            return Err(error.with_help(format!(
+                "[client] needs `write` and `read`, a table {CLIENT_TABLES}, or a `driver`"
+            )));
         }
         let console = raw
             .transaction
             .as_ref()
             .map(|it| self.transaction_console(it));
-        let log_console = raw.log.as_ref().map(|it| self.log_console(it));
-        let transaction = raw
-            .transaction
-            .as_ref()
-            .and_then(|it| it.get_ref().request());
-        let log = raw.log.as_ref().map(Spanned::get_ref);
-        let log = log.filter(|it| it.console.is_none());
-        let optional = |raw: Option<&Spanned<RawRequest>>, operands: &'static [&'static str]| {
-            let request = raw.map(|raw| self.key_request(raw, operands));
-            request.transpose()
-        };
+        let transaction_console = console.transpose()?.flatten();
+        let console = raw.log.as_ref().map(|it| self.log_console(it));
+        let log_console = console.transpose()?.flatten();
+        let mut requests = BTreeMap::new();
+        for operation in raw.operations() {
+            let is_statement = operation.kind == ClientKind::Logs && log_console.is_some();
+            if !is_statement {
+                let request = self.key_request(&operation.request, operation.operands)?;
+                requests.insert(operation.name, request);
+            }
+        }
         let keys = KeyRequests {
-            write: optional(raw.write.as_ref(), &["key", "value"])?,
-            read: optional(raw.read.as_ref(), &["key"])?,
-            local_read: optional(raw.local_read.as_ref(), &["key"])?,
-            cas: optional(raw.cas.as_ref(), &["key", "value", "old"])?,
-            delete: optional(raw.delete.as_ref(), &["key"])?,
-            transaction_console: console.transpose()?.flatten(),
-            log_console: log_console.transpose()?.flatten(),
-            transaction: optional(transaction.as_ref(), &["ops"])?,
-            send: optional(log.map(|it| &it.send), &["log", "value"])?,
-            poll: optional(log.map(|it| &it.poll), &["log", "after"])?,
-            enqueue: optional(
-                raw.queue.as_ref().map(|it| &it.enqueue),
-                &["queue", "value"],
-            )?,
-            dequeue: optional(raw.queue.as_ref().map(|it| &it.dequeue), &["queue"])?,
+            kinds,
+            requests,
+            transaction_console,
+            log_console,
             signs: self.signs(raw)?,
             follows_redirects: raw
                 .follow_redirects
                 .as_ref()
                 .is_some_and(|it| *it.get_ref()),
         };
-        let requests = [
-            &keys.write,
-            &keys.read,
-            &keys.cas,
-            &keys.delete,
-            &keys.transaction,
-            &keys.send,
-            &keys.poll,
-            &keys.enqueue,
-            &keys.dequeue,
-        ];
+        let mut redirected = keys
+            .requests
+            .iter()
+            .filter(|(name, _)| **name != "local_read");
         if let Some(key) = &raw.follow_redirects
-            && requests.into_iter().flatten().all(|it| it.port().is_none())
+            && redirected.all(|(_, request)| request.port().is_none())
         {
             let error = self.at(key.span(), "commands have no redirects");
             return Err(error.with_help("remove `follow_redirects`"));
@@ -95,36 +77,22 @@ impl Checker<'_> {
     }
 
     fn driver(&self, raw: &Spanned<RawDriver>) -> Checked<KeyAccess> {
-        let (text, [has_cas, has_delete], served, start_within) = match raw.get_ref() {
-            RawDriver::Short(command) => (command, [false; 2], [true, false, false, false], None),
+        let (text, has_cas, has_delete, start_within) = match raw.get_ref() {
+            RawDriver::Short(command) => (command, false, false, None),
             RawDriver::Long {
                 command,
                 cas,
                 delete,
-                transactions,
-                log,
-                queue,
-                keys,
                 start_within,
-            } => {
-                let keys = keys.unwrap_or(*cas || *delete || !(*transactions || *log || *queue));
-                (
-                    command,
-                    [*cas, *delete],
-                    [keys, *transactions, *log, *queue],
-                    *start_within,
-                )
-            }
+                ..
+            } => (command, *cas, *delete, *start_within),
         };
-        let offers = CLIENT_KINDS.into_iter().zip(served);
-        let kinds: Vec<_> = offers
-            .filter_map(|(kind, is_served)| is_served.then_some(kind))
-            .collect();
-        if kinds.is_empty() || (has_cas || has_delete) && !served[0] {
+        let kinds = raw.get_ref().kinds();
+        if kinds.is_empty() || (has_cas || has_delete) && !kinds.contains(&ClientKind::Keys) {
             let span = self.span_of(&raw.span(), "keys");
             return Err(self.at(
                 span,
-                "a driver without keys needs `transactions`, `log` or `queue`, and has no `cas` or `delete`",
+                format!("a driver without keys needs {DRIVER_FLAGS}, and has no `cas` or `delete`"),
             ));
         }
         let command = self.lasting_command(&Spanned::new(raw.span(), text.clone()), "driver")?;

@@ -43,7 +43,7 @@ impl Checker<'_> {
                     "use commands or a driver",
                 );
             }
-            KeyAccess::Requests(it) => it.write.as_ref(),
+            KeyAccess::Requests(it) => it.requests.get("write"),
         };
         let program = request.and_then(|it| it.templates()[0].split_whitespace().next());
         let is_plain_name = |it: &&str| !it.contains(['{', '/', '"', '\'']);

@@ -4,10 +4,16 @@ use std::{collections::BTreeMap, time::Duration};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use trellis_consistency::{CLIENT_KINDS, ClientKind};
 use trellis_settings::deserialize_duration;
 
 use super::{RawRequest, Spanned, Text};
-use crate::file::keys::Sign;
+use crate::file::{AppFile, keys::Sign};
+
+/// For messages: the tables of `[client]`.
+pub(in crate::file) const CLIENT_TABLES: &str = "`transaction`, `log` or `queue`";
+/// For messages: the flags of a driver that stand for those tables.
+pub(in crate::file) const DRIVER_FLAGS: &str = "`transactions`, `log` or `queue`";
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -124,6 +130,68 @@ pub(in crate::file) struct RawQueue {
     pub(in crate::file) dequeue: Spanned<RawRequest>,
 }
 
+/// A request of `[client]`, or a statement of its log.
+pub(in crate::file) struct RawOperation {
+    pub(in crate::file) kind: ClientKind,
+    /// Its key in the file.
+    pub(in crate::file) name: &'static str,
+    /// The variables that it must use.
+    pub(in crate::file) operands: &'static [&'static str],
+    pub(in crate::file) request: Spanned<RawRequest>,
+}
+
+impl AppFile {
+    /// What it would need for clients of this kind; `None` if it has that.
+    #[doc(hidden)]
+    pub fn lacks_clients(&self, kind: ClientKind) -> Option<&'static str> {
+        let needed = match kind {
+            ClientKind::Keys if !self.has_client() => "a [client] table in its file",
+            ClientKind::Keys => "`write` and `read` in each [client] table of its file",
+            ClientKind::Transactions => {
+                "a table `transaction` in each [client] table of its file, or a driver with `transactions = true`"
+            }
+            ClientKind::Logs => {
+                "a table `log` in each [client] table of its file, or a driver with `log = true`"
+            }
+            ClientKind::Queues => {
+                "a table `queue` in each [client] table of its file, or a driver with `queue = true`"
+            }
+        };
+        (!self.serves(kind)).then_some(needed)
+    }
+}
+
+impl RawDriver {
+    /// The kinds of clients that it serves.
+    pub(in crate::file) fn kinds(&self) -> Vec<ClientKind> {
+        let Self::Long {
+            cas,
+            delete,
+            transactions,
+            log,
+            queue,
+            keys,
+            ..
+        } = *self
+        else {
+            return vec![ClientKind::Keys];
+        };
+        let flags = [
+            (ClientKind::Transactions, transactions),
+            (ClientKind::Logs, log),
+            (ClientKind::Queues, queue),
+        ];
+        let set = flags
+            .into_iter()
+            .filter_map(|(kind, is_set)| is_set.then_some(kind));
+        let mut kinds: Vec<_> = set.collect();
+        if keys.unwrap_or(cas || delete || kinds.is_empty()) {
+            kinds.insert(0, ClientKind::Keys);
+        }
+        kinds
+    }
+}
+
 impl RawTransaction {
     pub(in crate::file) fn request(&self) -> Option<Spanned<RawRequest>> {
         let request = self.request.as_ref()?;
@@ -149,24 +217,49 @@ impl RawClient {
             .chain(&self.mismatch)
     }
 
-    pub(in crate::file) fn requests_of_keys(&self) -> impl Iterator<Item = &Spanned<RawRequest>> {
-        let all = [
-            &self.write,
-            &self.read,
-            &self.local_read,
-            &self.cas,
-            &self.delete,
-        ];
-        all.into_iter().flatten()
+    /// The operations that it has.
+    pub(in crate::file) fn operations(&self) -> Vec<RawOperation> {
+        use ClientKind::{Keys, Logs, Queues, Transactions};
+        let mut all = Vec::new();
+        let mut add = |kind, name, operands: &'static [_], request: Option<&Spanned<_>>| {
+            all.extend(request.cloned().map(|request| RawOperation {
+                kind,
+                name,
+                operands,
+                request,
+            }));
+        };
+        add(Keys, "write", &["key", "value"], self.write.as_ref());
+        add(Keys, "read", &["key"], self.read.as_ref());
+        add(Keys, "local_read", &["key"], self.local_read.as_ref());
+        add(Keys, "cas", &["key", "value", "old"], self.cas.as_ref());
+        add(Keys, "delete", &["key"], self.delete.as_ref());
+        if let Some(log) = self.log.as_ref().map(Spanned::get_ref) {
+            add(Logs, "send", &["log", "value"], Some(&log.send));
+            add(Logs, "poll", &["log", "after"], Some(&log.poll));
+        }
+        if let Some(queue) = &self.queue {
+            add(Queues, "enqueue", &["queue", "value"], Some(&queue.enqueue));
+            add(Queues, "dequeue", &["queue"], Some(&queue.dequeue));
+        }
+        if let Some(table) = &self.transaction {
+            let request = table.get_ref().request();
+            add(Transactions, "transaction", &["ops"], request.as_ref());
+        }
+        all
+    }
+
+    /// The kinds of clients for which it has requests or a console.
+    pub(in crate::file) fn kinds(&self) -> Vec<ClientKind> {
+        let operations = self.operations();
+        let is_served = |kind: &ClientKind| match kind {
+            ClientKind::Transactions => self.transaction.is_some(),
+            _ => operations.iter().any(|it| it.kind == *kind),
+        };
+        CLIENT_KINDS.into_iter().filter(is_served).collect()
     }
 
     pub(in crate::file) fn requests(&self) -> Vec<Spanned<RawRequest>> {
-        let logs = self.log.iter().map(Spanned::get_ref);
-        let logs = logs.flat_map(|it| [&it.send, &it.poll]);
-        let queues = self.queue.iter().flat_map(|it| [&it.enqueue, &it.dequeue]);
-        let all = self.requests_of_keys().chain(logs).chain(queues).cloned();
-        let transaction = self.transaction.as_ref();
-        all.chain(transaction.and_then(|it| it.get_ref().request()))
-            .collect()
+        self.operations().into_iter().map(|it| it.request).collect()
     }
 }

@@ -6,12 +6,11 @@ use reqwest::{
     StatusCode,
     header::{HOST, HeaderMap, LOCATION},
 };
-use trellis_domain::{HostPort, NodeHandle};
+use trellis_domain::{HostPort, NodeHandle, NodeName};
 use trellis_requests::{Received, Request, Variables};
 use url::Url;
 
 use super::{NodeClient, Rendered, RequestError, Resend};
-use crate::node::keys::answerers;
 
 /// The number of redirects of one request, within a node or between nodes. Two nodes may take each other for the leader.
 pub(super) const REDIRECTS_MAX: usize = 10;
@@ -24,14 +23,14 @@ pub(crate) enum Unfollowed {
 }
 
 impl NodeClient {
-    /// Sends `request` on to each node that an answer redirects it to, beginning with `received`. Returns the last answer.
+    /// Sends `request` on to each node that an answer redirects it to, beginning with `received`. Returns the last node, and its answer.
     pub(crate) async fn follow_redirects(
         &self,
         request: &Request,
         variables: &Variables,
         within: Duration,
         mut received: Received,
-    ) -> Result<Received, RequestError> {
+    ) -> Result<(NodeName, Received), RequestError> {
         let mut answerer = self.node.name().clone();
         for _ in 0..REDIRECTS_MAX {
             let (Some(Unfollowed::Node(node)), Some(location)) =
@@ -59,8 +58,7 @@ impl NodeClient {
                 .send_rendered(request, &rendered, self.route(Resend::Never), within)
                 .await?;
         }
-        answerers::note(&answerer);
-        Ok(received)
+        Ok((answerer, received))
     }
 
     /// The target of `received`, if that is a redirect. A node is known by either address of the port of `request`.
@@ -119,6 +117,7 @@ mod tests {
     use axum::{Router, http::Uri, response::Redirect};
     use tokio::net::TcpListener;
     use trellis_bootstrap::SharedInventory;
+    use trellis_consistency::Action;
     use trellis_domain::{Endpoint, NodeInventory, NodeSighting, Origin};
 
     use super::*;
@@ -160,14 +159,19 @@ mod tests {
     async fn an_address_for_peers_stands_for_its_node() {
         let echo = Router::new().fallback(async |uri: Uri| uri.to_string());
         let client = first_of(vec![redirecting("http://node-1/a?b=c"), echo]).await;
-        let read = client.read_key("k", false).await.unwrap();
+        let keys = client.keys();
+        let read = keys.read("k", false).await.unwrap();
         assert_eq!(read.as_deref(), Some("/a?b=c"));
+        assert_eq!(keys.into_answerers(), ["N1".parse().unwrap()].into());
     }
 
     #[tokio::test]
     async fn a_circle_is_a_refusal() {
         let nodes = ["http://node-1/", "http://node-0/"].map(redirecting);
-        let written = first_of(nodes.into()).await.write_key("k", "v").await;
+        let keys = first_of(nodes.into()).await.keys();
+        let written = keys
+            .perform("k", &Action::Write { value: "v".into() })
+            .await;
         std::assert_matches!(written, Err(KeyError::Refused(_)));
     }
 }

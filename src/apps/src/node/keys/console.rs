@@ -6,16 +6,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use trellis_clock::timeout;
-use trellis_consistency::ClientKind;
+use trellis_consistency::{Action, ClientKind};
 use trellis_requests::{Escape, Variables, template};
 
-use super::{Call, KeyError, PATIENT_WITHIN};
+use super::{Call, KeyClient, KeyError, PATIENT_WITHIN, call::key_operands};
 use crate::{
     file::keys::{Console, KeyAccess, START_WITHIN, Signs},
-    node::{
-        client::NodeClient,
-        driver::{First, Lease, MARK, Printed},
-    },
+    node::driver::{First, Lease, MARK, Printed},
 };
 
 /// No language has this statement.
@@ -32,12 +29,11 @@ const DETAILS: [&str; 8] = [
     "STATEMENT",
 ];
 
-impl NodeClient {
+impl KeyClient {
     /// Waits until its connection has a console for clients of this kind that has started, if the file has one. Cancel-safe.
     ///
     /// # Errors
     /// The console cannot be started, or has ended.
-    #[doc(hidden)]
     pub async fn connect_console(&self, kind: ClientKind) -> Result<(), KeyError> {
         if let Some((console, _)) = self.console(kind) {
             self.lease_console(console, PATIENT_WITHIN).await?.release();
@@ -49,7 +45,6 @@ impl NodeClient {
     ///
     /// # Errors
     /// It goes on, or does not start.
-    #[doc(hidden)]
     pub async fn check_console(&self) -> Result<(), KeyError> {
         let Some((console, _)) = self.console(ClientKind::Transactions) else {
             return Ok(());
@@ -64,20 +59,21 @@ impl NodeClient {
     /// Tries that on `lease`, unless it is known.
     async fn ends_at_errors(&self, console: &Console, mut lease: Lease) -> Result<bool, KeyError> {
         let command = console.command.text();
-        if let Some(ends) = self.cluster.strict_consoles().get(command) {
+        if let Some(ends) = self.client.cluster.strict_consoles().get(command) {
             lease.release();
             return Ok(*ends);
         }
         let lines = format!("{INVALID}\n{}", self.echo(console)?);
         let ends = lease.say(&lines).await.is_err();
-        self.cluster
+        self.client
+            .cluster
             .strict_consoles()
             .insert(command.to_owned(), ends);
         Ok(ends)
     }
 
     pub(super) fn console(&self, kind: ClientKind) -> Option<(&Console, &Signs)> {
-        let KeyAccess::Requests(requests) = self.file.client.as_ref()? else {
+        let KeyAccess::Requests(requests) = self.client.file.client.as_ref()? else {
             return None;
         };
         let console = match kind {
@@ -95,9 +91,9 @@ impl NodeClient {
         call: Call<'_>,
     ) -> Result<Value, KeyError> {
         let statement = |name, operands| self.statement(console, name, &operands);
-        let Call::Transaction(ops) = call else {
-            let is_send = matches!(call, Call::Send { .. });
-            let statement = statement(if is_send { "send" } else { "poll" }, call.operands())?;
+        let Action::Transaction { ops } = call.action else {
+            let is_send = matches!(call.action, Action::Send { .. });
+            let statement = statement(call.name(), call.operands())?;
             let answer = self.say(console, signs, call, &[statement]).await?.concat();
             let lines = answer.lines().map(str::trim).filter(|it| !it.is_empty());
             let message = |line: &str| {
@@ -114,10 +110,10 @@ impl NodeClient {
         };
         let mut statements = vec![statement("begin", Variables::new())?];
         for op in ops {
-            let (key, is_local) = (op.key().as_str(), false);
+            let key = op.key().as_str();
             statements.push(match op.appended() {
-                Some(value) => statement("append", Call::Write { key, value }.operands())?,
-                None => statement("read", Call::Read { key, is_local }.operands())?,
+                Some(value) => statement("append", key_operands(&[key, value]))?,
+                None => statement("read", key_operands(&[key]))?,
             });
         }
         statements.push(statement("commit", Variables::new())?);
@@ -137,7 +133,12 @@ impl NodeClient {
         call: Call<'_>,
         statements: &[String],
     ) -> Result<Vec<String>, KeyError> {
-        let within = self.connection.clone().unwrap_or_default().answer_within();
+        let within = self
+            .client
+            .connection
+            .clone()
+            .unwrap_or_default()
+            .answer_within();
         let echo = self.echo(console)?;
         let lease = self.lease_console(console, START_WITHIN.saturating_add(within));
         let mut lease = lease.await?;
@@ -181,9 +182,10 @@ impl NodeClient {
     }
 
     async fn lease_console(&self, console: &Console, within: Duration) -> Result<Lease, KeyError> {
-        let drivers = self.connection.clone().unwrap_or_default().drivers;
+        let drivers = self.client.connection.clone().unwrap_or_default().drivers;
         let first = First::Echo(self.echo(console)?);
-        self.lease(&drivers, &console.command, first, START_WITHIN, within)
+        self.client
+            .lease(&drivers, &console.command, first, START_WITHIN, within)
             .await
     }
 
@@ -210,7 +212,7 @@ impl NodeClient {
         }
         let failed = |error| format!("cannot render {text:?}: {}", template::explain(&error));
         let operands = self.typed(operands.clone(), &[text]);
-        let rendered = template::render(text, &self.variables(&operands));
+        let rendered = template::render(text, &self.client.variables(&operands));
         rendered.map_err(|error| KeyError::Driver(failed(error)))
     }
 }
@@ -229,10 +231,10 @@ fn possible_refusal<'a>(
     printed: &'a Printed,
 ) -> &'a str {
     let is_single = !statement.trim().trim_end_matches(';').contains([';', '\n']);
-    let is_its_error = match call {
-        Call::Send { .. } => printed.output.trim().is_empty(),
+    let is_its_error = match call.action {
+        Action::Send { .. } => printed.output.trim().is_empty(),
         // A server can refuse `select 'mark'`, but never sees `\echo` or `.print`.
-        Call::Transaction(ops) if ops.iter().any(|it| it.appended().is_some()) => {
+        Action::Transaction { ops } if ops.iter().any(|it| it.appended().is_some()) => {
             echo.trim_start().starts_with(['\\', '.', '!'])
         }
         _ => return &printed.errors,

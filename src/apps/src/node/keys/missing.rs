@@ -8,11 +8,11 @@ use std::{collections::BTreeMap, iter, time::Duration};
 
 use serde_json::Value;
 use trellis_clock::timeout;
-use trellis_consistency::ClientKind;
+use trellis_consistency::{Action, ClientKind};
 use trellis_domain::NodeName;
 use trellis_requests::{json, wording};
 
-use super::{Call, KeyError, Outcome, answerers};
+use super::{Call, KeyClient, KeyError, Outcome};
 use crate::{file::keys::KeyRequests, node::client::NodeClient};
 
 const NEVER_WRITTEN: &str = "trellis-never-written";
@@ -52,20 +52,20 @@ pub(super) struct Message {
 impl MissingKeys {
     /// Notes that `call`, by this `request`, has given `value` on `node`.
     pub(super) fn note(&mut self, node: &NodeName, call: Call<'_>, request: &str, value: &Value) {
-        let key = call.key();
-        match call {
-            Call::Write { .. } => _ = self.keys.insert(key.to_owned(), true),
-            Call::Delete { .. } => _ = self.keys.insert(key.to_owned(), false),
-            Call::Send { .. } => self.log = Some(key.to_owned()),
-            Call::Read { .. } | Call::Dequeue { .. } if value.is_null() => {
+        let key = call.key;
+        match call.action {
+            Action::Write { .. } => _ = self.keys.insert(key.to_owned(), true),
+            Action::Delete => _ = self.keys.insert(key.to_owned(), false),
+            Action::Send { .. } => self.log = Some(key.to_owned()),
+            Action::Read { .. } | Action::Dequeue { .. } if value.is_null() => {
                 let is_new = !self.wordings.contains_key(request);
                 // A deleted key may be reported in another way than one that was never written.
                 if is_new && !self.is_deleted(key) {
                     self.wordings.insert(request.to_owned(), None);
                 }
             }
-            Call::Read { .. } => _ = self.found.insert(node.clone(), key.to_owned()),
-            Call::Dequeue { .. } => self.queue = Some(key.to_owned()),
+            Action::Read { .. } => _ = self.found.insert(node.clone(), key.to_owned()),
+            Action::Dequeue { .. } => self.queue = Some(key.to_owned()),
             _ => {}
         }
     }
@@ -91,10 +91,10 @@ impl MissingKeys {
 
     /// Some keys or logs in which `call` is likely to find a value on `node`.
     fn candidates(&self, node: &NodeName, call: Call<'_>) -> Vec<String> {
-        if call.kind() == ClientKind::Logs {
+        if call.action.kind() == ClientKind::Logs {
             return self.log.iter().cloned().collect();
         }
-        let is_likely = |key: &&String| *key != call.key() && !self.is_deleted(key);
+        let is_likely = |key: &&String| *key != call.key && !self.is_deleted(key);
         let found = self.found.get(node).filter(is_likely);
         found
             .into_iter()
@@ -104,7 +104,7 @@ impl MissingKeys {
     }
 }
 
-impl NodeClient {
+impl KeyClient {
     /// The result of `call`, which was answered with `message`.
     pub(super) async fn interpret(
         &self,
@@ -114,15 +114,16 @@ impl NodeClient {
     ) -> Result<Value, KeyError> {
         let request = call.request(keys)?.text();
         let is_nothing = || {
-            self.cluster
+            self.client
+                .cluster
                 .missing_keys()
-                .recognises(request, call.key(), &message)
+                .recognises(request, call.key, &message)
         };
         if is_nothing().is_none() {
-            let _turn = self.cluster.learning.lock().await;
+            let _turn = self.client.cluster.learning.lock().await;
             if is_nothing().is_none() {
-                if call.kind() != ClientKind::Queues {
-                    answerers::unnoted(self.learn_from_unwritten(keys, call)).await;
+                if call.action.kind() != ClientKind::Queues {
+                    self.aside().learn_from_unwritten(keys, call).await;
                 } else if let Some(taken) = self.learn_from_drained(keys, call).await {
                     return Ok(taken);
                 }
@@ -132,9 +133,10 @@ impl NodeClient {
             return Err(message.error);
         }
         // Some servers hide all errors behind one message. So a written key is gone only if reads work just now.
-        let is_written = self.cluster.missing_keys().keys.get(call.key()) == Some(&true);
-        if is_written && call.kind() == ClientKind::Keys {
-            answerers::unnoted(self.find_present(keys, call))
+        let is_written = self.client.cluster.missing_keys().keys.get(call.key) == Some(&true);
+        if is_written && call.action.kind() == ClientKind::Keys {
+            self.aside()
+                .find_present(keys, call)
                 .await
                 .ok_or(message.error)?;
         }
@@ -150,7 +152,8 @@ impl NodeClient {
             .ok()?;
         if node.finds(keys, call.with_key(&present)).await {
             let request = call.request(keys).ok()?.text().to_owned();
-            self.cluster
+            self.client
+                .cluster
                 .missing_keys()
                 .wordings
                 .insert(request, wording);
@@ -161,15 +164,17 @@ impl NodeClient {
     /// Repeats a dequeue right after the queue's last message, since a queue of another name may not exist. Returns a message that it has taken.
     async fn learn_from_drained(&self, keys: &KeyRequests, call: Call<'_>) -> Option<Value> {
         let queue = self
+            .client
             .cluster
             .missing_keys()
             .queue
-            .take_if(|it| it == call.key())?;
+            .take_if(|it| it == call.key)?;
         let request = call.request(keys).ok()?.text().to_owned();
         match self.usual_wording(keys, call).await {
             Ok(wording) => {
                 let wording = wording.map(|it| it.replace(&queue, NEVER_WRITTEN));
-                self.cluster
+                self.client
+                    .cluster
                     .missing_keys()
                     .wordings
                     .insert(request, wording);
@@ -207,24 +212,29 @@ impl NodeClient {
     /// A node, and a key or a log in which `call` finds a value there.
     async fn find_present(&self, keys: &KeyRequests, call: Call<'_>) -> Option<(Self, String)> {
         let candidates = self
+            .client
             .cluster
             .missing_keys()
-            .candidates(self.node().name(), call);
+            .candidates(self.client.node().name(), call);
         for key in candidates {
             if self.finds(keys, call.with_key(&key)).await {
-                return Some((self.clone(), key));
+                return Some((self.aside(), key));
             }
         }
         // Borrowed nodes are changed only by a scenario that writes to them anyway.
-        let may_write = self.node().is_managed() || self.cluster.missing_keys().has_written();
-        if !may_write || call.kind() != ClientKind::Keys {
+        let may_write =
+            self.client.node().is_managed() || self.client.cluster.missing_keys().has_written();
+        if !may_write || call.action.kind() != ClientKind::Keys {
             return None;
         }
-        let write = Call::Write {
-            key: PRESENT,
-            value: "1",
-        };
-        for node in iter::once(self.clone()).chain(self.managed_peers()) {
+        let action = Action::Write { value: "1".into() };
+        let write = Call::new(PRESENT, &action);
+        let peers = self
+            .client
+            .managed_peers()
+            .into_iter()
+            .map(NodeClient::keys);
+        for node in iter::once(self.aside()).chain(peers) {
             let written = timeout(WRITTEN_WITHIN, node.attempt(keys, write)).await;
             if matches!(written, Ok(Ok(_))) && node.finds(keys, call.with_key(PRESENT)).await {
                 return Some((node, PRESENT.to_owned()));

@@ -3,9 +3,10 @@
 use std::sync::LazyLock;
 
 use regex::Regex;
+use trellis_consistency::Action;
 use trellis_requests::{Escape, Request, RequestKind, Variables, data, template};
 
-use super::{Call, KeyConnection, PROBE_KEY};
+use super::{Call, KeyClient, KeyConnection, PROBE_KEY, call::READ};
 use crate::{file::keys::KeyAccess, node::client::NodeClient};
 
 /// As many as the longest transaction of the preflight has.
@@ -19,14 +20,27 @@ impl KeyConnection {
 }
 
 impl NodeClient {
+    /// Why a step's `request` may have failed although its node is right.
+    #[doc(hidden)]
+    pub fn broken_statement(&self, request: &Request) -> Option<String> {
+        let body = unescaped_body(self.own(request).ok()?)?;
+        // XML is escaped.
+        let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
+        Some(format!(
+            r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
+        ))
+    }
+}
+
+impl KeyClient {
     /// Why a write may have reached its node with another key or value than these.
     pub fn quoting_doubt(&self, key: &str, value: &str) -> Option<String> {
-        let KeyAccess::Requests(keys) = self.file.client.as_ref()? else {
+        let KeyAccess::Requests(keys) = self.client.file.client.as_ref()? else {
             return None;
         };
-        let bodies: Vec<_> = [&keys.write, &keys.read]
+        let bodies: Vec<_> = ["write", "read"]
             .into_iter()
-            .flatten()
+            .filter_map(|name| keys.requests.get(name))
             .filter_map(unescaped_body)
             .map(|it| it.replace(char::is_whitespace, ""))
             .collect();
@@ -42,30 +56,17 @@ impl NodeClient {
         ))
     }
 
-    /// Why a step's `request` may have failed although its node is right.
-    #[doc(hidden)]
-    pub fn broken_statement(&self, request: &Request) -> Option<String> {
-        let body = unescaped_body(self.own(request).ok()?)?;
-        // XML is escaped.
-        let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
-        Some(format!(
-            r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
-        ))
-    }
-
     /// What it sends to read `key`: a request with its body, or a driver with its line.
-    #[doc(hidden)]
     pub fn shown_read(&self, key: &str) -> Option<String> {
-        let call = Call::Read {
-            key,
-            is_local: false,
-        };
-        let (line, body) = match self.file.client.as_ref()? {
-            KeyAccess::Requests(keys) => {
-                self.rendered_with_body(keys.read.as_ref()?, &call.operands())
-            }
+        let call = Call::new(key, &READ);
+        let (line, body) = match self.client.file.client.as_ref()? {
+            KeyAccess::Requests(keys) => self
+                .client
+                .rendered_with_body(call.request(keys).ok()?, &call.operands()),
             KeyAccess::Driver(driver) => {
-                let (line, _) = self.rendered_with_body(&driver.command, &Variables::new());
+                let (line, _) = self
+                    .client
+                    .rendered_with_body(&driver.command, &Variables::new());
                 (line, Some(call.to_json().to_string()))
             }
         };
@@ -83,7 +84,7 @@ impl NodeClient {
             .get("after")
             .and_then(|it| it.as_str()?.parse::<u64>().ok())
         {
-            let variables = self.variables(&operands);
+            let variables = self.client.variables(&operands);
             if templates
                 .iter()
                 .any(|it| OPERATOR.is_match(it) || template::render(it, &variables).is_err())
@@ -97,13 +98,13 @@ impl NodeClient {
     /// The operands of `call` for `request`, whose input is noted as a statement.
     pub(super) fn operands_for(&self, request: &Request, call: Call<'_>) -> Variables {
         let mut operands = call.operands();
-        if matches!(call, Call::Poll { .. }) {
+        if matches!(call.action, Action::Poll { .. }) {
             operands = self.typed(operands, &request.templates());
         }
-        if let Some(input) = request.input.as_ref().filter(|_| call.key() != PROBE_KEY) {
+        if let Some(input) = request.input.as_ref().filter(|_| call.key != PROBE_KEY) {
             self.note_statement(|| {
                 data::fill_text(
-                    &template::render(input, &self.variables(&operands)).unwrap_or_default(),
+                    &template::render(input, &self.client.variables(&operands)).unwrap_or_default(),
                 )
             });
         }
@@ -112,7 +113,7 @@ impl NodeClient {
 
     pub(super) fn note_statement(&self, statement: impl FnOnce() -> String) {
         // The clients of a history send too many, and have passed the preflight.
-        if let Some(connection) = self.connection.as_ref().filter(|it| !it.is_patient) {
+        if let Some(connection) = self.client.connection.as_ref().filter(|it| !it.is_patient) {
             let statement = statement();
             let mut kept = connection.statements.lock();
             if kept.len() == STATEMENTS_KEPT {

@@ -8,6 +8,7 @@ use std::{
     ops::RangeInclusive,
 };
 
+use trellis_consistency::Action;
 use trellis_domain::NodeHandle;
 
 use crate::node::cluster::ClusterState;
@@ -35,6 +36,23 @@ impl ClusterState {
     pub(crate) fn padded<'a>(&self, value: &'a str) -> Cow<'a, str> {
         let padding = self.padding.get();
         padding.map_or(value.into(), |it| it.added_to(value).into())
+    }
+
+    /// `action` as it is sent. Only the values of keys are padded.
+    pub(crate) fn padded_action<'a>(&self, action: &'a Action) -> Cow<'a, Action> {
+        let Some(padding) = self.padding.get() else {
+            return Cow::Borrowed(action);
+        };
+        match action {
+            Action::Write { value } => Cow::Owned(Action::Write {
+                value: padding.added_to(value).into(),
+            }),
+            Action::Cas { old, value } => Cow::Owned(Action::Cas {
+                old: padding.added_to(old).into(),
+                value: padding.added_to(value).into(),
+            }),
+            _ => Cow::Borrowed(action),
+        }
     }
 
     /// The value for which a node has given `text`.

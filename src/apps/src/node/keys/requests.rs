@@ -3,19 +3,21 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 use trellis_clock::Instant;
+use trellis_consistency::Action;
 use trellis_requests::{
     Answer, Fields, Received, Request, RequestError, Sign, Variables, is_error_line, keys_in,
     wording,
 };
 
 use super::{
-    ANSWER_WITHIN, Call, KeyConnection, KeyError,
+    ANSWER_WITHIN, Call, KeyClient, KeyConnection, KeyError,
+    call::READ,
     classify::{Class, Content, Doubt, Operation, Said, classify},
     missing::{Message, is_nothing},
 };
 use crate::{
     file::keys::KeyRequests,
-    node::client::{NodeClient, Purpose, Unfollowed},
+    node::client::{Purpose, Unfollowed},
 };
 
 /// The statuses with which HTTP asks a client to try again later.
@@ -36,7 +38,7 @@ struct Exchange<'a> {
     received: Received,
 }
 
-impl NodeClient {
+impl KeyClient {
     pub(super) async fn by_request(
         &self,
         keys: &KeyRequests,
@@ -62,9 +64,10 @@ impl NodeClient {
         };
         let request = call.request(keys)?.text();
         match self
+            .client
             .cluster
             .missing_keys()
-            .recognises(request, call.key(), &message)
+            .recognises(request, call.key, &message)
         {
             Some(false) => Err(message.error),
             Some(true) | None => Ok(()),
@@ -77,15 +80,16 @@ impl NodeClient {
         keys: &KeyRequests,
         call: Call<'_>,
     ) -> Result<Outcome, KeyError> {
-        if let Call::Write { key, value } | Call::Swap { key, value, .. } = call
+        if let Action::Write { value } | Action::Cas { value, .. } = call.action
             && (keys.signs.occur_in(value)
                 || value.trim_start().starts_with(['{', '[', '<'])
                 || is_error_line(value)
-                || matches!(value, "" | "null"))
+                || matches!(value.as_str(), "" | "null"))
         {
-            self.cluster
+            self.client
+                .cluster
                 .lookalikes()
-                .insert((key.to_owned(), value.to_owned()));
+                .insert((call.key.to_owned(), value.to_string()));
         }
         let sent: BoxFuture<_> = Box::pin(self.send_call(keys, call, call.request(keys)?));
         let exchange = sent
@@ -95,7 +99,7 @@ impl NodeClient {
             request, received, ..
         } = &exchange;
         if BUSY.contains(&received.answer.status) {
-            *self.cluster.last_busy() = Some(Instant::now());
+            *self.client.cluster.last_busy() = Some(Instant::now());
         }
         let (content, problem) = match content(request, received).await {
             Ok(content) => (content, String::new()),
@@ -116,7 +120,7 @@ impl NodeClient {
             Class::Missing => Value::Null,
             class => {
                 let error = self.failure(keys, &exchange, class, &problem);
-                if matches!(error, KeyError::Other(_)) && self.is_unknown(&received.answer) {
+                if matches!(error, KeyError::Other(_)) && self.client.is_unknown(&received.answer) {
                     self.note_unknown(&error);
                 }
                 return Err(error);
@@ -139,24 +143,32 @@ impl NodeClient {
         request: &'a Request,
     ) -> Result<Exchange<'a>, RequestError> {
         let operands = self.operands_for(request, call);
-        let connection = self.connection.as_ref();
+        let connection = self.client.connection.as_ref();
         let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
-        let mut received = self.send_unfiltered(request, &operands, within).await?;
-        if keys.follows_redirects && !is_of_own_copy(call) {
-            received =
-                Box::pin(self.follow_redirects(request, &operands, within, received)).await?;
+        let mut received = self
+            .client
+            .send_unfiltered(request, &operands, within)
+            .await?;
+        if keys.follows_redirects && !call.is_local {
+            let followed = self
+                .client
+                .follow_redirects(request, &operands, within, received);
+            let (answerer, last) = Box::pin(followed).await?;
+            self.answerers.lock().insert(answerer);
+            received = last;
         }
-        let purpose = match call {
-            Call::Write { .. } | Call::Delete { .. } if request.filter.is_none() => Purpose::Change,
+        let purpose = match call.action {
+            Action::Write { .. } | Action::Delete if request.filter.is_none() => Purpose::Change,
             _ if call.is_lookup() => Purpose::Lookup {
-                has_written: self.cluster.missing_keys().has_written(),
+                has_written: self.client.cluster.missing_keys().has_written(),
             },
             _ => Purpose::Operation,
         };
-        self.judge(request, &mut received, purpose, ANSWER_WITHIN)
+        self.client
+            .judge(request, &mut received, purpose, ANSWER_WITHIN)
             .await?;
         let body = received.body();
-        let is_denied = self.guesses()
+        let is_denied = self.client.guesses()
             && request.filter.is_none()
             && (is_error_line(body)
                 || call.operation() == Operation::Write && Sign::of(body) == Some(Sign::Flag));
@@ -176,8 +188,8 @@ impl NodeClient {
     /// Whether a write or a delete was accepted with a sign of an error, because no response to it has lacked one yet.
     fn has_unread_error(&self, exchange: &Exchange<'_>) -> bool {
         let body = exchange.received.body();
-        matches!(exchange.call, Call::Write { .. } | Call::Delete { .. })
-            && self.guesses()
+        matches!(exchange.call.action, Action::Write { .. } | Action::Delete)
+            && self.client.guesses()
             && Sign::of(body).is_some_and(|it| it != Sign::Line)
             && !self.was_written(exchange.call, body.trim_end())
             && !Fields::of(body)
@@ -188,14 +200,11 @@ impl NodeClient {
     /// Whether a read shows the effect of a write or a delete.
     fn reads_back<'a>(&'a self, keys: &'a KeyRequests, call: Call<'a>) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let read = Call::Read {
-                key: call.key(),
-                is_local: false,
-            };
-            match call {
+            let read = Call::new(call.key, &READ);
+            match call.action {
                 // Learning about missing keys may itself wait for this write.
-                Call::Write { value, .. } => {
-                    matches!(self.attempt(keys, read).await, Ok(Outcome::Value(found)) if found == value)
+                Action::Write { value } => {
+                    matches!(self.attempt(keys, read).await, Ok(Outcome::Value(found)) if found == value.as_str())
                 }
                 _ => matches!(self.by_request(keys, read).await, Ok(Value::Null)),
             }
@@ -204,8 +213,8 @@ impl NodeClient {
 
     /// Whether `value`, which looks like an error or like no value, was written to the key of `call`.
     fn was_written(&self, call: Call<'_>, value: &str) -> bool {
-        let entry = (call.key().to_owned(), value.to_owned());
-        self.cluster.lookalikes().contains(&entry)
+        let entry = (call.key.to_owned(), value.to_owned());
+        self.client.cluster.lookalikes().contains(&entry)
     }
 
     /// The message that a lookup has got in place of a value, unless the file says what that means.
@@ -218,7 +227,7 @@ impl NodeClient {
         } = exchange;
         let Answer { status, text, .. } = &received.answer;
         // Most tools fail for a missing key. Without a server, no broken connection can be the cause.
-        let is_exit_code = self.file.is_serverless && *status > 0;
+        let is_exit_code = self.client.file.is_serverless && *status > 0;
         let looks_like_error = match class {
             _ if !call.is_lookup() || !(received.answer.has_good_status() || is_exit_code) => {
                 return None;
@@ -235,7 +244,7 @@ impl NodeClient {
         let wording = if is_exit_code {
             format!("{status}\n{text}")
         } else {
-            wording::of(received.body(), self.file.error.as_deref())
+            wording::of(received.body(), self.client.file.error.as_deref())
         };
         let mut advice =
             "; further reads did not confirm that this is how the store says \"not found\""
@@ -244,7 +253,7 @@ impl NodeClient {
             let fields = Fields::of(received.body());
             let has_message = fields.names().next().is_some() && !wording.trim().is_empty();
             let finds_key = keys_in(received.body()).iter().any(|it| request.reads(it));
-            if !has_message || finds_key || fields.reports_success() || !self.guesses() {
+            if !has_message || finds_key || fields.reports_success() || !self.client.guesses() {
                 return None;
             }
             advice += ", so set `error` in the application file to say what an error looks like";
@@ -263,27 +272,30 @@ impl NodeClient {
             received,
             ..
         } = exchange;
-        self.cluster
-            .missing_keys()
-            .note(self.node().name(), *call, request.text(), result);
-        let Some(mut guess) = self.guess() else {
+        self.client.cluster.missing_keys().note(
+            self.client.node().name(),
+            *call,
+            request.text(),
+            result,
+        );
+        let Some(mut guess) = self.client.guess() else {
             return;
         };
-        match (call, result) {
-            (Call::Write { value, .. } | Call::Enqueue { value, .. }, _)
+        match (call.action, result) {
+            (Action::Write { value } | Action::Enqueue { value }, _)
                 if request.filter.is_none() =>
             {
-                guess.writes.note_write(call.key(), value, received.body());
+                guess.writes.note_write(call.key, value, received.body());
             }
-            (Call::Read { .. } | Call::Dequeue { .. }, Value::String(value)) => {
-                guess.writes.note_read(call.key(), value);
+            (Action::Read { .. } | Action::Dequeue { .. }, Value::String(value)) => {
+                guess.writes.note_read(call.key, value);
             }
             _ => {}
         }
     }
 
     fn note_unknown(&self, error: &KeyError) {
-        if let Some(mut guess) = self.guess() {
+        if let Some(mut guess) = self.client.guess() {
             guess.last_unknown = Some((Instant::now(), error.to_string()));
         }
     }
@@ -302,9 +314,8 @@ impl NodeClient {
             received,
             ..
         } = exchange;
-        let is_own_copy = is_of_own_copy(*call);
         let text = |more: &str| self.describe(exchange, more);
-        match (class, self.unfollowed(request, received)) {
+        match (class, self.client.unfollowed(request, received)) {
             (Class::Refused, _) => KeyError::Refused(text("")),
             (Class::Unknown(Doubt::NoQuorum), _) => KeyError::NoQuorum(text("")),
             (Class::Unknown(Doubt::LikeMissing), _) => KeyError::Other(text(&format!(
@@ -315,7 +326,7 @@ impl NodeClient {
                     ", or give the read `text = true`"
                 }
             ))),
-            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && is_own_copy => {
+            (_, Some(Unfollowed::Node(node))) if keys.follows_redirects && call.is_local => {
                 KeyError::Refused(text(&format!(
                     "; it redirects to {node}, which cannot show this node's own copy; for keys, give [client] a `local_read`"
                 )))
@@ -339,23 +350,18 @@ impl NodeClient {
     }
 
     fn describe(&self, exchange: &Exchange<'_>, more: &str) -> String {
-        let request = self.rendered(exchange.request, &exchange.operands);
+        let request = self.client.rendered(exchange.request, &exchange.operands);
         let value = exchange
             .operands
             .get("value")
             .and_then(minijinja::Value::as_str);
-        let doubt = self.quoting_doubt(exchange.call.key(), value.unwrap_or_default());
+        let doubt = self.quoting_doubt(exchange.call.key, value.unwrap_or_default());
         let doubt = doubt.map_or_default(|it| format!("; {it}"));
         format!(
             "{request} returned {}{more}{doubt}",
             exchange.received.answer
         )
     }
-}
-
-/// Whether `call` asks for what no other node can show.
-fn is_of_own_copy(call: Call<'_>) -> bool {
-    matches!(call, Call::Read { is_local: true, .. })
 }
 
 /// The part of `received` that has the result of `request`, or the error of its filter.

@@ -51,12 +51,17 @@ impl ClientModel for Keys {
             return Ok(());
         }
         for (old, is_equal, value) in [("first", false, "second"), ("second", true, "third")] {
-            let swap = || port.swap(node, key, old, "third");
-            let is_swapped = if is_equal {
+            let action = Action::Cas {
+                old: old.into(),
+                value: "third".into(),
+            };
+            let swap = || store.try_out(node, key, &action);
+            let done = if is_equal {
                 retry_refused(store, swap).await?
             } else {
                 retry_idempotent(store, swap).await?
             };
+            let is_swapped = done.is_some();
             if is_swapped != is_equal {
                 return Err(KvError::Other(format!(
                     "a compare-and-swap that expects {old:?} in a key with \"second\" returned {is_swapped}"

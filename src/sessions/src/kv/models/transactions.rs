@@ -51,8 +51,9 @@ impl ClientModel for Lists {
     async fn try_on(&self, store: &Store, node: &NodeHandle, key: &str) -> Result<(), KvError> {
         let other = store.next_key();
         let last_read = async |ops: &[ListAction], expected: &[&str], when: &str| {
-            let mut lists = retry_refused(store, || store.port.transact(node, ops)).await?;
-            let found = lists.pop().unwrap_or_default();
+            let action = Action::Transaction { ops: ops.to_vec() };
+            let done = retry_refused(store, || store.try_out(node, "", &action)).await?;
+            let found = done.as_ref().map_or_default(last_list);
             if found == expected {
                 return Ok(());
             }
@@ -133,6 +134,16 @@ impl Marked for Lists {
 fn query(reads: &[ListAction]) -> Query {
     let ops = reads.to_vec();
     Query::new("", Action::Transaction { ops })
+}
+
+/// The list that the last part of a transaction has read.
+fn last_list(done: &Action) -> Vec<&str> {
+    match done {
+        Action::Transaction { ops } if let Some(ListAction::Read { value, .. }) = ops.last() => {
+            value.iter().map(AsRef::as_ref).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn has_value(done: &Action, wanted: &str) -> bool {

@@ -1,7 +1,7 @@
 //! One table of bad answers, against every reader and both transports.
 
 use trellis_bootstrap::{PortAccess, Probe};
-use trellis_consistency::ListAction;
+use trellis_consistency::{Action, ListAction};
 
 use super::*;
 
@@ -34,6 +34,21 @@ async fn accepting(node: &NodeClient) -> String {
     let ready = node.file.ready[0]
         .probe(node, &none, None, PortAccess::Local)
         .await;
+    let keys = node.clone().keys();
+    let performs = async |key, action| keys.perform(key, &action).await.is_ok();
+    let swap = Action::Cas {
+        old: "u".into(),
+        value: "v".into(),
+    };
+    let ops = vec![ListAction::read("k")];
+    let message = Action::Send {
+        value: "v".into(),
+        offset: None,
+    };
+    let poll = Action::Poll {
+        after: None,
+        messages: Vec::new(),
+    };
     let results = [
         ("ready", matches!(ready, Ok(Probe::Ready))),
         (
@@ -50,20 +65,23 @@ async fn accepting(node: &NodeClient) -> String {
             "load",
             repeat(node, request).await.is_ok_and(|it| it.is_success),
         ),
-        ("write", node.write_key("k", "v").await.is_ok()),
-        ("read", node.read_key("k", false).await.is_ok()),
+        (
+            "write",
+            performs("k", Action::Write { value: "v".into() }).await,
+        ),
+        ("read", keys.read("k", false).await.is_ok()),
         ("role", node.replica_state().await.is_ok()),
         (
             "fault",
             node.send_confirmed(&filtered, &none, WITHIN).await.is_ok(),
         ),
-        ("swap", node.swap_key("k", "u", "v").await.is_ok()),
+        ("swap", performs("k", swap).await),
         (
             "transaction",
-            node.transact(&[ListAction::read("k")]).await.is_ok(),
+            performs("", Action::Transaction { ops }).await,
         ),
-        ("send", node.send_to_log("l", "v").await.is_ok()),
-        ("messages", node.poll_messages("l", None).await.is_ok()),
+        ("send", performs("l", message).await),
+        ("messages", performs("l", poll).await),
     ];
     let names: Vec<&str> = results.iter().filter(|it| it.1).map(|it| it.0).collect();
     names.join(" ")
@@ -210,8 +228,9 @@ async fn a_page_is_an_error_where_other_answers_are_known() {
     bad.cluster = Arc::clone(&good.cluster);
     Box::pin(accepting(&good)).await;
     assert_eq!(Box::pin(accepting(&bad)).await, "ready poll step");
-    good.write_key("k", page).await.unwrap();
-    assert_eq!(bad.read_key("k", false).await.unwrap().unwrap(), page);
+    let write = Action::Write { value: page.into() };
+    good.keys().perform("k", &write).await.unwrap();
+    assert_eq!(bad.keys().read("k", false).await.unwrap().unwrap(), page);
 }
 
 #[tokio::test]
