@@ -10,7 +10,7 @@ use std::{
 
 use clap::Args;
 
-use crate::points::Choice;
+use crate::choice::Choice;
 
 /// Searches for a failure with random faults, and shrinks it to a short feature.
 ///

@@ -1,12 +1,16 @@
 //! The call of `trellis test` that a trial is. The same words are run and printed.
 
 use std::{
+    env,
     ffi::{OsStr, OsString},
     fmt,
     path::Path,
+    process::Stdio,
 };
 
 use readable::NodeUrl;
+use tokio::process::Command;
+use trellis_sessions::Trial;
 
 use crate::{Arguments, SearchError, Surroundings};
 
@@ -75,6 +79,25 @@ impl Call<'_> {
         words.extend(own.map(OsString::from));
         words.push(self.feature.into());
         words
+    }
+
+    /// Its process. `state` is the folder with the run ledgers.
+    pub(crate) fn command(
+        &self,
+        state: Option<&Path>,
+        trial: Trial,
+    ) -> Result<Command, SearchError> {
+        let mut command = Command::new(env::current_exe()?);
+        command
+            .args(self.arguments())
+            .envs(state.map(|folder| ("TRELLIS_STATE", folder)))
+            .env(Trial::VARIABLE, trial.name())
+            // The failure of a trial is no annotation.
+            .env_remove("GITHUB_ACTIONS")
+            .stdin(Stdio::null())
+            // Ctrl-C would reach it twice, and the second signal skips its cleanup.
+            .process_group(0);
+        Ok(command)
     }
 }
 

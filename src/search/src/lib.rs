@@ -5,11 +5,13 @@
 
 mod arguments;
 mod call;
+mod choice;
 mod error;
 mod findings;
 mod outages;
 mod plan;
 mod points;
+mod promises;
 mod scenario;
 mod search;
 mod seeds;
@@ -36,7 +38,8 @@ use self::{
     search::{Search, Strategy, without_result},
     seeds::Seeds,
     series::Totals,
-    table::{Outcome, Row, Runs, Subject, Table},
+    subject::Subject,
+    table::{Outcome, Row, Runs, Table},
     trial::{Trials, unique_name},
 };
 
@@ -109,7 +112,7 @@ async fn explore_scenario(
     arguments: &Arguments,
     totals: &mut Totals,
 ) -> Result<Ending, SearchError> {
-    let arguments = &arguments.completed_for(trials)?;
+    let arguments = &arguments.completed_for(&trials.template, &trials.system)?;
     let actions = arguments
         .crash_points
         .then(|| Actions::of(&trials.template, arguments));

@@ -8,7 +8,6 @@ use trellis_sessions::Trial;
 use crate::{
     Arguments, SearchError, Surroundings,
     call::{Call, Options},
-    trial::command_for,
 };
 
 /// The plans of the scenarios of one file.
@@ -30,7 +29,7 @@ impl Plans {
             feature,
             seed: 0,
         };
-        let mut command = command_for(&call, surroundings.state.as_deref(), Trial::Planning)?;
+        let mut command = call.command(surroundings.state.as_deref(), Trial::Planning)?;
         let output = command.arg("--dry-run").output().await?;
         let printed = String::from_utf8_lossy(&output.stdout);
         let scenarios = printed.lines().flat_map(serde_json::from_str);

@@ -3,7 +3,6 @@
 //! For a single local node, the profiles also save the states of its crashes, which are much quicker to check. The `queue` has both, and puts the states first.
 
 mod calls;
-mod choice;
 mod coverage;
 mod names;
 mod paths;
@@ -26,7 +25,6 @@ use trellis_harness::{Offer, keeps_trials};
 
 pub(crate) use self::{
     calls::{calls_of, offered_calls},
-    choice::Choice,
     coverage::Covered,
     plan::{Actions, Aim, Crash, Crashes, named},
     request::try_request,
@@ -166,7 +164,7 @@ impl<'a> Points<'a> {
             if !queue
                 .names
                 .iter()
-                .any(|(name, facts)| choice.matches(name, facts))
+                .any(|(name, facts)| choice.matches(name.call, &name.path, &facts.example))
             {
                 self.trials.say(format_args!(
                     "warning: so far, no call matches {:?}",

@@ -5,14 +5,12 @@ mod workload;
 
 use std::{fs, path::Path};
 
-use serde::Deserialize;
-
 use self::{feature::feature, workload::Workload};
 use crate::{
     Arguments, Ending, SearchError, Surroundings,
     error::{Extent, cannot_write},
     plan::Plans,
-    points::Choice,
+    promises::Promises,
     scenario::Template,
     series::{explore_all, folder_of},
     subject::System,
@@ -22,51 +20,6 @@ use crate::{
 
 /// The copy of the scenarios in the folder of their search.
 const FILE: &str = "promises.feature";
-
-/// The table, as `trellis-apps` describes it.
-#[derive(Deserialize)]
-pub(crate) struct Promises {
-    cluster: String,
-    survives: Vec<String>,
-    consistency: Option<String>,
-    during: Vec<String>,
-    skip: Vec<String>,
-    largest_value_kib: Option<u32>,
-    write_once: bool,
-    needs_majority: bool,
-    needs_peers: bool,
-    strict_disks: bool,
-    /// Its file and line.
-    place: String,
-}
-
-impl Promises {
-    /// The crash points of `skip`.
-    pub(crate) fn skipped(&self) -> Result<Vec<Choice>, SearchError> {
-        let choices: Result<_, String> = self.skip.iter().map(|it| it.parse()).collect();
-        choices.map_err(|problem| self.invalid(&format!("`promises.skip`: {problem}")))
-    }
-
-    /// The step that starts its cluster.
-    fn cluster_step(&self) -> String {
-        format!("Given a cluster of {}", readable::line(&self.cluster))
-    }
-
-    /// The message for the `error` of that step.
-    fn explain_cluster(&self, error: &SearchError) -> SearchError {
-        let cluster = &self.cluster;
-        if cluster.ends_with(" node") || cluster.ends_with(" nodes") {
-            return self.invalid(&format!("`promises.cluster`: {error}"));
-        }
-        self.invalid(&format!(
-            r#"`promises.cluster` is {cluster:?}; write it like "3 nodes" or "1 primary and 2 standby nodes""#
-        ))
-    }
-
-    fn invalid(&self, problem: &str) -> SearchError {
-        SearchError::new(format!("{}: {problem}", self.place))
-    }
-}
 
 /// Searches the application that the `arguments` name, or prints its scenarios.
 pub(crate) async fn explore(

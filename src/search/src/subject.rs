@@ -2,16 +2,28 @@
 
 use std::{fs, path::PathBuf};
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::{
-    Arguments, SearchError,
-    scenario::Template,
-    standard::Promises,
-    table::{Fingerprint, Subject},
-    tags::CATCH_UP,
-};
+use crate::{Arguments, SearchError, promises::Promises, scenario::Template, tags::CATCH_UP};
+
+/// What a search is about. Only the results of equal subjects can share a table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subject {
+    pub(crate) has_crash_points: bool,
+    pub(crate) scenario: Fingerprint,
+    pub(crate) application: Fingerprint,
+    /// The programs and the other files that the application names. The first tables have none.
+    #[serde(default)]
+    pub(crate) build: Vec<Fingerprint>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fingerprint {
+    pub(crate) name: String,
+    /// Of the steps or the files.
+    pub(crate) sha256: String,
+}
 
 /// The line of JSON that the dry run of a trial prints.
 #[derive(Default, Deserialize)]
@@ -94,6 +106,34 @@ impl Subject {
             scenario: fingerprint(template.name.clone(), steps.as_bytes()),
             application: fingerprint(system.application.clone(), &files.concat()),
         })
+    }
+
+    /// How the subject of a table differs from this one.
+    pub(crate) fn difference(&self, stored: &Self) -> Option<String> {
+        let differs = |noun, own: &Fingerprint, stored: &Fingerprint| match stored {
+            _ if own == stored => None,
+            _ if own.name == stored.name => {
+                Some(format!("the {noun} {:?} has changed since", own.name))
+            }
+            _ => Some(format!(
+                "it is of the {noun} {:?}, not {:?}",
+                stored.name, own.name
+            )),
+        };
+        let search = match (stored.has_crash_points, self.has_crash_points) {
+            (true, false) => Some("it is of a search with --crash-points".to_owned()),
+            (false, true) => Some("it is of a search without --crash-points".to_owned()),
+            _ => None,
+        };
+        search
+            .or_else(|| differs("application", &self.application, &stored.application))
+            .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
+            .or_else(|| {
+                // A file that is new may be the output of a node.
+                let Fingerprint { name, .. } =
+                    stored.build.iter().find(|it| !self.build.contains(it))?;
+                Some(format!("it is of another build: {name} has changed since"))
+            })
     }
 }
 

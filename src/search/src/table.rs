@@ -20,30 +20,13 @@ use crate::{
     error::{Extent, cannot_write},
     outages::Outage,
     points::{Crash, Crashes},
+    subject::Subject,
     verdict::is_same_symptom,
 };
 
 const FILE: &str = "trials.ndjson";
 /// The format that this release writes, and the newest that it reads.
 const VERSION: u32 = 1;
-
-/// What a search is about. Only the results of equal subjects can share a table.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Subject {
-    pub(crate) has_crash_points: bool,
-    pub(crate) scenario: Fingerprint,
-    pub(crate) application: Fingerprint,
-    /// The programs and the other files that the application names. The first tables have none.
-    #[serde(default)]
-    pub(crate) build: Vec<Fingerprint>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Fingerprint {
-    pub(crate) name: String,
-    /// Of the steps or the files.
-    pub(crate) sha256: String,
-}
 
 #[derive(Serialize, Deserialize)]
 struct Header {
@@ -391,36 +374,6 @@ impl Entries {
                 self.rows.retain(|row| row.outcome != withdrawn);
             }
         }
-    }
-}
-
-impl Subject {
-    /// How the subject of a table differs from this one.
-    fn difference(&self, stored: &Self) -> Option<String> {
-        let differs = |noun, own: &Fingerprint, stored: &Fingerprint| match stored {
-            _ if own == stored => None,
-            _ if own.name == stored.name => {
-                Some(format!("the {noun} {:?} has changed since", own.name))
-            }
-            _ => Some(format!(
-                "it is of the {noun} {:?}, not {:?}",
-                stored.name, own.name
-            )),
-        };
-        let search = match (stored.has_crash_points, self.has_crash_points) {
-            (true, false) => Some("it is of a search with --crash-points".to_owned()),
-            (false, true) => Some("it is of a search without --crash-points".to_owned()),
-            _ => None,
-        };
-        search
-            .or_else(|| differs("application", &self.application, &stored.application))
-            .or_else(|| differs("scenario", &self.scenario, &stored.scenario))
-            .or_else(|| {
-                // A file that is new may be the output of a node.
-                let Fingerprint { name, .. } =
-                    stored.build.iter().find(|it| !self.build.contains(it))?;
-                Some(format!("it is of another build: {name} has changed since"))
-            })
     }
 }
 

@@ -5,7 +5,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use crate::{
     Arguments, SearchError,
     scenario::{RandomStep, Template},
-    trial::Trials,
+    subject::System,
 };
 
 /// It has no fault. If its `Given` steps fail, the files are wrong and the series ends.
@@ -34,10 +34,11 @@ fn request_of(template: &Template) -> Option<String> {
 
 impl Arguments {
     /// These options, with those that the tags of a scenario and its application file stand for.
-    pub(crate) fn completed_for(&self, trials: &Trials) -> Result<Self, SearchError> {
-        let Trials {
-            template, system, ..
-        } = trials;
+    pub(crate) fn completed_for(
+        &self,
+        template: &Template,
+        system: &System,
+    ) -> Result<Self, SearchError> {
         let mut all = self.clone();
         all.spare_majority |= template.has_tag(SPARE_MAJORITY)
             || RandomStep::of(template).is_ok_and(|it| it.spares_majority);

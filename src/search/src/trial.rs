@@ -5,12 +5,12 @@ mod workers;
 use std::{
     cell::{Cell, RefCell},
     collections::HashSet,
-    env, fmt,
+    fmt,
     fs::{self, File},
     io,
     num::NonZeroUsize,
     path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
+    process::ExitStatus,
     thread,
     time::{Duration, Instant, SystemTime},
 };
@@ -305,7 +305,7 @@ impl Trials {
     fn command(&self, call: &Call<'_>, phase: Trial) -> Result<Command, SearchError> {
         let is_patient = self.has_late_writes.get();
         let trial = if is_patient { Trial::Patient } else { phase };
-        command_for(call, self.state.as_deref(), trial)
+        call.command(self.state.as_deref(), trial)
     }
 
     /// As the first process of a container, the search inherits the helper processes that end with each trial.
@@ -320,25 +320,6 @@ impl Trials {
     fn next_number(&self) -> usize {
         self.count.replace(self.count.get() + 1)
     }
-}
-
-/// `state` is the folder with the run ledgers.
-pub(crate) fn command_for(
-    call: &Call<'_>,
-    state: Option<&Path>,
-    trial: Trial,
-) -> Result<Command, SearchError> {
-    let mut command = Command::new(env::current_exe()?);
-    command
-        .args(call.arguments())
-        .envs(state.map(|folder| ("TRELLIS_STATE", folder)))
-        .env(Trial::VARIABLE, trial.name())
-        // The failure of a trial is no annotation.
-        .env_remove("GITHUB_ACTIONS")
-        .stdin(Stdio::null())
-        // Ctrl-C would reach it twice, and the second signal skips its cleanup.
-        .process_group(0);
-    Ok(command)
 }
 
 fn pid_of(child: &Child) -> Option<Pid> {

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     Arguments,
+    choice::Choice,
     subject::stable_hash,
     table::{Outcome, Phase, Row, Trial},
     trial::Job,
@@ -185,11 +186,11 @@ impl<'a> Queue<'a> {
     fn allows(&self, crashes: &Crashes) -> bool {
         let first = Name::of(&crashes.node, Phase::Workload, &crashes.first);
         let names = [first, crashes.point().0];
-        let is_named = |choice: &super::Choice| {
+        let is_named = |choice: &Choice| {
             let mut known = names
                 .iter()
                 .filter_map(|name| Some((name, self.names.get(name)?)));
-            known.any(|(name, facts)| choice.matches(name, facts))
+            known.any(|(name, facts)| choice.matches(name.call, &name.path, &facts.example))
         };
         let Arguments {
             only,

@@ -1,6 +1,7 @@
 //! Tables that are cut short, merged, or of another subject.
 
 use super::*;
+use crate::subject::Fingerprint;
 
 fn subject(application: &str, sha256: &str) -> Subject {
     let fingerprint = |name: &str| Fingerprint {

@@ -4,23 +4,20 @@ use std::str::FromStr;
 
 use trellis_bootstrap::{FileCall, FilePattern};
 
-use super::names::{Facts, Name};
-
 /// A call, a glob for its path, or both.
 #[derive(Debug, Clone)]
 pub(crate) struct Choice {
-    pub(super) text: String,
+    pub(crate) text: String,
     call: Option<FileCall>,
     path: Option<FilePattern>,
 }
 
 impl Choice {
-    /// The glob may be written for the real path, or copied from the output of a search.
-    pub(super) fn matches(&self, name: &Name, facts: &Facts) -> bool {
-        let has_path = |glob: &FilePattern| {
-            glob.matches(facts.example.as_ref()) || glob.matches(name.path.as_ref())
-        };
-        self.call.is_none_or(|call| call == name.call) && self.path.as_ref().is_none_or(has_path)
+    /// The glob may be written for the real path, such as the `example`, or copied from the `shown` one in the output of a search.
+    pub(crate) fn matches(&self, call: FileCall, shown: &str, example: &str) -> bool {
+        let has_path =
+            |glob: &FilePattern| glob.matches(example.as_ref()) || glob.matches(shown.as_ref());
+        self.call.is_none_or(|it| it == call) && self.path.as_ref().is_none_or(has_path)
     }
 }
 
