@@ -29,7 +29,7 @@ use self::{
     protocol::{Answer, Order, Script, keeps_trials},
 };
 use super::transcript::run_expanded;
-use crate::world::{Extension, ScenarioRef, Senders, TrellisWorld};
+use crate::world::{Extension, ScenarioRef, TrellisWorld};
 
 /// How often a state that has failed is checked again after the control, so that the report ends with its failure.
 const REPEATS_MAX: usize = 3;
@@ -141,11 +141,10 @@ impl Worker {
         };
         let (ran, recorded) = states.during(Some(recording), work).await?;
         ran?;
-        let has_other_work = world.extensions.have_lasting_work() || world.chain().is_ok();
-        match (Senders::of(world), &recorded.obstacle) {
-            (_, Some(reason)) if recorded.moments.is_empty() => offer_nothing(world, reason),
-            (Some(senders), _) if !has_other_work => {
-                let checker = Checker::new(world, states, senders, &recorded.moments);
+        match &recorded.obstacle {
+            Some(reason) if recorded.moments.is_empty() => offer_nothing(world, reason),
+            _ if states.cluster.tasks().can_rewind() => {
+                let checker = Checker::new(world, states, &recorded.moments);
                 self.checker = Some((checker, recorded));
             }
             _ => offer_nothing(

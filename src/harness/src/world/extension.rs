@@ -13,12 +13,6 @@ pub trait Extension: Any + Send + Sync {
         let _ = ending;
     }
 
-    /// Whether it has work in the background that cannot return to an earlier time.
-    #[doc(hidden)]
-    fn has_lasting_work(&self) -> bool {
-        false
-    }
-
     /// Releases its resources; called when the scenario is over, whatever the outcome.
     async fn release(self: Box<Self>) {}
 }
@@ -53,10 +47,6 @@ impl Extensions {
             Some(earlier) => *earlier = extension,
             None => self.0.push(Box::new(extension)),
         }
-    }
-
-    pub(crate) fn have_lasting_work(&self) -> bool {
-        self.0.iter().any(|it| it.has_lasting_work())
     }
 
     /// Finishes all of them, in their order.

@@ -11,6 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_macros::async_trait;
+use trellis_runtime::Tasks;
 use trellis_scenario::{Context, Requests};
 use trellis_sessions::{StepResult, fail_in_background};
 
@@ -62,8 +63,13 @@ impl Extension for BackgroundLoad {
 }
 
 impl BackgroundLoad {
-    /// Runs a workload until the scenario ends. Its error fails the scenario.
-    fn spawn(&self, name: String, work: impl Future<Output = StepResult> + Send + 'static) {
+    /// Runs a workload as one of the `tasks` until the scenario ends. Its error fails the scenario.
+    fn spawn(
+        &self,
+        tasks: &Tasks,
+        name: String,
+        work: impl Future<Output = StepResult> + Send + 'static,
+    ) {
         let cluster = self.context.cluster.clone();
         let reported = self.reported.clone();
         let shown = name.clone();
@@ -72,7 +78,6 @@ impl BackgroundLoad {
                 fail_in_background(cluster.journal(), &error.within(shown));
             }
         };
-        let tasks = self.context.cluster.tasks();
         tasks.spawn(name, self.running.track_future(work));
     }
 
@@ -87,7 +92,9 @@ impl BackgroundLoad {
             verdict,
         });
         let context = Arc::clone(&self.context);
-        self.spawn(requests.to_string(), async move {
+        // `Senders` starts it again for each crash state.
+        let tasks = context.cluster.tasks().rewindable();
+        self.spawn(&tasks, requests.to_string(), async move {
             let verdict = requests.run_in_background(&context).await;
             if stop.is_cancelled() && !context.stop.is_cancelled() {
                 return sender.send(verdict).or_else(|unread| unread);
@@ -133,6 +140,7 @@ pub fn run_in_background<W: Future<Output = StepResult> + Send + 'static>(
     start: impl FnOnce(Arc<Context>) -> W,
 ) -> StepResult {
     let load = current_load(world)?;
-    load.spawn(name, start(Arc::clone(&load.context)));
+    let tasks = load.context.cluster.tasks();
+    load.spawn(tasks, name, start(Arc::clone(&load.context)));
     Ok(())
 }

@@ -238,7 +238,7 @@ impl KvSession {
             .clone()
             .serve_members(layout, stop.clone(), tracker.clone());
         let serve = stop.clone().run_until_cancelled_owned(serve).map(drop);
-        let tasks = self.cluster().tasks();
+        let tasks = self.cluster().tasks().rewindable();
         tasks.spawn("clients", tracker.track_future(serve));
         state.running = Some((stop, tracker));
         Ok(())
@@ -263,7 +263,7 @@ impl KvSession {
                     };
                     let name = client.name();
                     let work = tracker.track_future(work(client));
-                    self.cluster().tasks().spawn(name, work);
+                    self.cluster().tasks().rewindable().spawn(name, work);
                 }
                 served = index + 1;
             }

@@ -40,7 +40,8 @@ impl Writer {
         let stop = session.cluster().tasks().token().child_token();
         let (progress, counts) = watch::channel(WriteCounts::default());
         let (writer, stopped) = (session.clone(), stop.clone());
-        session.cluster().tasks().spawn("writer", async move {
+        let tasks = session.cluster().tasks().rewindable();
+        tasks.spawn("writer", async move {
             writer.keep_writing(&stopped, &progress, overwrites).await;
         });
         Self {
@@ -125,7 +126,8 @@ impl KvSession {
         let (sender, acknowledged) = mpsc::channel(1);
         let session = self.clone();
         let hold = self.hold_writer();
-        self.cluster().tasks().spawn("one more write", async move {
+        let tasks = self.cluster().tasks().rewindable();
+        tasks.spawn("one more write", async move {
             let _hold = hold;
             if session.apply(Change::of_new(session.next_key())).await {
                 let _ = sender.try_send(());

@@ -8,6 +8,7 @@ use std::{
 
 use cucumber::gherkin::Step;
 use tokio::sync::oneshot;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_apps::{Call, Response};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{Evidence, NodeName, VerdictKind};
@@ -47,8 +48,10 @@ struct InFlight(VecDeque<Pending>);
 struct Pending {
     call: Call,
     begun: Instant,
-    /// With the time that it took. Dropping it cancels the request.
+    /// With the time that it took.
     result: oneshot::Receiver<(Ended, Duration)>,
+    /// Cancels the request, and ends its task.
+    _task: DropGuard,
     /// Whether a step has shown that it hangs, so that it may stay open.
     is_judged: bool,
     /// For a command, whose request Trellis cannot see: when a later assertion has shown that it is under way.
@@ -59,10 +62,6 @@ type Ended = Result<Response, RequestError>;
 
 #[async_trait]
 impl Extension for InFlight {
-    fn has_lasting_work(&self) -> bool {
-        !self.0.is_empty()
-    }
-
     async fn finish(&mut self, ending: &Ending) {
         for pending in self
             .0
@@ -261,19 +260,22 @@ async fn begin(
         *first_pass = Arc::default();
     }
     let confirmed = call.is_command().then(|| Arc::clone(first_pass));
-    let (mut sender, result) = oneshot::channel();
+    let (sender, result) = oneshot::channel();
+    let dropped = CancellationToken::new();
     let pending = Pending {
         call,
         begun,
         result,
+        _task: dropped.clone().drop_guard(),
         is_judged: false,
         confirmed,
     };
     world.cluster()?.tasks().spawn(pending.name(), async move {
-        tokio::select! {
-            ended = response => drop(sender.send((ended, begun.elapsed()))),
-            () = sender.closed() => {}
+        if let Some(ended) = dropped.run_until_cancelled(response).await {
+            drop(sender.send((ended, begun.elapsed())));
         }
+        // A step can take the response only once, so the task rules out saved crash states until then.
+        dropped.cancelled().await;
     });
     world.extension_mut::<InFlight>().0.push_back(pending);
     Ok(())

@@ -43,10 +43,6 @@ struct Invariants {
 
 #[async_trait]
 impl Extension for Invariants {
-    fn has_lasting_work(&self) -> bool {
-        !self.guards.is_empty()
-    }
-
     /// Checks all claims once more, because the last step may have breached one, and records their evidence.
     async fn finish(&mut self, ending: &Ending) {
         std::mem::take(&mut self.end).cancel();

@@ -32,18 +32,13 @@ struct Origin {
 
 impl Checker {
     /// Call at the end of the recorded step, which has had these `moments`.
-    pub(super) fn new(
-        world: &TrellisWorld,
-        states: CrashStates,
-        senders: Senders,
-        moments: &[Moment],
-    ) -> Self {
+    pub(super) fn new(world: &TrellisWorld, states: CrashStates, moments: &[Moment]) -> Self {
         Self {
             past: world.kv().ok().map(Past::of),
             origins: HashMap::new(),
             control: moments.last().map_or(0, |it| it.states[0].number),
             states,
-            senders,
+            senders: Senders::of(world),
         }
     }
 

@@ -20,20 +20,16 @@ pub(crate) struct Senders {
 }
 
 impl Senders {
-    /// Those that run now. `None` if the load also has other work, which may remember what it has done.
-    pub(crate) fn of(world: &TrellisWorld) -> Option<Self> {
+    /// Those that run now.
+    pub(crate) fn of(world: &TrellisWorld) -> Self {
         let Ok(load) = world.session::<BackgroundLoad>(VALUE) else {
-            return Some(Self::default());
+            return Self::default();
         };
-        let requests: Vec<_> = load
-            .senders()
-            .iter()
-            .map(|it| it.requests.clone())
-            .collect();
-        (load.running.len() == requests.len()).then(|| Self {
-            requests,
+        let senders = load.senders();
+        Self {
+            requests: senders.iter().map(|it| it.requests.clone()).collect(),
             uses: load.uses.load(Ordering::Relaxed),
-        })
+        }
     }
 
     /// Whether a later step has looked at the load. The few requests of one check would give it another result.
