@@ -6,7 +6,7 @@ use readable::joined;
 use trellis_apps::releases_of;
 use trellis_domain::NodeName;
 use trellis_report::ClusterEvent;
-use trellis_runtime::{Cluster, CrashRecord, FaultKind, FaultPeriod, TimelineView, own_words};
+use trellis_runtime::{CrashRecord, FaultKind, FaultPeriod, TimelineView, own_words};
 
 use crate::{run::states::has_failed_state, world::TrellisWorld};
 use trellis_report::has_secret_below;
@@ -44,7 +44,9 @@ impl Circumstances {
         });
         let (anomaly, key) = anomalies.last().unzip();
         let clusters = cluster.all_clusters();
-        let crashes: Vec<CrashRecord> = clusters.flat_map(Cluster::crash_records).collect();
+        let crashes: Vec<CrashRecord> = clusters
+            .flat_map(|it| it.supervision().crash_records())
+            .collect();
         let mut incidents = world.attempt.journal.incidents();
         // An end has the cause of a stack trace, of which an alarm may have only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
@@ -99,7 +101,13 @@ impl Circumstances {
 }
 
 fn wrong_read(world: &TrellisWorld, node: &NodeName, key: &str) -> Option<String> {
-    let request = world.values().ok()?.client(node).ok()?.shown_read(key)?;
+    let request = world
+        .values()
+        .ok()?
+        .client(node)
+        .ok()?
+        .keys()
+        .shown_read(key)?;
     let value = world.kv().ok()?.acknowledged().remove(key)?;
     Some(format!(
         "{request}\n\nthe last acknowledged value, without any padding: {value:?}"
