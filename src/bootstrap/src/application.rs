@@ -3,23 +3,22 @@
 //! The harness knows nothing else about a system under test. Its leaders, blocks or wallets are the subject of its client, its observer and its steps.
 
 use std::{
-    borrow::Cow,
     collections::BTreeMap,
-    fmt,
-    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use cfgsync_core::ArtifactFile;
 use trellis_domain::{
-    AppName, CapabilitySet, Endpoint, EndpointError, EndpointName, NetworkIdentity, NoEndpoint,
-    NodeHandle, NodeName, PeerId,
+    AppName, CapabilitySet, EndpointName, NetworkIdentity, NoEndpoint, NodeHandle, NodeName, PeerId,
 };
 use trellis_logs::LogAlarms;
 use trellis_macros::async_trait;
 
-use crate::{ClusterHooks, Deployer, DynError, PortAccess, Provisioning};
+use crate::{
+    Address, ClusterHooks, Deployer, DynError, NodeCommand, NodePort, PortAccess, PortSpec, Probe,
+    Provisioning,
+};
 
 /// One kind of node.
 ///
@@ -96,101 +95,6 @@ pub trait Application: Send + Sync + 'static {
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError>;
 }
 
-/// A port that an application listens on.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PortSpec {
-    /// The name of the endpoint.
-    pub endpoint: EndpointName,
-    /// The scheme of its URL, such as `http`.
-    pub scheme: &'static str,
-    /// The transport protocol.
-    pub transport: Transport,
-    /// The port number in a container or pod, which has its own address; `None` leaves it to the backend. Processes on this machine always get free ports.
-    pub container_port: Option<u16>,
-}
-
-impl PortSpec {
-    /// A TCP port.
-    ///
-    /// # Panics
-    /// When `endpoint` is not a valid name.
-    pub fn tcp(endpoint: &str, scheme: &'static str) -> Self {
-        Self {
-            endpoint: endpoint.parse().expect("the name is valid"),
-            scheme,
-            transport: Transport::Tcp,
-            container_port: None,
-        }
-    }
-}
-
-/// A transport protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Transport {
-    /// TCP.
-    Tcp,
-    /// UDP, including QUIC.
-    Udp,
-}
-
-/// An address of a port, as its peers or the harness use it. The two can differ.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Address {
-    /// An IP address or a host name; it need not be loopback.
-    pub host: String,
-    /// The port.
-    pub port: u16,
-    /// The scheme of its URL.
-    pub scheme: Cow<'static, str>,
-}
-
-impl Address {
-    /// This address as the endpoint `name`.
-    ///
-    /// # Errors
-    /// The host is not valid in a URL.
-    pub fn endpoint(&self, name: EndpointName) -> Result<Endpoint, EndpointError> {
-        Endpoint::new(name, &self.url())
-    }
-
-    /// The address as a URL without a path.
-    pub fn url(&self) -> String {
-        format!("{}://{self}", self.scheme)
-    }
-}
-
-/// `host:port`, with brackets around an IPv6 address.
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.host.contains(':') {
-            write!(f, "[{}]:{}", self.host, self.port)
-        } else {
-            write!(f, "{}:{}", self.host, self.port)
-        }
-    }
-}
-
-/// A port of a node, as the node is configured.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodePort {
-    /// The address that the program listens on: loopback, or all interfaces of a container.
-    pub listen: SocketAddr,
-    /// The address that the node advertises to its peers.
-    pub address: Address,
-}
-
-impl NodePort {
-    /// A port whose listen address and peer address are the same.
-    pub fn at(listen: SocketAddr, scheme: impl Into<Cow<'static, str>>) -> Self {
-        let address = Address {
-            host: listen.ip().to_string(),
-            port: listen.port(),
-            scheme: scheme.into(),
-        };
-        Self { listen, address }
-    }
-}
-
 /// The properties of a node, decided before it has files or a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodePlan {
@@ -258,38 +162,6 @@ fn named<'a, T>(ports: &'a BTreeMap<EndpointName, T>, name: &str) -> Option<&'a 
     let mut ports = ports.iter();
     let found = ports.find(|(key, _)| key.as_str() == name);
     found.map(|(_, port)| port)
-}
-
-/// The program, the image or both that run a node. Each backend uses those that it supports.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeCommand {
-    /// The program: a path on this machine, or a name on `PATH`. A plain name replaces the entry point of the image.
-    pub program: Option<PathBuf>,
-    /// The container image. Without one, a container backend builds an image from the program.
-    pub image: Option<String>,
-    /// Its arguments.
-    pub args: Vec<String>,
-    /// Additional variables. The node inherits only those that programs need to start.
-    pub env: BTreeMap<String, String>,
-}
-
-impl NodeCommand {
-    /// A program on this machine, without arguments.
-    pub fn program(program: impl Into<PathBuf>) -> Self {
-        Self {
-            program: Some(program.into()),
-            ..Self::default()
-        }
-    }
-}
-
-/// The result of a probe.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Probe {
-    /// The node is ready.
-    Ready,
-    /// The node answers but is not ready, with its message.
-    NotYet(String),
 }
 
 /// The identity that a node reports.

@@ -140,3 +140,17 @@ pub enum AttachError {
         source: DynError,
     },
 }
+
+/// A list of missing nodes, for errors.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Missing(pub Vec<MissingNode>);
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.is_empty() {
+            return f.write_str("the provider lists no expected nodes");
+        }
+        f.write_str("missing:")?;
+        self.0.iter().try_for_each(|node| write!(f, "\n  {node}"))
+    }
+}

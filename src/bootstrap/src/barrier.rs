@@ -1,6 +1,6 @@
 //! The readiness barrier: probes nodes until the policy is met, the deadline has passed, or a managed node has ended.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use futures::{TryStreamExt as _, stream::FuturesUnordered};
 use tokio::sync::watch;
@@ -11,7 +11,7 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, BootstrapError, LogTail, NodeControl, Probe, Progress, SharedInventory,
+    Application, BootstrapError, NodeControl, NodeReadiness, Probe, Progress, SharedInventory,
     UnknownField,
     blind_spots::{refused_calls, with_refused_calls},
     in_one_line,
@@ -29,33 +29,6 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 const PROGRESS_EVERY: Duration = Duration::from_millis(500);
 /// The number of characters of an answer in a progress report.
 const SEEN_CHARS_MAX: usize = 120;
-
-/// The last known readiness of a node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeReadiness {
-    /// The node.
-    pub node: NodeName,
-    /// Whether it was ready.
-    pub ready: bool,
-    /// The last answer or error.
-    pub seen: String,
-    /// The end of its log, for a managed node that was not ready.
-    pub log: Option<LogTail>,
-}
-
-impl fmt::Display for NodeReadiness {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ready = if self.ready { "ready" } else { "not ready" };
-        write!(f, "  {}: {ready}", self.node)?;
-        if !self.ready {
-            write!(f, "; last seen: {}", self.seen)?;
-        }
-        match &self.log {
-            Some(log) => write!(f, "\n{log}"),
-            None => Ok(()),
-        }
-    }
-}
 
 /// Waits for started nodes, and admits the ready ones to their cluster.
 pub struct ReadinessBarrier<'a> {

@@ -1,6 +1,6 @@
 //! Finds the borrowed nodes of a scenario, and checks whether they are enough. `identity` requests their identities.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use trellis_clock::timeout;
 use trellis_domain::{
@@ -9,7 +9,7 @@ use trellis_domain::{
 };
 
 use crate::{
-    Application, AttachError, AttachProvider, BootstrapError, BootstrapRequest, Discovery,
+    Application, AttachError, AttachProvider, BootstrapError, BootstrapRequest, Discovery, Missing,
     MissingNode, NodeOperations,
 };
 
@@ -196,19 +196,5 @@ fn authenticated(credential: Option<&Credential>) -> NetworkIdentity {
     NetworkIdentity {
         auth: credential.map(|credential| credential.class().to_owned()),
         ..NetworkIdentity::default()
-    }
-}
-
-/// A list of missing nodes, for errors.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Missing(pub Vec<MissingNode>);
-
-impl fmt::Display for Missing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
-            return f.write_str("the provider lists no expected nodes");
-        }
-        f.write_str("missing:")?;
-        self.0.iter().try_for_each(|node| write!(f, "\n  {node}"))
     }
 }

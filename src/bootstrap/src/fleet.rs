@@ -8,7 +8,7 @@ mod restart;
 mod saved_data;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
     time::Duration,
@@ -19,20 +19,21 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::{Mutex, MutexGuard};
 use tracing::warn;
 use trellis_domain::{
-    Capability, CapabilitySet, Endpoint, EndpointName, ManagedNode, NodeHandle, NodeInventory,
-    NodeName, NodeSighting, Origin, OwnedNode, UnknownNode,
+    Capability, CapabilitySet, ManagedNode, NodeHandle, NodeInventory, NodeName, NodeSighting,
+    Origin, OwnedNode, UnknownNode,
 };
 
 use crate::{
-    Address, Application, ArtifactFile, BootstrapError, ClusterRequest, Deployer, Instance,
+    Application, ArtifactFile, BootstrapError, ClusterRequest, Deployer, InitOutputs, Instance,
     NodeAction, NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
     backend::write_public,
     config_server::ConfigServer,
     node_files::{NodeFiles, NodeRecord},
     program_files::{ProgramFiles, find_program},
+    shared_inventory::endpoints,
 };
 
-pub use saved_data::{InitOutputs, SavedData};
+pub use saved_data::SavedData;
 
 /// The number of nodes that are placed concurrently.
 const PLACEMENTS_MAX: usize = 16;
@@ -451,20 +452,4 @@ impl Fleet {
     fn change(&self) -> MutexGuard<'_, ()> {
         self.changes.lock()
     }
-}
-
-/// The addresses of a node as endpoints.
-pub(crate) fn endpoints(
-    node: &NodeName,
-    addresses: &BTreeMap<EndpointName, Address>,
-) -> Result<BTreeSet<Endpoint>, BootstrapError> {
-    let endpoints = addresses
-        .iter()
-        .map(|(name, address)| address.endpoint(name.clone()));
-    endpoints
-        .collect::<Result<_, _>>()
-        .map_err(|source| BootstrapError::Address {
-            node: node.clone(),
-            source,
-        })
 }

@@ -1,6 +1,7 @@
 //! Runs initialisation commands where a node runs, with its folders.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
     io::Read as _,
     path::PathBuf,
@@ -15,6 +16,9 @@ use crate::{ArtifactFile, DynError, LogTail, NodeCommand, NodeControl, backend::
 
 /// The size limit of the output of a command.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
+
+/// The named outputs of the initialisation of a node. They may be secret.
+pub type InitOutputs = BTreeMap<String, serde_json::Value>;
 
 /// Runs commands for one node that has not started yet.
 pub struct InitRunner<'a> {

@@ -1,16 +1,15 @@
 //! Preflight: rejects a scenario with impossible operations or incompatible nodes before its steps run. `compatibility` compares the nodes.
 
-use std::{fmt, net::IpAddr};
+use std::net::IpAddr;
 
-use thiserror::Error;
 use tracing::debug;
 use trellis_domain::{
-    Endpoint, NodeHandle, NodeInventory, NodeName, Operation, OptIns, Ownership, Permit, Refusal,
+    Endpoint, NodeHandle, NodeInventory, NodeName, Operation, OptIns, Ownership, Permit,
     UnknownIdentity,
 };
 
 use crate::{
-    BootstrapError, Incompatibility, ReadinessBarrier, UnknownField,
+    BootstrapError, PlannedRefusal, ReadinessBarrier, UnknownField, ValidationError,
     compatibility::{incompatibilities, unknown_fields},
     identity::{identify_ready, with_auth_class},
 };
@@ -24,62 +23,6 @@ pub struct PlannedOperation {
     pub operation: Operation,
     /// The step: file, line and text.
     pub step: String,
-}
-
-/// A rejected operation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlannedRefusal {
-    /// The step: file, line and text.
-    pub step: String,
-    /// The reason.
-    pub refusal: Refusal,
-}
-
-/// A rejected scenario.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum ValidationError {
-    /// Operations that are not allowed or not supported.
-    #[error("{} be carried out:{}", steps(.0), Lines(.0))]
-    Refused(Vec<PlannedRefusal>),
-    /// Nodes on different networks.
-    #[error("the nodes are incompatible:{}", Lines(.0))]
-    Incompatible(Vec<Incompatibility>),
-    /// Unknown network identities in a scenario that does not allow them.
-    #[error("some nodes do not report their whole network identity, which this scenario requires:{}", Lines(.0))]
-    Unknown(Vec<UnknownField>),
-    /// A managed node in a container or pod, which has its own loopback addresses.
-    #[error(
-        "{node} has its own network and cannot reach {peer} at {address}; specify an address of {peer} that other machines can use, or run with `--on local`"
-    )]
-    Loopback {
-        /// The managed node.
-        node: NodeName,
-        /// The borrowed node.
-        peer: NodeName,
-        /// Its address.
-        address: String,
-    },
-}
-
-fn steps(refusals: &[PlannedRefusal]) -> String {
-    match refusals.len() {
-        1 => "a step cannot".to_owned(),
-        n => format!("{n} steps cannot"),
-    }
-}
-
-struct Lines<'a, T>(&'a [T]);
-
-impl<T: fmt::Display> fmt::Display for Lines<'_, T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|item| write!(f, "\n  {item}"))
-    }
-}
-
-impl fmt::Display for PlannedRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.step, self.refusal)
-    }
 }
 
 /// Checks the planned operations on nodes in the inventory. Later nodes are checked when they join.

@@ -1,11 +1,14 @@
 //! An inventory that several tasks share. Watchers are notified of new versions.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use tokio::sync::watch;
-use trellis_domain::{NodeHandle, NodeInventory, NodeName, UnknownNode};
+use trellis_domain::{Endpoint, EndpointName, NodeHandle, NodeInventory, NodeName, UnknownNode};
 
-use crate::{BootstrapError, Instance, fleet::endpoints};
+use crate::{Address, BootstrapError, Instance};
 
 /// A shared [`NodeInventory`]. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -119,4 +122,20 @@ mod tests {
         shared.update(|inventory| inventory.leave(&name)).unwrap();
         assert_eq!((before.len(), shared.snapshot().len()), (1, 0));
     }
+}
+
+/// The addresses of a node as endpoints.
+pub(crate) fn endpoints(
+    node: &NodeName,
+    addresses: &BTreeMap<EndpointName, Address>,
+) -> Result<BTreeSet<Endpoint>, BootstrapError> {
+    let endpoints = addresses
+        .iter()
+        .map(|(name, address)| address.endpoint(name.clone()));
+    endpoints
+        .collect::<Result<_, _>>()
+        .map_err(|source| BootstrapError::Address {
+            node: node.clone(),
+            source,
+        })
 }

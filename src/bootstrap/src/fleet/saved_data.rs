@@ -1,14 +1,11 @@
 //! Saved data that comes from another cluster, or leaves this one.
 
-use std::{collections::BTreeMap, fs::File, sync::Arc};
+use std::{fs::File, sync::Arc};
 
 use trellis_domain::{NodeName, NodeState, Operation, OptIns, Permit};
 
 use super::Fleet;
-use crate::{BootstrapError, NodeAction, SharedInventory};
-
-/// The named outputs of the initialisation of a node. They may be secret.
-pub type InitOutputs = BTreeMap<String, serde_json::Value>;
+use crate::{BootstrapError, InitOutputs, NodeAction, SharedInventory};
 
 /// The data that a node of another cluster saved.
 #[derive(Debug, Clone)]
