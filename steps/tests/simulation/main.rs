@@ -22,3 +22,6 @@ mod victims;
 mod web;
 mod windows;
 mod worlds;
+
+// Nothing else names the crate with the phrases, so it would not be linked.
+use trellis_steps as _;
