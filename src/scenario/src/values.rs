@@ -60,7 +60,8 @@ struct Host(Cluster);
 
 impl WatchHost for Host {
     fn spawn(&self, name: String, task: BoxFuture<'static, ()>) {
-        self.0.tasks().spawn(name, task);
+        // Pollers only read. An invariant that outlasts its step has an ordinary task too, which reports its breach.
+        self.0.tasks().rewindable().spawn(name, task);
     }
 
     fn excuses(&self) -> BTreeMap<NodeName, String> {
@@ -77,7 +78,7 @@ impl NodeValues {
             guards: Mutex::default(),
         });
         let hook = Arc::downgrade(&invariants);
-        cluster.add_hook(hook);
+        cluster.hooks().add(hook);
         let needed = cluster.dependencies().iter().map(|needed| {
             let inventory = needed.inventory().snapshot();
             let described = inventory.nodes().find_map(|node| app.needed_app(node));
