@@ -13,6 +13,7 @@ mod format_2;
 mod generations;
 mod procedure;
 mod reader;
+mod target;
 
 use std::{
     fs, io,
@@ -21,7 +22,7 @@ use std::{
 
 use signet_libmdbx::MdbxError;
 
-pub(crate) use self::procedure::{Target, open};
+pub(crate) use self::{procedure::open, target::Target};
 use self::reader::Mdbx;
 use super::{DATA_FILE, FORMAT, StorageError, open_error, space};
 

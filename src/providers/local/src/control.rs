@@ -23,7 +23,7 @@ use crate::{
     artifacts,
     copies::Copies,
     damage,
-    deployer::{BACKEND, unusable},
+    errors::{BACKEND, unusable},
     files::{At as _, FileError, copy_folder, copy_public, replace_folder},
     folder::{self, ClusterFolder},
     label::Label,

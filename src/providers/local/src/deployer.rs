@@ -12,12 +12,14 @@ use trellis_domain::{Capability, CapabilitySet};
 use trellis_macros::async_trait;
 
 use crate::{
-    LocalConfig, control::LocalControl, ports::PortPool, reap::reap, sandbox::Sandbox,
+    LocalConfig,
+    control::LocalControl,
+    errors::{BACKEND, unusable},
+    ports::PortPool,
+    reap::reap,
+    sandbox::Sandbox,
     spawner::Spawner,
 };
-
-/// The name of this backend.
-pub(crate) const BACKEND: &str = "local";
 
 /// Runs owned nodes as processes on this machine.
 ///
@@ -80,21 +82,6 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, ProviderError> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| unusable(format!("cannot open a cluster: {error}")))?
-}
-
-/// The error of an unusable backend.
-pub(crate) fn unusable(detail: String) -> ProviderError {
-    ProviderError::Backend {
-        backend: BACKEND,
-        detail,
-    }
-}
-
-pub(crate) fn no_namespaces() -> ProviderError {
-    unusable(format!(
-        "faults of the network and of disk space need the namespaces of Linux, and {}; run this scenario on Linux",
-        trellis_os::WHY_PORTABLE
-    ))
 }
 
 #[async_trait]

@@ -13,6 +13,7 @@ mod copies;
 mod damage;
 mod deployer;
 mod environment;
+mod errors;
 mod files;
 mod folder;
 #[cfg(test)]

@@ -12,7 +12,7 @@ use trellis_bootstrap::{DiskChange, DynError, FaultSupport, NodePort, PortSpec, 
 use trellis_domain::{EndpointName, NodeName};
 use trellis_network::{NetworkControl, NetworkError};
 
-use crate::{deployer::no_namespaces, ports::PortPool};
+use crate::{errors::no_namespaces, ports::PortPool};
 
 type Ports = BTreeMap<EndpointName, NodePort>;
 

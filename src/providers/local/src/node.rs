@@ -24,8 +24,8 @@ use trellis_logs::{LogFiles, node_log};
 use trellis_supervisor::Supervisor;
 
 use crate::{
-    deployer::BACKEND,
     environment,
+    errors::BACKEND,
     files::At as _,
     folder::NodeFolder,
     label::Label,

@@ -7,7 +7,7 @@ use std::{path::Path, time::Duration};
 use trellis_bootstrap::{ReapError, ReapReport, Resource};
 use trellis_domain::RunId;
 
-use crate::{deployer::BACKEND, folder::remove_marked, label::Label, survivors};
+use crate::{errors::BACKEND, folder::remove_marked, label::Label, survivors};
 
 /// The deadline for all processes to end.
 const ENDED_WITHIN: Duration = Duration::from_secs(10);

@@ -14,7 +14,7 @@ use trellis_domain::{EndpointName, NodeName};
 use trellis_network::{Disk, Host, LocalNetwork, Namespaces, NetworkControl, NetworkError};
 
 use crate::{
-    deployer::{no_namespaces, unusable},
+    errors::{no_namespaces, unusable},
     ports::{HeldPort, PortPool},
 };
 

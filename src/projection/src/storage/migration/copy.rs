@@ -8,8 +8,8 @@ use serde::Deserialize;
 use super::{
     error::MigrationError,
     generations::{Merged, OldPart, Scope},
-    procedure::{Target, Writer},
     reader::{Visit, text},
+    target::{Target, Writer},
 };
 use crate::{
     quarantine::{Body, Fault, Record, RecordKey},

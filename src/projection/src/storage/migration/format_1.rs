@@ -23,9 +23,9 @@ use super::{
     copy,
     error::MigrationError,
     generations::{self, Generations, Merged},
-    procedure::Target,
     reader::Reader,
     shard_number,
+    target::Target,
 };
 use crate::{
     fold::HeadStart,

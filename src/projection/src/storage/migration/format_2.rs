@@ -2,7 +2,7 @@
 //!
 //! The decisions of format 2 are in the bucket already, in today's form.
 
-use super::{error::MigrationError, procedure::Writer, reader::Reader};
+use super::{error::MigrationError, reader::Reader, target::Writer};
 use crate::{
     quarantine::Record,
     storage::{StorageError, ViewStore},
