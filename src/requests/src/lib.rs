@@ -9,9 +9,9 @@ mod request;
 pub use data::{
     difference::{OtherFields, first_difference, json_with_values},
     escape::{self, Escape, OPERANDS},
-    filter::{Filter, keys_in},
+    filter::{Code, Filter, keys_in},
     json,
-    placeholders::{digits::with_fitting_digits, with_resolved_link},
+    placeholders::with_resolved_link,
     recorded::{self, Form, Tag, Text},
     template::{self, ROOTS, SEQUENCE, Variables},
     text::{BYTES_MAX, TextForm, as_text, conceal_keys, fields_of, has_text, shortened, unordered},

@@ -428,6 +428,8 @@ impl Request {
             self.expected,
             self.answer_within,
             &self.input,
+            // Its text abridges long values.
+            self.filter.as_ref().map(|it| it.code().as_str()),
         );
         let variants = self.variants.iter().flat_map(|it| &it.by_kind);
         let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();

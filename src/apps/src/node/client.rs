@@ -66,10 +66,7 @@ pub struct NodeClient {
 
 /// Why the part at `pointer` of the answers to a `request` of a step is unknown, if its filter may have a misspelt key.
 fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
-    let value = ValueRef::Watched {
-        watch: None,
-        pointer: pointer.to_owned(),
-    };
+    let value = ValueRef::at(pointer);
     let spelling = &client.cluster.reader.spelling;
     spelling.doubt(&request.key(), &value, "the request")
 }

@@ -9,7 +9,7 @@ use readable::joined;
 use serde_json::Value;
 use trellis_requests::{
     Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, json_with_values,
-    with_fitting_digits, with_resolved_link,
+    with_resolved_link,
 };
 use trellis_sessions::{StepError, StepResult};
 
@@ -111,10 +111,7 @@ impl ValueState {
 
     /// The same for a reference to a value.
     pub fn value(&self, written: &ValueText) -> StepResult<ValueRef> {
-        let text = with_fitting_digits(&self.with_placeholders(written, false)?);
-        data::fill_condition(&text)
-            .parse()
-            .map_err(StepError::mistake)
+        ValueRef::with_values(&self.with_placeholders(written, false)?).map_err(StepError::mistake)
     }
 
     /// The same for a regular expression, in which a value matches only itself.

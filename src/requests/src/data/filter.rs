@@ -1,9 +1,9 @@
 //! jq filters, which transform answers. They run in a worker process.
 
 mod bytes;
+pub(crate) mod code;
 mod interpreter;
 mod keys;
-mod literals;
 mod predicate;
 mod selection;
 
@@ -13,10 +13,11 @@ use serde_json::Value;
 use tokio::{sync::Semaphore, task::spawn_blocking};
 use trellis_clock::{Instant, timeout};
 
+pub(crate) use code::Bindings;
+pub use code::Code;
 pub(crate) use interpreter::Interpreter;
 pub(crate) use keys::Key;
 pub use keys::keys_in;
-use literals::Program;
 pub(crate) use predicate::Predicate;
 use selection::Selection;
 
@@ -28,15 +29,13 @@ use crate::data::{
 
 /// The number of workers that one filter uses at a time. An endless filter delays no other.
 const WORKERS_MAX: usize = 4;
-/// For each so many bytes of an answer, a filter has one more second.
+/// For each so many bytes of an answer and of its own values, a filter has one more second.
 const BYTES_PER_SECOND: usize = 1 << 20;
 
 /// A valid filter.
 #[derive(Debug)]
 pub struct Filter {
-    code: String,
-    /// The same code, as it is run.
-    program: Program,
+    code: Code,
     /// Whether the `length` of a key that does not exist is 0, as in jq, instead of making the result missing.
     is_plain_jq: bool,
     /// The same filter, if it only selects values.
@@ -54,15 +53,25 @@ impl Filter {
     /// # Errors
     /// A jq syntax error, or a filter that is too long.
     pub fn new(code: &str) -> Result<Self, String> {
-        let program = Program::of(code).ok_or_else(|| {
-            format!("the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes")
-        })?;
-        let selection = Selection::parse(&program.code);
+        Self::of(code.into())
+    }
+
+    /// Checks a filter that may have recorded values.
+    ///
+    /// # Errors
+    /// As for [`Filter::new`].
+    pub fn of(code: Code) -> Result<Self, String> {
+        if code.text.len() > LARGE_STACK_TEXT_BYTES_MAX {
+            return Err(format!(
+                "the jq filter is longer than the limit of {LARGE_STACK_TEXT_BYTES_MAX} bytes"
+            ));
+        }
+        let selection = Selection::parse(&code.text);
         let mut keys = keys::Keys::default();
         if selection.is_none() {
             let compiled = worker::on_large_stack(|| {
-                let compiled = interpreter::compile(&program.with_data(&program.code), "");
-                compiled.map(|_| keys::Keys::of(&program.code))
+                let compiled = interpreter::compile(&code.text, &code.bindings, "");
+                compiled.map(|_| keys::Keys::of(&code.text))
             });
             keys =
                 compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
@@ -70,8 +79,7 @@ impl Filter {
         Ok(Self {
             selection,
             keys,
-            code: code.to_owned(),
-            program,
+            code,
             is_plain_jq: false,
             workers: Arc::new(Semaphore::new(WORKERS_MAX)),
             turns: Semaphore::new(WORKERS_MAX),
@@ -82,24 +90,23 @@ impl Filter {
     pub(crate) fn as_plain_jq(&self) -> Self {
         Self {
             code: self.code.clone(),
-            program: self.program.clone(),
             is_plain_jq: true,
-            selection: Selection::parse(&self.program.code),
+            selection: Selection::parse(&self.code.text),
             keys: self.keys.clone(),
             workers: Arc::clone(&self.workers),
             turns: Semaphore::new(WORKERS_MAX),
         }
     }
 
-    /// As the user has written it.
-    pub fn code(&self) -> &str {
+    /// Its program.
+    pub fn code(&self) -> &Code {
         &self.code
     }
 
     /// Whether it looks at a field with this name.
     pub fn reads(&self, key: &str) -> bool {
         let path = format!(".{key}");
-        let mut rests = self.program.code.split(&path).skip(1);
+        let mut rests = self.code.text.split(&path).skip(1);
         self.keys.iter().any(|it| it.name == key)
             || rests.any(|rest| !rest.starts_with(|it: char| it.is_alphanumeric() || it == '_'))
     }
@@ -114,7 +121,7 @@ impl Filter {
         text_form: TextForm,
         within: Duration,
     ) -> Result<Value, String> {
-        self.run(&self.program.code, text, text_form, within).await
+        self.run(&self.code.text, text, text_form, within).await
     }
 
     /// A key that it reads, and for which the answer `text` has only a similar one.
@@ -134,7 +141,7 @@ impl Filter {
                 .any(|it| !self.reads(it) && strsim::osa_distance(it, key) == 1)
         };
         let ends_key = |it: char| !it.is_alphanumeric() && it != '_';
-        let paths = self.program.code.split('.').skip(1);
+        let paths = self.code.text.split('.').skip(1);
         paths
             .filter_map(|path| path.split(ends_key).next())
             .find(|key| !key.is_empty() && !present.contains(key) && has_look_alike(key))
@@ -152,7 +159,7 @@ impl Filter {
         within: Duration,
     ) -> Option<bool> {
         let meets = async |has| {
-            let probed = key.probe(&self.program.code, has)?;
+            let probed = key.probe(&self.code.text, has)?;
             let probed = self.run(&probed, text, text_form, within);
             Some(probed.await.is_err_and(|error| error.contains(keys::MET)))
         };
@@ -174,14 +181,16 @@ impl Filter {
         within: Duration,
     ) -> Result<Value, String> {
         let start = Instant::now();
-        let for_size = Duration::from_secs((text.len() / BYTES_PER_SECOND) as u64);
+        let bound_bytes: usize = self.code.bindings.values().map(String::len).sum();
+        let for_size = Duration::from_secs(((text.len() + bound_bytes) / BYTES_PER_SECOND) as u64);
         let within = within.saturating_add(for_size).min(DONE_WITHIN);
         let permit = timeout(within, Arc::clone(&self.workers).acquire_owned()).await;
         let permit = permit.map_err(|_| {
             format!("it was busy with other answers for {within:.1?}; look for an endless loop")
         })?;
         let job = Job::Filter {
-            code: self.program.with_data(code),
+            code: code.to_owned(),
+            bindings: Bindings::clone(&self.code.bindings),
             text_form,
             is_plain_jq: self.is_plain_jq,
         };
@@ -201,15 +210,6 @@ mod tests {
     use super::*;
 
     const ANSWER: &str = r#"{"peers": [{"id": "a", "up": true}, {"id": "b", "up": false}], "leader": null, "wei": 18446744073709551617}"#;
-
-    #[tokio::test]
-    async fn a_long_list_is_data() {
-        let ids: Vec<String> = (0..20_000).map(|it| format!("[\"{it}\\(")).collect();
-        let list = serde_json::json!([&ids[..], &["a".to_owned()]].concat());
-        let code = format!("{list} - [.peers[].id] | [length, last]");
-        let found = result(&code, DONE_WITHIN).await;
-        assert_eq!(found.unwrap(), r#"[20000,"[\"19999\\("]"#);
-    }
 
     async fn result(code: &str, within: Duration) -> Result<String, String> {
         let filter = Filter::new(code)?;

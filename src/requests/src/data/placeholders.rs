@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use url::{Position, Url};
 
-use crate::data::{escape::Escape, json, value::split_at_filter};
+use crate::data::{escape::Escape, filter::code::is_data, json, value::split_at_filter};
 
 /// Encloses a placeholder. No argument, header or URL can contain it.
 const MARK: char = '\0';
@@ -75,7 +75,12 @@ pub(crate) fn fill_expected_json(text: &str) -> String {
     })
 }
 
-fn fill_json_with(text: &str, as_json: fn(Inserted) -> String) -> String {
+/// The same for a jq filter. `write` gets the JSON of each value outside a string.
+pub(crate) fn fill_code(text: &str, mut write: impl FnMut(String) -> String) -> String {
+    fill_json_with(text, |value| write(value.into_json()))
+}
+
+fn fill_json_with(text: &str, mut as_json: impl FnMut(Inserted) -> String) -> String {
     let mut quotes = Quotes::default();
     fill(text, |before, value| {
         if quotes.are_open_after(before) {
@@ -94,13 +99,25 @@ fn fill_json_with(text: &str, as_json: fn(Inserted) -> String) -> String {
 /// A value is one key of a pointer, a part of a label, or a part of the literal. As the whole literal it keeps its type.
 /// After `matching` it matches only itself.
 pub fn fill_condition(text: &str) -> String {
+    // `ValueRef::with_values` binds the long values of a filter.
+    fill_condition_with(text, |json| {
+        if is_data(&json) {
+            "[]".to_owned()
+        } else {
+            json
+        }
+    })
+}
+
+/// The same, with `write` for the values in a filter.
+pub(crate) fn fill_condition_with(text: &str, write: fn(String) -> String) -> String {
     let text = text.trim();
     let is_metric = text.starts_with("metric ");
     let (reference, test) = split_reference(text);
     let reference = match split_at_filter(reference)
         .and_then(|(name, rest)| Some((name, rest.strip_suffix('`')?)))
     {
-        Some((name, code)) => format!("{name}`{}`", fill_json(code).replace('`', "\\u0060")),
+        Some((name, code)) => format!("{name}`{}`", fill_code(code, write).replace('`', "\\u0060")),
         None => fill(reference, |_, value| {
             encode_reference(&value.text, is_metric)
         }),

@@ -7,9 +7,10 @@ use serde_json::Value;
 
 use crate::data::{
     decode_reference,
-    filter::Filter,
+    filter::{Code, Filter},
     json::{self, JsonError},
     metrics,
+    placeholders::digits::{with_fitting_digits, without_quotes_for_digits},
     text::fields_of,
 };
 
@@ -27,8 +28,10 @@ pub enum ValueRef {
     Watched {
         /// The name of the watch.
         watch: Option<String>,
-        /// The JSON Pointer; empty for the whole answer. Or a jq filter in backticks, which the application file adds to the request.
+        /// The JSON Pointer; empty for the whole answer.
         pointer: String,
+        /// A jq filter in place of the pointer, which the application file adds to the request.
+        filter: Option<Code>,
     },
     /// `metric name{label="x"}`: the sum of the matching series.
     Metric {
@@ -40,10 +43,44 @@ pub enum ValueRef {
 }
 
 impl ValueRef {
+    /// The part at `pointer` of a response, or of the first watch.
+    pub fn at(pointer: &str) -> Self {
+        Self::Watched {
+            watch: None,
+            pointer: pointer.to_owned(),
+            filter: None,
+        }
+    }
+
+    /// The reference with which `text` begins, with the values for which its placeholders stand.
+    ///
+    /// # Errors
+    /// An invalid reference.
+    pub fn with_values(text: &str) -> Result<Self, String> {
+        let (written, _) = super::split_reference(text.trim());
+        let fitted = with_fitting_digits(written);
+        let mut value: Self = super::fill_condition(&fitted).parse()?;
+        if let Self::Watched {
+            filter: Some(filter),
+            ..
+        } = &mut value
+        {
+            let code = |text: &str| {
+                split_at_filter(text)
+                    .unwrap_or_default()
+                    .1
+                    .trim_suffix('`')
+                    .to_owned()
+            };
+            *filter = Code::with_values(&code(&fitted), &code(&without_quotes_for_digits(written)));
+        }
+        Ok(value)
+    }
+
     /// The jq filter that it has in place of a pointer.
-    pub fn filter(&self) -> Option<&str> {
+    pub fn filter(&self) -> Option<&Code> {
         match self {
-            Self::Watched { pointer, .. } => pointer.strip_circumfix('`', '`'),
+            Self::Watched { filter, .. } => filter.as_ref(),
             Self::Metric { .. } => None,
         }
     }
@@ -51,7 +88,7 @@ impl ValueRef {
     /// Whether it names the field `name` of an answer.
     pub fn reads(&self, name: &str) -> bool {
         match self.filter() {
-            Some(code) => Filter::new(code).is_ok_and(|it| it.reads(name)),
+            Some(code) => Filter::of(code.clone()).is_ok_and(|it| it.reads(name)),
             None => self.pointer().and_then(|it| it.split('/').nth(1)) == Some(name),
         }
     }
@@ -59,7 +96,6 @@ impl ValueRef {
     /// Its place in the result of its request, which has applied any filter. A metric has none.
     pub fn pointer(&self) -> Option<&str> {
         match self {
-            _ if self.filter().is_some() => Some(""),
             Self::Watched { pointer, .. } => Some(pointer),
             Self::Metric { .. } => None,
         }
@@ -103,10 +139,12 @@ impl FromStr for ValueRef {
         }
         if let Some((watch, rest)) = split_at_filter(text) {
             let code = rest.strip_suffix('`');
-            Filter::new(code.ok_or_else(|| format!("the filter in {text:?} has no closing backtick; in a table, write each | as \\|"))?)?;
+            let code = code.ok_or_else(|| format!("the filter in {text:?} has no closing backtick; in a table, write each | as \\|"))?;
+            Filter::new(code)?;
             return Ok(Self::Watched {
                 watch: (!watch.is_empty()).then(|| watch.to_owned()),
-                pointer: format!("`{rest}"),
+                pointer: String::new(),
+                filter: Some(code.into()),
             });
         }
         let slash = text.find('/').unwrap_or(text.len());
@@ -117,6 +155,7 @@ impl FromStr for ValueRef {
         Ok(Self::Watched {
             watch: (!watch.is_empty()).then(|| watch.to_owned()),
             pointer: decode_reference(pointer),
+            filter: None,
         })
     }
 }
@@ -130,8 +169,13 @@ pub(super) fn split_at_filter(text: &str) -> Option<(&str, &str)> {
 impl fmt::Display for ValueRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Watched { watch, pointer } => {
-                write!(f, "{}{pointer}", watch.as_deref().unwrap_or_default())
+            Self::Watched {
+                watch,
+                pointer,
+                filter,
+            } => {
+                write!(f, "{}{pointer}", watch.as_deref().unwrap_or_default())?;
+                filter.iter().try_for_each(|code| write!(f, "`{code}`"))
             }
             Self::Metric { name, labels } => {
                 write!(f, "metric {name}")?;

@@ -23,7 +23,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
-use crate::data::text::TextForm;
+use crate::data::{filter::Bindings, text::TextForm};
 
 /// The time for one job, unless its caller has less.
 pub const DONE_WITHIN: Duration = Duration::from_secs(10);
@@ -44,6 +44,7 @@ pub(crate) enum Job {
     /// Filters an answer, and returns JSON.
     Filter {
         code: String,
+        bindings: Bindings,
         text_form: TextForm,
         is_plain_jq: bool,
     },

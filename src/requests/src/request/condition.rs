@@ -102,7 +102,11 @@ impl Condition {
     /// An invalid condition.
     pub fn with_values(text: &str) -> Result<Self, String> {
         let mut condition: Self = data::fill_condition(&with_fitting_digits(text)).parse()?;
-        condition.text = data::fill_condition(&without_quotes_for_digits(text));
+        condition.value = ValueRef::with_values(text)?;
+        condition.text = data::placeholders::fill_condition_with(
+            &without_quotes_for_digits(text),
+            data::filter::code::abridged,
+        );
         // No written literal is both a number and a string.
         if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
             &mut condition.test

@@ -149,11 +149,10 @@ impl RequestError {
 }
 
 fn filter_failure(request: &str, problem: &str) -> String {
-    // The request then has both readings of the filter, which the user has not written.
+    // This problem is long, and says what to write.
     if problem.contains(TWO_READINGS) {
         return format!("the filter failed: {problem}");
     }
-    // It may have a long recorded list.
     let request = shortened(request, SHOWN_CHARS_MAX);
     format!("the filter of {request:?} failed: {problem}")
 }

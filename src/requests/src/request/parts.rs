@@ -12,10 +12,11 @@ use super::{
     Request, RequestKind,
     cookies::CookieJar,
     payload::{Field, JSON, Payload},
+    split_filter,
 };
 use crate::data::{
     self,
-    filter::Filter,
+    filter::{Code, Filter},
     recorded::{self, Text},
     value::ValueRef,
 };
@@ -27,7 +28,9 @@ impl Request {
     #[doc(hidden)]
     pub fn recalled(&self) -> BTreeSet<String> {
         let filters = self.forms().filter_map(|it| it.filter.as_ref());
-        let filters: Vec<Text> = filters.map(|filter| filter.code().into()).collect();
+        let filters: Vec<Text> = filters
+            .map(|filter| filter.code().as_str().into())
+            .collect();
         let tags = filters.iter().flat_map(Text::tags);
         let in_filters = tags.flat_map(|tag| tag.names.clone());
         let templates = self.forms().flat_map(Self::templates);
@@ -98,11 +101,19 @@ impl Request {
                 Ok(filled) => *text = filled,
                 Err(problem) => result = Err(problem),
             });
-            if let Some(filter) = form.filter.take_if(|it| it.code().contains("{{")) {
-                let code = data::fill_json(&insert(filter.code(), false)?);
-                form.filter = Some(Arc::new(Filter::new(&code)?));
+            if let Some(filter) = form.filter.take_if(|it| it.code().as_str().contains("{{")) {
+                let code = insert(filter.code().as_str(), false)?;
+                form.filter = Some(Arc::new(Filter::of(Code::with_values(&code, &code))?));
             }
-            form.text = data::fill_text(&insert(&form.text, true)?);
+            let text = insert(&form.text, true)?;
+            form.text = match split_filter(&text) {
+                Some((call, code)) => format!(
+                    "{} | {}",
+                    data::fill_text(call),
+                    Code::with_values("", code)
+                ),
+                None => data::fill_text(&text),
+            };
             result
         })
     }
@@ -114,12 +125,11 @@ impl Request {
             return Ok(self);
         };
         self.try_changed(|it| {
-            // The first filter may end in a comment.
             let both = it
                 .filter
                 .as_ref()
-                .map(|first| format!("{}\n| {code}", first.code()));
-            it.filter = Some(Arc::new(Filter::new(both.as_deref().unwrap_or(code))?));
+                .map(|first| first.code().followed_by(code));
+            it.filter = Some(Arc::new(Filter::of(both.unwrap_or_else(|| code.clone()))?));
             it.text = format!("{} | {code}", it.text);
             Ok(())
         })

@@ -134,7 +134,7 @@ impl StubRequest {
     /// Whether it is known to meet `condition`, which may be about its body, its query or its headers.
     pub async fn meets(self, condition: &Condition) -> bool {
         let fields = self.fields();
-        let ValueRef::Watched { watch, pointer } = &condition.value else {
+        let ValueRef::Watched { watch, pointer, .. } = &condition.value else {
             return false;
         };
         let is_header = watch.as_deref() == Some("headers");
@@ -144,7 +144,7 @@ impl StubRequest {
             fields.json_with(&json!({}))
         };
         let found = if let Some(code) = condition.value.filter() {
-            let Ok(filter) = Filter::new(code) else {
+            let Ok(filter) = Filter::of(code.clone()) else {
                 return false;
             };
             let result = filter.apply(&text, TextForm::String, DONE_WITHIN).await;

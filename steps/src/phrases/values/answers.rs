@@ -308,10 +308,7 @@ async fn compare_answer(
     let expected = world
         .extension_mut::<ValueState>()
         .expected_json(&text.into())?;
-    let whole = ValueRef::Watched {
-        watch: None,
-        pointer: String::new(),
-    };
+    let whole = ValueRef::at("");
     let unmet = match value_in_answer(world, &whole).await? {
         Some(found) => {
             let fields = expected.is_object().then(|| fields_of(&found)).flatten();

@@ -248,3 +248,25 @@ fn a_null_that_a_filter_has_computed_blames_no_node() {
         );
     }
 }
+
+#[test]
+fn a_lost_id_is_shown_near_the_beginning_of_a_long_list() {
+    let steps = r#"Given a cluster of 1 node
+        When I send GET /placed to NODE_1
+        And I record `map(.id)` of the answer as "placed"
+        And I send GET /stored to NODE_1
+        Then the answer has `{{ placed }} - map(.id)` = []"#;
+    let outcome = play(steps, "", |request| {
+        let count = if request.path == "/placed" {
+            5_000
+        } else {
+            4_999
+        };
+        let orders = (0..count).map(|it| serde_json::json!({"id": format!("order-{it}")}));
+        Response::ok(orders.collect::<serde_json::Value>())
+    });
+    let message = outcome.message;
+    assert_eq!(outcome.verdict, Violation, "{message}");
+    let lost = message.find(r#"it is ["order-4999"]"#);
+    assert!(lost.is_some_and(|at| at < 250), "{message}");
+}

@@ -10,7 +10,7 @@ use readable::{is_received, joined, without_values};
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::{Map, Value};
 use trellis_requests::{
-    Answer, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Received, Request,
+    Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Received, Request,
     RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of, has_text,
     header_object, is_set, json, quotes,
 };
@@ -80,6 +80,7 @@ impl Section {
         let ValueRef::Watched {
             watch: Some(name),
             pointer,
+            ..
         } = value
         else {
             return Some(Self::Body);
@@ -275,14 +276,12 @@ impl Response {
             ValueRef::Watched {
                 watch: Some(name),
                 pointer,
+                ..
             } if value.filter().is_none()
                 && Section::of(&value) != Some(Section::Body)
                 && is_its_name(name) =>
             {
-                ValueRef::Watched {
-                    watch: None,
-                    pointer: pointer.clone(),
-                }
+                ValueRef::at(pointer)
             }
             _ => value,
         }
@@ -391,8 +390,9 @@ impl Response {
     }
 
     /// Applies the filter `code` of `value` to the headers. HTTP ignores the case of their names, but jq does not.
-    async fn in_headers(&self, value: &ValueRef, code: &str) -> Result<Part, RequestError> {
-        let headers = HeaderCase::new(header_object(&self.received.headers), code);
+    async fn in_headers(&self, value: &ValueRef, code: &Code) -> Result<Part, RequestError> {
+        let searched = code.with_bound_values();
+        let headers = HeaderCase::new(header_object(&self.received.headers), &searched);
         let mut part = Part {
             value: apply(value, code, headers.as_spelt()).await?,
             ..Part::default()
@@ -490,8 +490,8 @@ pub fn searched_in_body<'a>(condition: &'a Condition, request: &Request) -> Opti
 }
 
 /// The result of the filter `code` of `value` for `input`.
-async fn apply(value: &ValueRef, code: &str, input: Value) -> Result<Option<Value>, RequestError> {
-    let filter = Filter::new(code).map_err(failure_of(value))?;
+async fn apply(value: &ValueRef, code: &Code, input: Value) -> Result<Option<Value>, RequestError> {
+    let filter = Filter::of(code.clone()).map_err(failure_of(value))?;
     let text = input.to_string();
     let result = filter.apply(&text, TextForm::String, DONE_WITHIN).await;
     Ok(value.find(&result.map_err(failure_of(value))?))

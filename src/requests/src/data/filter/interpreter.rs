@@ -14,6 +14,7 @@ use jaq_json::{Num, Val, read};
 use regex::Regex;
 use serde_json::Value;
 
+use super::Bindings;
 use crate::data::{
     json,
     text::{BYTES_MAX, TextForm, shortened, table_of},
@@ -48,6 +49,14 @@ const NO_LENGTH: &str = "null has no strict length";
 
 type Compiled = jaq_core::Filter<JustLut<Val>>;
 
+/// A filter with its variables.
+struct Program<'a> {
+    code: &'a str,
+    bindings: &'a Bindings,
+    /// Those of `bindings`, in their order.
+    values: Vec<Val>,
+}
+
 /// The filters that a worker has compiled, by their code and further definitions.
 #[derive(Default)]
 pub(crate) struct Interpreter(HashMap<(String, &'static str), Compiled>);
@@ -57,31 +66,43 @@ impl Interpreter {
     pub(crate) fn run(
         &mut self,
         code: &str,
+        bindings: &Bindings,
         text: &str,
         form: TextForm,
         is_plain_jq: bool,
     ) -> Result<String, String> {
         let (input, other) = inputs(code, text, form)?;
-        let result = self.run_on(code, &input, is_plain_jq);
+        let values = bindings.values().map(|json| parse(json));
+        let program = Program {
+            code,
+            bindings,
+            values: values.collect::<Result<_, _>>()?,
+        };
+        let result = self.run_on(&program, &input, is_plain_jq);
         result.or_else(|error| {
             // A probe for a key reports its result as an error.
             let other = other.filter(|_| !error.contains(super::keys::MET));
-            let result = other.and_then(|it| self.run_on(code, &it, is_plain_jq).ok());
+            let result = other.and_then(|it| self.run_on(&program, &it, is_plain_jq).ok());
             result.ok_or(error)
         })
     }
 
-    fn run_on(&mut self, code: &str, input: &Val, is_plain_jq: bool) -> Result<String, String> {
-        if !is_plain_jq && self.measures_missing_key(code, input)? {
+    fn run_on(
+        &mut self,
+        program: &Program,
+        input: &Val,
+        is_plain_jq: bool,
+    ) -> Result<String, String> {
+        if !is_plain_jq && self.measures_missing_key(program, input)? {
             return Ok(json::missing().to_string());
         }
-        let filter = self.compiled(code, "")?;
-        let Some(result) = only_result(filter, input.clone())? else {
+        let filter = self.compiled(program, "")?;
+        let Some(result) = only_result(filter, program, input.clone())? else {
             return Ok(json::missing().to_string());
         };
         // jq gives null for a key that does not exist. A second run shows which nulls come from the answer.
         let traced = (has_null(&result) && has_null(input))
-            .then(|| only_result(filter, with_traced_nulls(input)).ok()?)
+            .then(|| only_result(filter, program, with_traced_nulls(input)).ok()?)
             .flatten();
         let result = to_value(&result, traced.as_ref(), 0)?.to_string();
         if result.len() > BYTES_MAX {
@@ -93,20 +114,20 @@ impl Interpreter {
     }
 
     /// Whether the filter takes the `length` of a `null` that `input` does not have.
-    fn measures_missing_key(&mut self, code: &str, input: &Val) -> Result<bool, String> {
-        if !code.contains("length") {
+    fn measures_missing_key(&mut self, program: &Program, input: &Val) -> Result<bool, String> {
+        if !program.code.contains("length") {
             return Ok(false);
         }
-        let strict = self.compiled(code, STRICT_LENGTH)?;
+        let strict = self.compiled(program, STRICT_LENGTH)?;
         let measures_null =
-            only_result(strict, input.clone()).is_err_and(|it| it.contains(NO_LENGTH));
-        Ok(measures_null && only_result(strict, with_traced_nulls(input)).is_err())
+            only_result(strict, program, input.clone()).is_err_and(|it| it.contains(NO_LENGTH));
+        Ok(measures_null && only_result(strict, program, with_traced_nulls(input)).is_err())
     }
 
-    fn compiled(&mut self, code: &str, more: &'static str) -> Result<&Compiled, String> {
-        Ok(match self.0.entry((code.to_owned(), more)) {
+    fn compiled(&mut self, program: &Program, more: &'static str) -> Result<&Compiled, String> {
+        Ok(match self.0.entry((program.code.to_owned(), more)) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(compile(code, more)?),
+            Entry::Vacant(entry) => entry.insert(compile(program.code, program.bindings, more)?),
         })
     }
 }
@@ -114,7 +135,11 @@ impl Interpreter {
 const QUOTING_ADVICE: &str = r#"; in an application file, write a recorded text as "{{ name }}", and a number as ("{{ name }}" | tonumber)"#;
 
 /// Compiles `code` after the definitions in `more`.
-pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String> {
+pub(super) fn compile(
+    code: &str,
+    bindings: &Bindings,
+    more: &'static str,
+) -> Result<Compiled, String> {
     let definitions = jaq_core::defs()
         .chain(jaq_std::defs())
         .chain(jaq_json::defs())
@@ -137,7 +162,10 @@ pub(super) fn compile(code: &str, more: &'static str) -> Result<Compiled, String
                     ""
                 }
         })?;
-    let compiler = Compiler::default().with_funs(functions);
+    let variables = bindings.keys().map(String::as_str);
+    let compiler = Compiler::default()
+        .with_funs(functions)
+        .with_global_vars(variables);
     compiler.compile(modules).map_err(|errors| {
         let names = errors.into_iter().flat_map(|(_, errors)| errors);
         let names: Vec<&str> = names.map(|(name, _)| name).collect();
@@ -154,7 +182,6 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
     static READS_ALL_FIELDS: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\.\[\]|\b(?:keys\w*|\w+_entries)\b").expect("the expression is valid")
     });
-    let parse = |json: &str| read::parse_single(json.as_bytes()).map_err(|error| error.to_string());
     if json::check_syntax(text).is_ok() {
         return Ok((parse(text)?, None));
     }
@@ -181,8 +208,12 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
     })
 }
 
-fn only_result(filter: &Compiled, input: Val) -> Result<Option<Val>, String> {
-    let context = Ctx::<JustLut<Val>>::new(&filter.lut, Vars::new([]));
+fn parse(json: &str) -> Result<Val, String> {
+    read::parse_single(json.as_bytes()).map_err(|error| error.to_string())
+}
+
+fn only_result(filter: &Compiled, program: &Program, input: Val) -> Result<Option<Val>, String> {
+    let context = Ctx::<JustLut<Val>>::new(&filter.lut, Vars::new(program.values.clone()));
     let mut results = filter.id.run((context, input)).map(|result| {
         result.map_err(|exception| match exception.get_err() {
             Ok(error) => {

@@ -116,7 +116,7 @@ mod tests {
                 let predicate = Predicate::parse(&code).unwrap();
                 for text in &texts {
                     let expected = jq
-                        .run(&code, text, TextForm::String, true)
+                        .run(&code, &[].into(), text, TextForm::String, true)
                         .is_ok_and(|it| it == "true");
                     assert_eq!(
                         predicate.apply(text, TextForm::String),

@@ -168,7 +168,7 @@ mod tests {
         ) {
             let (selection, mut jq) = (Selection::parse(&code).unwrap(), Interpreter::default());
             for answer in answers.iter().map(Value::to_string) {
-                let expected = jq.run(&code, &answer, TextForm::String, false).ok();
+                let expected = jq.run(&code, &[].into(), &answer, TextForm::String, false).ok();
                 let expected = expected.map(|it| json::json_text(&json::parse_json(&it).unwrap()));
                 prop_assert_eq!(selection.apply(&answer).map(|it| it.to_string()), expected, "{}", answer);
             }

@@ -18,7 +18,7 @@ static BOUNDARY: LazyLock<Regex> = LazyLock::new(|| {
 pub(crate) const TWO_READINGS: &str = "the result depends on whether the digits of a cell, a word, a header or a cookie are a number or a string";
 
 /// `condition`, whose filter gives its result for such digits whatever their type, or else fails.
-pub fn with_fitting_digits(condition: &str) -> String {
+pub(crate) fn with_fitting_digits(condition: &str) -> String {
     let fitted = with_fitting_comparisons(condition);
     let (reference, test) = split_reference(&fitted);
     let filter = split_at_filter(reference).filter(|_| has_untyped(reference));

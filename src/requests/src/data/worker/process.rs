@@ -79,9 +79,10 @@ fn work(interpreter: &mut Interpreter, job: Job, input: &str) -> Result<String, 
     match job {
         Job::Filter {
             code,
+            bindings,
             text_form,
             is_plain_jq,
-        } => interpreter.run(&code, input, text_form, is_plain_jq),
+        } => interpreter.run(&code, &bindings, input, text_form, is_plain_jq),
         Job::Template { variables } => {
             limits::trial(input, &variables);
             Ok(String::new())
