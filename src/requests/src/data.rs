@@ -1,12 +1,12 @@
 //! Values that stay data in the text of a request, a command or a condition.
 //!
-//! A [`placeholder`] takes the place of the value while the text is parsed and rendered.
-//! It has no character that any of these syntaxes reads. The value is inserted last, with the escaping of its place.
-//! A [`Request`](crate::Request) does that when it is sent; for other texts there are the `fill` functions.
+//! A [`Filled`] keeps the values apart from the text. A parser reads only its literals, and each value is written last, with the escaping of its place.
+//! Only a text that passes through minijinja has a [`placeholder`] for each value. A [`Request`](crate::Request) reads them back when it is sent.
 
 // The other modules read and render values: JSON, metrics, templates and filters.
 pub(crate) mod difference;
 pub mod escape;
+pub(crate) mod filled;
 pub(crate) mod filter;
 pub mod json;
 pub(crate) mod metrics;
@@ -17,11 +17,7 @@ pub(crate) mod text;
 pub(crate) mod value;
 pub(crate) mod worker;
 
-pub(crate) use placeholders::{
-    begins_with_value, decode_reference, ends_in_json_string, fill_expected_json,
-    inside_json_string, percent_encoded, split_reference, untyped_operand,
-};
-pub use placeholders::{
-    fill_body, fill_condition, fill_json, fill_path, fill_text, placeholder, unescaped_value,
-    without_comments,
-};
+pub use filled::Filled;
+pub(crate) use filled::ends_in_json_string;
+pub(crate) use placeholders::begins_with_value;
+pub use placeholders::{fill_text, placeholder, without_comments};

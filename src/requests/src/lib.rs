@@ -7,11 +7,11 @@ pub mod data;
 mod request;
 
 pub use data::{
-    difference::{OtherFields, first_difference, json_with_values},
+    difference::{OtherFields, first_difference},
     escape::{self, Escape, OPERANDS},
+    filled::Filled,
     filter::{Code, Filter, keys_in},
     json,
-    placeholders::with_resolved_link,
     recorded::{self, Form, Tag, Text},
     template::{self, ROOTS, SEQUENCE, Variables},
     text::{BYTES_MAX, TextForm, as_text, conceal_keys, fields_of, has_text, shortened, unordered},

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use trellis_clock::timeout;
 use trellis_requests::{
-    BYTES_MAX, HTTP, Received, RequestError, StubRequest, conceal_credential, header_object, json,
+    BYTES_MAX, Filled, HTTP, Received, RequestError, StubRequest, conceal_credential,
+    header_object, json,
 };
 
 use super::client::{
@@ -33,7 +34,7 @@ pub struct StubRule {
     pub like: String,
     /// A condition that the request must meet.
     #[serde(default)]
-    pub having: Option<String>,
+    pub having: Option<Filled>,
     /// How many requests get this response; without it, all do.
     #[serde(default)]
     pub times: Option<u64>,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use regex::Regex;
 use serde_json::Value;
-use trellis_requests::{Tag, Text, untyped};
+use trellis_requests::{Filled, Tag, Text, untyped};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{TrellisWorld, names::ValueState, records::recorded_transaction};
@@ -143,7 +143,7 @@ impl TrellisWorld {
                 tag.content
             ))
         })?;
-        tag.pass_on_secrecy(&value, &values, "");
+        tag.pass_on_secrecy(&value, &values, &Filled::default());
         Ok(value)
     }
 }

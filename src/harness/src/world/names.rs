@@ -7,10 +7,7 @@ use std::{
 
 use readable::joined;
 use serde_json::Value;
-use trellis_requests::{
-    Condition, CookieJar, Form, SEQUENCE, Text, ValueRef, data, json_with_values,
-    with_resolved_link,
-};
+use trellis_requests::{Condition, CookieJar, Filled, Form, SEQUENCE, Text, ValueRef, data};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{Extension, TrellisWorld};
@@ -50,10 +47,8 @@ pub fn filled(world: &TrellisWorld, text: &str) -> String {
 
 /// The condition of a step, with its recorded values.
 pub fn condition_of(world: &mut TrellisWorld, written: &ConditionText) -> StepResult<Condition> {
-    let text = world
-        .extension_mut::<ValueState>()
-        .with_placeholders(written, false)?;
-    Condition::with_values(&text).map_err(StepError::mistake)
+    let text = world.extension_mut::<ValueState>().filled(written, false)?;
+    Condition::parse(&text).map_err(StepError::mistake)
 }
 
 impl ValueState {
@@ -72,11 +67,13 @@ impl ValueState {
 
     /// The template for a request, whose path may be a recorded link.
     pub fn request(&self, text: &Text) -> StepResult<String> {
-        let template = self.template(text)?;
+        let request = self.filled(text, true)?;
         let name = text.tags().first().and_then(|tag| tag.names.first());
         let base = name.and_then(|name| self.bases.get(name));
-        let resolved = base.and_then(|base| with_resolved_link(&template, base));
-        Ok(resolved.unwrap_or(template))
+        let resolved = base.and_then(|base| request.with_resolved_link(base));
+        Ok(data::without_comments(
+            &resolved.unwrap_or(request).template(),
+        ))
     }
 
     /// Records the id of a transaction, unless a step has recorded a value of its own under that name.
@@ -92,26 +89,23 @@ impl ValueState {
     /// # Errors
     /// An unknown name.
     pub fn fill(&self, text: &Text) -> StepResult<String> {
-        Ok(data::fill_text(&self.with_placeholders(text, false)?))
+        Ok(self.filled(text, false)?.to_string())
     }
 
     /// The same for JSON.
     pub fn fill_json(&self, text: &Text) -> StepResult<String> {
-        Ok(data::fill_json(&self.with_placeholders(text, false)?))
+        Ok(self.filled(text, false)?.json())
     }
 
     /// The same for a method and a path, in which a value is percent-encoded.
     pub fn fill_request(&self, text: &Text) -> StepResult<String> {
-        let request = self.with_placeholders(text, false)?;
-        let (method, path) = request.split_once(' ').unwrap_or_default();
-        let path =
-            data::fill_path(path).map_err(|it| StepError::mistake(format!("{it} is no path")))?;
-        Ok(format!("{method} {path}"))
+        let request = self.filled(text, false)?.method_and_path();
+        request.map_err(|it| StepError::mistake(format!("{it} is no path")))
     }
 
     /// The same for a reference to a value.
     pub fn value(&self, written: &ValueText) -> StepResult<ValueRef> {
-        ValueRef::with_values(&self.with_placeholders(written, false)?).map_err(StepError::mistake)
+        ValueRef::parse(&self.filled(written, false)?).map_err(StepError::mistake)
     }
 
     /// The same for a regular expression, in which a value matches only itself.
@@ -123,14 +117,16 @@ impl ValueState {
 
     /// The same for JSON that a response is compared with.
     pub fn expected_json(&self, text: &Text) -> StepResult<Value> {
-        json_with_values(&self.with_placeholders(text, false)?).map_err(|problem| {
-            StepError::mistake(problem).within("the text below the step is not JSON")
-        })
+        self.filled(text, false)?
+            .expected_json()
+            .map_err(|problem| {
+                StepError::mistake(problem).within("the text below the step is not JSON")
+            })
     }
 
     /// The template for a request, a header, a body or a command. The values are inserted when it is sent.
     pub fn template(&self, text: &Text) -> StepResult<String> {
-        Ok(data::without_comments(&self.with_placeholders(text, true)?))
+        Ok(data::without_comments(&self.filled(text, true)?.template()))
     }
 
     /// Refuses an unknown name. The check has not seen the steps that a step in Rust runs.
@@ -147,13 +143,13 @@ impl ValueState {
         )))
     }
 
-    /// `text` with a placeholder for each recorded value.
-    pub fn with_placeholders(&self, text: &Text, is_template: bool) -> StepResult<String> {
+    /// `text` with its recorded values. In a template, the engine computes the other tags.
+    pub fn filled(&self, text: &Text, is_template: bool) -> StepResult<Filled> {
         let tags = text.tags().iter();
         let needed =
             tags.filter(|it| !is_template || it.form == Form::Name && it.content != SEQUENCE);
         self.require(needed.flat_map(|it| &it.names))?;
-        let filled = text.with_placeholders(&self.recorded, is_template);
+        let filled = text.filled(&self.recorded, is_template);
         filled.map_err(StepError::mistake)
     }
 }
@@ -221,8 +217,8 @@ mod tests {
             ("/{{ id }}/b = 1", "/3/b = 1"),
             ("/a = \"{{ node.name }}\"", "/a = \"{{ node.name }}\""),
         ] {
-            let filled = state.with_placeholders(&text.into(), false).unwrap();
-            let condition = Condition::with_values(&filled).unwrap();
+            let filled = state.filled(&text.into(), false).unwrap();
+            let condition = Condition::parse(&filled).unwrap();
             assert_eq!(condition.to_string(), expected);
         }
         let error = state.fill(&"{{ ip }}".into()).unwrap_err().to_string();

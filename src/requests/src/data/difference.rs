@@ -16,14 +16,6 @@ pub enum OtherFields {
     Refused,
 }
 
-/// The JSON in `text`, with the values for which its placeholders stand.
-///
-/// # Errors
-/// Invalid JSON.
-pub fn json_with_values(text: &str) -> Result<Value, String> {
-    json::parse_json(&super::fill_expected_json(text))
-}
-
 /// The first difference, with its JSON Pointer and both values.
 pub fn first_difference(expected: &Value, found: &Value, others: OtherFields) -> Option<String> {
     difference_at("", Some(expected), Some(found), others)

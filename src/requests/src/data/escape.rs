@@ -1,5 +1,6 @@
 //! Templates whose inserted values stay data: in a URL, a JSON body or a command line.
 
+mod http;
 mod paths;
 
 use std::{collections::BTreeMap, sync::LazyLock};
@@ -7,8 +8,10 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use minijinja::{Environment, Error};
 use regex::{Captures, Regex};
 
+use self::http::percent_encoded;
 use crate::data::{
-    self, inside_json_string, percent_encoded,
+    self,
+    filled::inside_json_string,
     template::{self, Variables},
 };
 

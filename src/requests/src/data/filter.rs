@@ -1,7 +1,8 @@
 //! jq filters, which transform answers. They run in a worker process.
 
 mod bytes;
-pub(crate) mod code;
+mod code;
+mod digits;
 mod interpreter;
 mod keys;
 mod predicate;
@@ -15,6 +16,7 @@ use trellis_clock::{Instant, timeout};
 
 pub(crate) use code::Bindings;
 pub use code::Code;
+pub(crate) use digits::TWO_READINGS;
 pub(crate) use interpreter::Interpreter;
 pub(crate) use keys::Key;
 pub use keys::keys_in;

@@ -8,7 +8,8 @@ use regex::{Captures, Regex};
 use serde_json::Value;
 
 use super::{
-    fill_text, json, placeholder,
+    filled::Filled,
+    json,
     template::{self, ROOTS, SEQUENCE, Variables, changing::is_called_in},
     text::fields_of,
     value::decimal,
@@ -106,19 +107,19 @@ impl Text {
         })
     }
 
-    /// The text with a placeholder for each tag that uses only `recorded` values. In a template, raw blocks are left to the engine.
+    /// The text with the value of each tag that uses only `recorded` values. In a template, raw blocks are left to the engine.
     ///
     /// # Errors
     /// An expression that cannot be computed from these values.
-    pub fn with_placeholders(
+    pub fn filled(
         &self,
         recorded: &BTreeMap<String, Value>,
         is_template: bool,
-    ) -> Result<String, String> {
-        let mut filled = String::new();
+    ) -> Result<Filled, String> {
+        let mut filled = Filled::default();
         let mut done = 0;
         for tag in &self.tags {
-            filled += &self.written[done..tag.range.start];
+            filled.push_literal(&self.written[done..tag.range.start]);
             done = tag.range.end;
             // A template calls such a function anew for each request.
             let calls_now = !is_template
@@ -133,13 +134,14 @@ impl Text {
             match value {
                 Some(value) => {
                     tag.pass_on_secrecy(&value, recorded, &filled);
-                    filled += &placeholder(&value);
+                    filled.push_value((&value).into());
                 }
-                None if tag.form == Form::Raw && !is_template => filled += &tag.content,
-                None => filled += &self.written[tag.range.clone()],
+                None if tag.form == Form::Raw && !is_template => filled.push_literal(&tag.content),
+                None => filled.push_literal(&self.written[tag.range.clone()]),
             }
         }
-        Ok(filled + &self.written[done..])
+        filled.push_literal(&self.written[done..]);
+        Ok(filled)
     }
 }
 
@@ -193,7 +195,12 @@ impl Tag {
     }
 
     /// An encoded secret is still a secret, and a short header is recognised only by the text `before` it.
-    pub fn pass_on_secrecy(&self, value: &Value, recorded: &BTreeMap<String, Value>, before: &str) {
+    pub fn pass_on_secrecy(
+        &self,
+        value: &Value,
+        recorded: &BTreeMap<String, Value>,
+        before: &Filled,
+    ) {
         let is_secret = |it: &str| is_received(it) || self.form != Form::Name && masked(it) != it;
         let mut sources = self
             .names
@@ -202,7 +209,7 @@ impl Tag {
         if let Some(inserted) = text_of(value)
             && (is_received(inserted) || sources.any(is_secret))
         {
-            conceal_after(&fill_text(before), inserted);
+            conceal_after(&before.to_string(), inserted);
         }
     }
 }

@@ -6,11 +6,10 @@ use bigdecimal::BigDecimal;
 use serde_json::Value;
 
 use crate::data::{
-    decode_reference,
+    filled::Filled,
     filter::{Code, Filter},
     json::{self, JsonError},
     metrics,
-    placeholders::digits::{with_fitting_digits, without_quotes_for_digits},
     text::fields_of,
 };
 
@@ -52,29 +51,53 @@ impl ValueRef {
         }
     }
 
-    /// The reference with which `text` begins, with the values for which its placeholders stand.
+    /// Parses a reference. A value in it is a part of one key of a pointer, a part of a label, or data for a filter.
     ///
     /// # Errors
     /// An invalid reference.
-    pub fn with_values(text: &str) -> Result<Self, String> {
-        let (written, _) = super::split_reference(text.trim());
-        let fitted = with_fitting_digits(written);
-        let mut value: Self = super::fill_condition(&fitted).parse()?;
-        if let Self::Watched {
-            filter: Some(filter),
-            ..
-        } = &mut value
-        {
-            let code = |text: &str| {
-                split_at_filter(text)
-                    .unwrap_or_default()
-                    .1
-                    .trim_suffix('`')
-                    .to_owned()
+    pub fn parse(filled: &Filled) -> Result<Self, String> {
+        let outline = filled.outline();
+        let part = |text| filled.part(&outline, text);
+        let watch = |name| Some(part(name).to_string()).filter(|_| !str::is_empty(name));
+        if let Some(metric) = outline.strip_prefix("metric ") {
+            let (name, labels) = metric.split_at(metric.find('{').unwrap_or(metric.len()));
+            let labels = part(labels).written(|_, value| inside_label(&value.text));
+            return match metrics::parse_labels(labels.strip_prefix('{').unwrap_or("}")) {
+                Some((labels, "")) if !name.is_empty() => Ok(Self::Metric {
+                    name: part(name).to_string(),
+                    labels: labels.into_iter().collect(),
+                }),
+                _ => Err(format!(
+                    "{:?} is not a metric such as requests_total{{method=\"GET\"}}",
+                    part(metric).to_string()
+                )),
             };
-            *filter = Code::with_values(&code(&fitted), &code(&without_quotes_for_digits(written)));
         }
-        Ok(value)
+        let quoted = || format!("{:?}", filled.to_string());
+        if let Some((name, rest)) = split_at_filter(&outline) {
+            let code = rest.strip_suffix('`').ok_or_else(|| {
+                let text = quoted();
+                format!(
+                    r"the filter in {text} has no closing backtick; in a table, write each | as \|"
+                )
+            })?;
+            let code = Code::of_step(&part(code));
+            Filter::of(code.clone())?;
+            return Ok(Self::Watched {
+                watch: watch(name),
+                pointer: String::new(),
+                filter: Some(code),
+            });
+        }
+        if outline.is_empty() || outline.contains(char::is_whitespace) {
+            return Err(format!("{} is not a value such as status/leader", quoted()));
+        }
+        let (name, pointer) = outline.split_at(outline.find('/').unwrap_or(outline.len()));
+        Ok(Self::Watched {
+            watch: watch(name),
+            pointer: part(pointer).written(|_, key| key.text.replace('~', "~0").replace('/', "~1")),
+            filter: None,
+        })
     }
 
     /// The jq filter that it has in place of a pointer.
@@ -121,47 +144,37 @@ impl FromStr for ValueRef {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Some(metric) = text.strip_prefix("metric ") {
-            let (name, labels) = metric.split_once('{').unwrap_or((metric, "}"));
-            let labels = metrics::parse_labels(labels);
-            return match labels {
-                Some((labels, "")) if !name.is_empty() => Ok(Self::Metric {
-                    name: name.to_owned(),
-                    labels: labels
-                        .into_iter()
-                        .map(|(name, value)| (name, decode_reference(&value)))
-                        .collect(),
-                }),
-                _ => Err(format!(
-                    "{metric:?} is not a metric such as requests_total{{method=\"GET\"}}"
-                )),
-            };
-        }
-        if let Some((watch, rest)) = split_at_filter(text) {
-            let code = rest.strip_suffix('`');
-            let code = code.ok_or_else(|| format!("the filter in {text:?} has no closing backtick; in a table, write each | as \\|"))?;
-            Filter::new(code)?;
-            return Ok(Self::Watched {
-                watch: (!watch.is_empty()).then(|| watch.to_owned()),
-                pointer: String::new(),
-                filter: Some(code.into()),
-            });
-        }
-        let slash = text.find('/').unwrap_or(text.len());
-        let (watch, pointer) = text.split_at(slash);
-        if text.is_empty() || text.contains(char::is_whitespace) {
-            return Err(format!("{text:?} is not a value such as status/leader"));
-        }
-        Ok(Self::Watched {
-            watch: (!watch.is_empty()).then(|| watch.to_owned()),
-            pointer: decode_reference(pointer),
-            filter: None,
-        })
+        Self::parse(&text.into())
     }
 }
 
+/// The reference to a value with which `condition` begins, and the rest. Blanks and braces in a quoted label belong to the reference.
+pub(crate) fn split_reference(condition: &str) -> (&str, &str) {
+    if let Some((_, rest)) = split_at_filter(condition) {
+        let test = rest.split_once('`').map_or("", |(_, test)| test);
+        return condition.split_at(condition.len() - test.len());
+    }
+    let begin = condition.len() - condition.trim_prefix("metric ").len();
+    let (mut in_labels, mut in_quotes, mut is_escaped) = (false, false, false);
+    let end = condition[begin..].find(|c: char| {
+        match c {
+            _ if std::mem::take(&mut is_escaped) => {}
+            '\\' => is_escaped = in_quotes,
+            '"' if in_labels => in_quotes = !in_quotes,
+            '{' | '}' if !in_quotes => in_labels = c == '{',
+            _ => {}
+        }
+        c == ' ' && !in_labels
+    });
+    condition.split_at(end.map_or(condition.len(), |end| begin + end))
+}
+
+fn inside_label(text: &str) -> String {
+    text.replace('\\', r"\\").replace('"', r#"\""#)
+}
+
 /// The name before the opening backtick of a filter, and the text after that backtick.
-pub(super) fn split_at_filter(text: &str) -> Option<(&str, &str)> {
+fn split_at_filter(text: &str) -> Option<(&str, &str)> {
     text.split_once('`')
         .filter(|(name, _)| !name.contains(['/', ' ']))
 }

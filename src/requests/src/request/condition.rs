@@ -1,5 +1,6 @@
 //! Conditions on a value, such as `status/leader = "n1"`.
 
+mod operand;
 #[cfg(test)]
 mod placeholder_tests;
 
@@ -8,13 +9,13 @@ use std::{cmp::Ordering, fmt, str::FromStr};
 use regex::Regex;
 use serde_json::Value;
 
+use self::operand::Operand;
 use super::error_filter::is_set;
 use crate::data::{
-    self,
+    filled::Filled,
     json::{self, json_text, number_text},
-    placeholders::digits::{with_fitting_digits, without_quotes_for_digits},
     text::fields_of,
-    value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number},
+    value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number, split_reference},
 };
 
 /// A value and the test that it must pass.
@@ -96,25 +97,59 @@ impl Condition {
         matches!(self.test, Test::Differs(_))
     }
 
-    /// The condition in `text`, with the values for which its placeholders stand.
+    /// Parses a condition. Its values stay data.
     ///
     /// # Errors
     /// An invalid condition.
-    pub fn with_values(text: &str) -> Result<Self, String> {
-        let mut condition: Self = data::fill_condition(&with_fitting_digits(text)).parse()?;
-        condition.value = ValueRef::with_values(text)?;
-        condition.text = data::placeholders::fill_condition_with(
-            &without_quotes_for_digits(text),
-            data::filter::code::abridged,
-        );
-        // No written literal is both a number and a string.
-        if let Test::Equals(operand) | Test::Differs(operand) | Test::Contains(operand, _) =
-            &mut condition.test
-            && let Some(untyped) = data::untyped_operand(text)
-        {
-            *operand = json::parse_json(&untyped)?;
+    pub fn parse(filled: &Filled) -> Result<Self, String> {
+        let outline = filled.outline();
+        let (reference, rest) = split_reference(outline.trim());
+        let (operator, wanted) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
+        if !operator.is_empty() && wanted.is_empty() {
+            let text = filled.to_string();
+            return Err(format!(
+                "{:?} needs a value after the operator",
+                text.trim()
+            ));
         }
-        Ok(condition)
+        let value = ValueRef::parse(&filled.part(&outline, reference))?;
+        let operand = Operand {
+            filled: filled.part(&outline, wanted.trim()),
+            operator,
+        };
+        let ordered = |orders: &'static [Ordering]| {
+            let wanted = operand.text();
+            let value = literal(&wanted)?;
+            match decimal(&value) {
+                Some(_) => Ok(Test::Ordered(orders, value)),
+                None => Err(format!(
+                    "{wanted} is not a number, which {operator} requires"
+                )),
+            }
+        };
+        let test = match operator {
+            "" if value.filter().is_some() => Test::IsSet,
+            "" => Test::Exists,
+            "=" => Test::Equals(operand.value()?),
+            "!=" => Test::Differs(operand.value()?),
+            "<" => ordered(&[Ordering::Less])?,
+            "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
+            ">" => ordered(&[Ordering::Greater])?,
+            ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
+            "containing" => {
+                let part = operand.value()?;
+                let written = part.as_str().map_or_else(|| operand.text(), str::to_owned);
+                Test::Contains(part, written)
+            }
+            "matching" => Test::Matches(operand.regex()?),
+            other => return Err(format!("unknown operator {other:?}; known: {OPERATORS}")),
+        };
+        let text = match operator {
+            _ if filled.values().next().is_none() => outline.trim().to_owned(),
+            "" => value.to_string(),
+            _ => format!("{value} {operator} {}", operand.shown()),
+        };
+        Ok(Self { value, test, text })
     }
 
     /// The condition that `value` exists, whatever it is.
@@ -186,14 +221,6 @@ impl Condition {
     }
 }
 
-/// The literal after `=` or `!=`. A word such as `007` is no number in JSON, so it stands for that number and for that string.
-fn operand(text: &str) -> Result<Value, String> {
-    if json::decimal(text).is_some() && json::check_syntax(text).is_err() {
-        return Ok(json::digits(text));
-    }
-    literal(text)
-}
-
 fn equals(found: &Value, value: &Value) -> Result<bool, Incomparable> {
     if found.is_string() && json::digits_text(value).is_some() {
         return Ok(is_same(found, value));
@@ -240,58 +267,7 @@ impl FromStr for Condition {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let text = text.trim();
-        let (value, rest) = crate::data::split_reference(text);
-        let (operator, wanted) = rest.trim().split_once(' ').unwrap_or((rest.trim(), ""));
-        let wanted = wanted.trim();
-        if !operator.is_empty() && wanted.is_empty() {
-            return Err(format!("{text:?} needs a value after the operator"));
-        }
-        let ordered = |orders: &'static [Ordering]| {
-            let value = literal(wanted)?;
-            match decimal(&value) {
-                Some(_) => Ok(Test::Ordered(orders, value)),
-                None => Err(format!(
-                    "{wanted} is not a number, which {operator} requires"
-                )),
-            }
-        };
-        let value: ValueRef = value.parse()?;
-        let test =
-            match operator {
-                "" if value.filter().is_some() => Test::IsSet,
-                "" => Test::Exists,
-                "=" => Test::Equals(operand(wanted)?),
-                "!=" => Test::Differs(operand(wanted)?),
-                "<" => ordered(&[Ordering::Less])?,
-                "<=" => ordered(&[Ordering::Less, Ordering::Equal])?,
-                ">" => ordered(&[Ordering::Greater])?,
-                ">=" => ordered(&[Ordering::Greater, Ordering::Equal])?,
-                "containing" => {
-                    let part = literal(wanted)?;
-                    let written = part.as_str().unwrap_or(wanted).to_owned();
-                    Test::Contains(part, written)
-                }
-                "matching" => {
-                    let quoted = wanted
-                        .starts_with('"')
-                        .then(|| literal(wanted))
-                        .transpose()?;
-                    let pattern = quoted.as_ref().and_then(Value::as_str).unwrap_or(wanted);
-                    let regex = Regex::new(pattern);
-                    Test::Matches(regex.map_err(|error| {
-                        format!("{pattern:?} is not a regular expression: {error}")
-                    })?)
-                }
-                other => {
-                    return Err(format!("unknown operator {other:?}; known: {OPERATORS}"));
-                }
-            };
-        Ok(Self {
-            value,
-            test,
-            text: text.to_owned(),
-        })
+        Self::parse(&text.into())
     }
 }
 

@@ -6,7 +6,7 @@ use rustix::io::Errno;
 use thiserror::Error;
 use trellis_domain::VerdictKind;
 
-use crate::data::{placeholders::digits::TWO_READINGS, text::shortened};
+use crate::data::{filter::TWO_READINGS, text::shortened};
 
 /// The number of characters of a request in a message.
 const SHOWN_CHARS_MAX: usize = 1_000;

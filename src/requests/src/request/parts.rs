@@ -93,26 +93,23 @@ impl Request {
         let needed = self.recalled();
         let mut used = recorded.clone();
         used.retain(|name, _| needed.contains(name));
-        let insert =
-            |text: &str, is_template| Text::from(text).with_placeholders(&used, is_template);
+        let insert = |text: &str, is_template| Text::from(text).filled(&used, is_template);
         self.try_changed(|form| {
             let mut result = Ok(());
             *form = form.with_templates(|text| match insert(text, true) {
-                Ok(filled) => *text = filled,
+                Ok(filled) => *text = filled.template(),
                 Err(problem) => result = Err(problem),
             });
             if let Some(filter) = form.filter.take_if(|it| it.code().as_str().contains("{{")) {
                 let code = insert(filter.code().as_str(), false)?;
-                form.filter = Some(Arc::new(Filter::of(Code::with_values(&code, &code))?));
+                form.filter = Some(Arc::new(Filter::of(Code::of(&code))?));
             }
             let text = insert(&form.text, true)?;
-            form.text = match split_filter(&text) {
-                Some((call, code)) => format!(
-                    "{} | {}",
-                    data::fill_text(call),
-                    Code::with_values("", code)
-                ),
-                None => data::fill_text(&text),
+            let outline = text.outline();
+            let part = |it| text.part(&outline, it);
+            form.text = match split_filter(&outline) {
+                Some((call, code)) => format!("{} | {}", part(call), Code::shown(&part(code))),
+                None => text.to_string(),
             };
             result
         })

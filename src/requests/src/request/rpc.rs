@@ -55,7 +55,7 @@ impl Call {
         }
         let is_template = params.contains("{{") || params.contains("{%");
         if !params.is_empty() && !is_template {
-            check_params(&data::fill_json(params))?;
+            check_params(&data::Filled::from_template(params).json())?;
         }
         let call = Self {
             method: method.to_owned(),

@@ -62,7 +62,7 @@ impl Rule {
         // RFC 9110, 15.3.5, 15.3.6 and 15.4.5.
         let has_body = !matches!(written.status, 204 | 205 | 304);
         let body = if has_body { &written.body } else { "" };
-        let condition = written.having.as_deref().map(Condition::with_values);
+        let condition = written.having.as_ref().map(Condition::parse);
         let condition = condition.transpose()?;
         condition
             .iter()

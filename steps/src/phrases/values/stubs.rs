@@ -147,7 +147,7 @@ async fn add_rule(
     let condition = requests.condition.as_ref();
     let rule = StubRule {
         like: state.fill_request(&requests.pattern)?,
-        having: (condition.map(|it| state.with_placeholders(it, false))).transpose()?,
+        having: (condition.map(|it| state.filled(it, false))).transpose()?,
         times: requests.times,
         status: status.try_into().unwrap_or_default(),
         headers: [("content-type".to_owned(), media_type)].into(),

@@ -5,7 +5,7 @@ use reqwest::{
     header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
-use trellis_requests::{Escape, FORM, HTTP, JSON, METRICS, Request, RequestKind, data};
+use trellis_requests::{Escape, FORM, Filled, HTTP, JSON, METRICS, Request, RequestKind, data};
 use url::{Url, form_urlencoded};
 
 use super::{NodeClient, RequestError};
@@ -32,7 +32,7 @@ impl NodeClient {
         } else {
             port
         };
-        let path = data::fill_path(&render(path, Escape::Url)?);
+        let path = Filled::from_template(&render(path, Escape::Url)?).path();
         let mut url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
         let encoded = request.payload.as_ref().map(|payload| {
             payload.encode(|text| render(text, Escape::Nothing).map(|it| data::fill_text(&it)))
@@ -63,7 +63,9 @@ impl NodeClient {
         let body = body
             .as_ref()
             .map(|it| render(it, Escape::of_body(it, headers)));
-        let body = body.transpose()?.map(|it| data::fill_body(it, headers));
+        let body = body
+            .transpose()?
+            .map(|it| Filled::from_template(&it).body(headers));
         let body = match encoded {
             Some((content_type, bytes)) => Some((Some(content_type), bytes)),
             None => body.map(|text| (None, text.into_bytes())),

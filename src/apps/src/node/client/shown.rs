@@ -4,8 +4,8 @@ use std::cell::RefCell;
 
 use reqwest::header::{HeaderMap, LOCATION};
 use trellis_requests::{
-    Escape, HTTP, Request, RequestKind, Variables, conceal_credential, credentials_in, data,
-    escape, is_authorization,
+    Escape, Filled, HTTP, Request, RequestKind, Variables, conceal_credential, credentials_in,
+    data, escape, is_authorization,
 };
 
 use super::{NodeClient, Rendered, RequestError, escaping};
@@ -155,7 +155,9 @@ fn shown(
             body,
         } => {
             let path = render(path, Escape::Url);
-            let path = data::fill_path(&path).unwrap_or_else(|_| data::fill_text(&path));
+            let path = Filled::from_template(&path)
+                .path()
+                .unwrap_or_else(|_| data::fill_text(&path));
             let line = match port.as_str() {
                 HTTP => format!("{method} {path}"),
                 port => format!("{method} {port}:{path}"),
@@ -168,7 +170,10 @@ fn shown(
             }
             let body = body.as_ref();
             let body = body.map(|it| render(it, Escape::of_body(it, headers)));
-            (line, body.map(|it| data::fill_body(it, headers)))
+            (
+                line,
+                body.map(|it| Filled::from_template(&it).body(headers)),
+            )
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 use trellis_consistency::Action;
-use trellis_requests::{Escape, Request, RequestKind, Variables, data, template};
+use trellis_requests::{Escape, Filled, Request, RequestKind, Variables, data, template};
 
 use super::{Call, KeyClient, KeyConnection, PROBE_KEY, call::READ};
 use crate::{file::keys::KeyAccess, node::client::NodeClient};
@@ -25,7 +25,10 @@ impl NodeClient {
     pub fn broken_statement(&self, request: &Request) -> Option<String> {
         let body = unescaped_body(self.own(request).ok()?)?;
         // XML is escaped.
-        let value = data::unescaped_value(body).filter(|_| !body.trim_start().starts_with('<'))?;
+        let statement = Filled::from_template(body);
+        let value = statement
+            .unescaped_value()
+            .filter(|_| !body.trim_start().starts_with('<'))?;
         Some(format!(
             r#"the value {value:?} was inserted without quoting, so it may have broken the statement; escape it, as in {{{{ name | replace("'", "''") }}}}"#
         ))

@@ -7,7 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use crate::data::{placeholders::fill_code, text::shortened};
+use super::digits::with_fitting_digits;
+use crate::data::{filled::Filled, text::shortened};
 
 /// A shorter list or object is a literal of the code, where its keys are checked for misspellings.
 const DATA_BYTES_MIN: usize = 100;
@@ -26,10 +27,19 @@ pub struct Code {
 }
 
 impl Code {
-    /// The code `run` with the values for which its placeholders stand. Messages show `written`.
-    pub(crate) fn with_values(run: &str, written: &str) -> Self {
+    /// The filter of a step, in which digits without a type fit both a number and a string.
+    pub(crate) fn of_step(code: &Filled) -> Self {
+        Self {
+            shown: Self::shown(&code.with_digits_as_numbers()),
+            ..Self::of(&with_fitting_digits(code))
+        }
+    }
+
+    /// The filter of an application file, in which such digits are a string.
+    pub(crate) fn of(code: &Filled) -> Self {
         let mut bindings = Bindings::new();
-        let text = fill_code(run, |json| {
+        let text = code.json_with(|value| {
+            let json = value.json();
             if !is_data(&json) {
                 return json;
             }
@@ -42,8 +52,13 @@ impl Code {
         Self {
             text,
             bindings: Arc::new(bindings),
-            shown: fill_code(written, abridged),
+            shown: Self::shown(code),
         }
+    }
+
+    /// `code` for a message.
+    pub(crate) fn shown(code: &Filled) -> String {
+        code.json_with(|value| abridged(value.json()))
     }
 
     /// The program that passes the result of this one to `next`.
@@ -87,11 +102,11 @@ impl fmt::Display for Code {
     }
 }
 
-pub(crate) fn is_data(json: &str) -> bool {
+fn is_data(json: &str) -> bool {
     json.len() >= DATA_BYTES_MIN && json.starts_with(['[', '{'])
 }
 
-pub(crate) fn abridged(json: String) -> String {
+fn abridged(json: String) -> String {
     if !is_data(&json) {
         return json;
     }

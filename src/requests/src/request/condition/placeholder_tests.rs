@@ -4,14 +4,10 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::Condition;
-use crate::{
-    DONE_WITHIN, Request, TextForm,
-    data::{fill_condition, fill_json, json, placeholder},
-};
+use crate::{DONE_WITHIN, Filled, Request, TextForm, json};
 
 fn holds(condition: &str, value: &Value, answer: &Value) -> bool {
-    let text = fill_condition(&condition.replace('§', &placeholder(value)));
-    let condition: Condition = text.parse().unwrap();
+    let condition = Condition::parse(&Filled::with(condition, value)).unwrap();
     condition.holds(condition.value.find(answer).as_ref())
 }
 
@@ -23,8 +19,8 @@ fn a_value_in_a_condition_is_never_syntax() {
     assert!(holds("/a = -§", &json!(3), &json!({"a": -3})));
     let large = json::number("18446744073709551617");
     assert!(holds("/a = §", &large, &json!({"a": large})));
-    let mistake = format!("/a != {0} or {0}", placeholder(&json!("b")));
-    assert!(fill_condition(&mistake).parse::<Condition>().is_err());
+    let mistake = Filled::with("/a != § or §", &json!("b"));
+    assert!(Condition::parse(&mistake).is_err());
 }
 
 proptest! {
@@ -33,7 +29,7 @@ proptest! {
     #[test]
     fn any_string_arrives_unchanged(text in r#"([ -~\n\x00ü]|["\\{}~/ ]|~u0041){1,10}"#) {
         let value = json!(text);
-        let body = fill_json(&r#"[§, "\"§", {"§": §}]"#.replace('§', &placeholder(&value)));
+        let body = Filled::with(r#"[§, "\"§", {"§": §}]"#, &value).json();
         prop_assert_eq!(json::parse_json(&body), Ok(json!([text, format!("\"{text}"), {&text: text}])));
 
         let answer = json!({"a": text, "b": format!("v{text}"), "c": [text], "d": {&text: 1}});
@@ -49,8 +45,8 @@ proptest! {
 #[tokio::test]
 async fn a_long_list_reaches_a_filter_as_data() {
     let ids: Vec<String> = (0..100_000).map(|it| format!("order-\"{it}")).collect();
-    let text = format!("`{} - map(.id)` = []", placeholder(&json!(ids)));
-    let condition = Condition::with_values(&text).unwrap();
+    let text = Filled::with("`§ - map(.id)` = []", &json!(ids));
+    let condition = Condition::parse(&text).unwrap();
     let request = Request::parse("GET /orders | .orders").unwrap();
     let request = request.narrowed_to(&condition.value).unwrap();
 
@@ -69,8 +65,8 @@ async fn a_long_list_reaches_a_filter_as_data() {
 #[test]
 fn filters_differ_by_the_end_of_a_long_list() {
     let key = |length: u32| {
-        let text = format!("`{} - .`", placeholder(&(0..length).collect()));
-        let value = Condition::with_values(&text).unwrap().value;
+        let text = Filled::with("`§ - .`", &(0..length).collect());
+        let value = Condition::parse(&text).unwrap().value;
         Request::parse("GET /")
             .unwrap()
             .narrowed_to(&value)
@@ -78,4 +74,13 @@ fn filters_differ_by_the_end_of_a_long_list() {
             .key()
     };
     assert_ne!(key(100), key(101));
+}
+
+#[test]
+fn a_condition_keeps_its_values_on_its_way_to_a_stub() {
+    let filled = Filled::with("/a/§ = §", &json!("b c"));
+    let sent = serde_json::from_value::<Filled>(json!(filled)).unwrap();
+    assert_eq!(sent, filled);
+    let plain = serde_json::from_value::<Filled>(json!("/a = 1")).unwrap();
+    assert_eq!(plain, "/a = 1".into());
 }

@@ -9,7 +9,7 @@ use trellis_apps::{NodeClient, STEP_HEADER, StubClient, UnmetRule};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_macros::async_trait;
-use trellis_requests::{Request, data};
+use trellis_requests::Request;
 use trellis_scenario::NodeValues;
 use trellis_sessions::StepResult;
 
@@ -80,7 +80,7 @@ pub(super) fn expect_no_request(world: &mut TrellisWorld, stub: &NodeName, like:
 fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
     let mut requests = rule.like.clone();
     if let Some(condition) = &rule.having {
-        let _ = write!(requests, " having {}", data::fill_text(condition));
+        let _ = write!(requests, " having {condition}");
     }
     let fault = match rule.status {
         400.. => format!("status {}", rule.status),
