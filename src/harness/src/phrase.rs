@@ -25,6 +25,7 @@ mod subject;
 mod table;
 mod template;
 mod topic;
+mod trie;
 mod value_parameters;
 
 pub use amount::Amount;
@@ -63,6 +64,7 @@ pub(crate) use table::cells_of;
 pub use table::{cell, rows_of, table_of};
 pub use template::Template;
 pub use topic::Topic;
+pub(crate) use trie::Trie;
 pub use value_parameters::{
     CommandText, ConditionText, NodesRef, RequestText, SearchedText, ValueText,
 };

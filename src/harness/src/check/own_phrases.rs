@@ -4,7 +4,6 @@ mod arguments;
 mod call;
 mod columns;
 mod composites;
-mod trie;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -21,14 +20,13 @@ use self::{
     arguments::{ARGUMENTS_MAX, Parameter, parameters_of, stray},
     call::{Call, Filled, has_data},
     columns::Column,
-    trie::Trie,
 };
 use super::{
     examples::sample_step,
     problem::{FeatureText, Problem},
 };
 use crate::{
-    phrase::{Index, compile, parsed_steps},
+    phrase::{Index, Trie, compile, parsed_steps, required_words},
     world::{Definition, Definitions, Expansion, Found, InnerStep},
 };
 
@@ -74,7 +72,9 @@ impl OwnPhrases {
         for written in file.phrases() {
             match OwnPhrase::read(written, None) {
                 Ok(phrase) => {
-                    phrases.trie.add(&phrase.expression, phrases.all.len());
+                    phrases
+                        .trie
+                        .add(&required_words(&phrase.expression), phrases.all.len());
                     phrases.all.push(phrase);
                 }
                 Err(message) => unread.push((written, message)),

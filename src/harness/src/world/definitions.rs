@@ -2,7 +2,6 @@
 
 use std::{
     cell::LazyCell,
-    collections::HashMap,
     panic::AssertUnwindSafe,
     sync::{Arc, LazyLock, OnceLock},
 };
@@ -20,7 +19,7 @@ use trellis_sessions::{StepResult, error_of_panic};
 use super::{Shipped, TrellisWorld};
 use crate::phrase::{
     Composite, Declaration, Decompiler, Effect, EffectsFn, Meaning, StepArguments, StepEffects,
-    Subject, arguments, as_expression, compile, groups, regex_of, required_words,
+    Subject, Trie, arguments, as_expression, compile, groups, regex_of, required_words,
 };
 
 /// One step function.
@@ -74,10 +73,8 @@ pub enum Found {
 /// All phrases of this program. Each means the same after every keyword.
 pub struct Definitions {
     all: Vec<Definition>,
-    /// The indexes in `all`, each below its rarest required word.
-    by_word: HashMap<String, Vec<usize>>,
-    /// Those of the definitions that require no word.
-    wordless: Vec<usize>,
+    /// The indexes in `all`.
+    trie: Trie,
 }
 
 type StepFunction = cucumber::Step<TrellisWorld>;
@@ -138,39 +135,17 @@ impl Definitions {
             }
         }
         all.extend(inventory::iter::<Shipped>().map(Definition::shipped));
-        Self::indexed(all)
-    }
-
-    fn indexed(all: Vec<Definition>) -> Self {
-        let mut uses: HashMap<&str, usize> = HashMap::new();
-        for word in all.iter().flat_map(|it| &it.words).flatten() {
-            *uses.entry(word).or_default() += 1;
-        }
-        let (mut by_word, mut wordless) = (HashMap::<_, Vec<_>>::new(), Vec::new());
+        let mut trie = Trie::default();
         for (index, definition) in all.iter().enumerate() {
-            let words = definition.words.iter();
-            match words.min_by_key(|choices| uses[choices[0].as_str()]) {
-                None => wordless.push(index),
-                Some(choices) => {
-                    for word in choices {
-                        by_word.entry(word.clone()).or_default().push(index);
-                    }
-                }
-            }
+            trie.add(&definition.words, index);
         }
-        Self {
-            all,
-            by_word,
-            wordless,
-        }
+        Self { all, trie }
     }
 
     fn matching(&self, text: &str) -> Vec<&Definition> {
         let words: Vec<&str> = text.split(' ').collect();
-        let indexed = words.iter().filter_map(|word| self.by_word.get(*word));
-        let mut indexes: Vec<usize> = indexed.flatten().chain(&self.wordless).copied().collect();
-        indexes.sort_unstable();
-        indexes.dedup();
+        let indexes = self.trie.candidates(text);
+        // The trie leaves out the words that have alternatives.
         let has = |choices: &Vec<String>| choices.iter().any(|it| words.contains(&it.as_str()));
         let candidates = indexes.into_iter().map(|index| &self.all[index]);
         candidates
