@@ -106,6 +106,7 @@ fn an_open_stream_proves_no_absence() {
     for steps in [
         &format!("{wait}\nAnd the answer does not contain \"lost\""),
         &format!("{wait}\nAnd the answer has / containing \"lost\""),
+        &format!("{wait}\nAnd the answer is:\n```\nevent: paid\ndata: 7\n```"),
         r#"Then WEB answers GET /events with `contains("lost") | not` within 1 second"#,
         r#"Then WEB answers GET /events with `[scan("event:")] | length` = 1 within 1 second"#,
     ] {

@@ -280,6 +280,9 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
     if let Some(doubt) = response.doubt_of_absence(&shown).filter(|_| !is_found) {
         return Err(StepError::inconclusive(doubt));
     }
+    if let Some(doubt) = (response.doubt_of_rest()).filter(|_| matches!(relation, Relation::Is)) {
+        return Err(StepError::inconclusive(doubt));
+    }
     if holds {
         let evidence = Evidence::of(response.client.node().name());
         return world.passed(evidence);
