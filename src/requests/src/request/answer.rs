@@ -327,6 +327,18 @@ impl Answer {
         self.has_good_status() && matches!(Sign::of(&self.text), Some(Sign::Page | Sign::Line))
     }
 
+    /// The status and the shortened body.
+    #[doc(hidden)]
+    pub fn without_advice(&self) -> String {
+        let Self { status, value, .. } = self;
+        // A filter may have dropped the text of an error.
+        if !self.is_success || value.is_null() || value.is_string() || json::has_missing(value) {
+            let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
+            return format!("{status}: {}", readable::text(&text));
+        }
+        format!("{status}: {}", json::shown_up_to(value, SHOWN_CHARS_MAX))
+    }
+
     /// What a message adds to it.
     #[doc(hidden)]
     pub fn advice(&self) -> &'static str {
@@ -338,27 +350,10 @@ impl Answer {
     }
 }
 
-/// The status and the shortened body.
+/// The status, the shortened body, and any advice.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = &self.value;
-        // A filter may have dropped the text of an error.
-        if !self.is_success || value.is_null() || value.is_string() || json::has_missing(value) {
-            let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
-            return write!(
-                f,
-                "{}: {}{}",
-                self.status,
-                readable::text(&text),
-                self.advice()
-            );
-        }
-        write!(
-            f,
-            "{}: {}",
-            self.status,
-            json::shown_up_to(value, SHOWN_CHARS_MAX)
-        )
+        write!(f, "{}{}", self.without_advice(), self.advice())
     }
 }
 

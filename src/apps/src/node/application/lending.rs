@@ -48,7 +48,10 @@ impl FileApp {
 
     /// Returns whether the file still describes the node.
     pub(super) fn take_over_state(&self, node: &NodeName, state: &Value) -> bool {
-        let state = State::deserialize(state).unwrap_or_default();
+        // Without the state, its secrets would not be masked.
+        let Ok(state) = State::deserialize(state) else {
+            return false;
+        };
         for secret in &state.secrets {
             readable::conceal(secret);
         }

@@ -113,12 +113,11 @@ impl RepeatedRequest {
 
     /// The message for an `answer` that is no success.
     pub fn failure(&self, answer: &Answer) -> String {
-        let text = format!("{} answered {answer}", self.client.node);
-        let is_other_status = self.request.expected.is_some_and(|it| it != answer.status);
-        match text.strip_suffix(answer.advice()) {
-            Some(without_advice) if is_other_status => without_advice.to_owned(),
-            _ => text,
+        let node = &self.client.node;
+        if self.request.expected.is_some_and(|it| it != answer.status) {
+            return format!("{node} answered {}", answer.without_advice());
         }
+        format!("{node} answered {answer}")
     }
 }
 
