@@ -20,6 +20,9 @@ mod surface;
 use parts::{PARTS, PROJECTION};
 use sources::{modules, parameters, step_files};
 
+// The phrases register themselves.
+use trellis as _;
+
 const REFERENCE: &str = "docs/src/reference";
 const OVERVIEW: &str = "steps.md";
 const RENEW: &str = "UPDATE_EXPECT=1 cargo test -p tests --test catalogue";

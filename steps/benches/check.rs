@@ -14,6 +14,9 @@ use trellis_domain::{Capability, CapabilitySet};
 use trellis_harness::check::{AppFacts, Selection, SuiteFacts, check};
 use trellis_settings::Settings;
 
+// The phrases register themselves.
+use trellis_steps as _;
+
 const FEATURES: usize = 50;
 const SCENARIOS_OF_EACH: usize = 20;
 const GOAL: Duration = Duration::from_secs(1);

@@ -17,6 +17,9 @@ use serde_json::Value;
 
 use process::{Run, pairs, signal, until};
 
+// The phrases register themselves.
+use trellis_steps as _;
+
 /// The folder with the features of a harness process.
 const FEATURES: &str = "TRELLIS_TEST_FEATURES";
 /// The wall clock of a harness process is an hour late once this file exists.

@@ -7,6 +7,9 @@ use std::{
 
 use trellis_harness::Harness;
 
+// The phrases register themselves.
+use trellis_steps as _;
+
 fn main() -> ExitCode {
     if env::args_os().any(|argument| argument == "--config") {
         return Harness::new(env::temp_dir()).main();

@@ -76,6 +76,22 @@ impl SharedInventory {
     }
 }
 
+/// The addresses of a node as endpoints.
+pub(crate) fn endpoints(
+    node: &NodeName,
+    addresses: &BTreeMap<EndpointName, Address>,
+) -> Result<BTreeSet<Endpoint>, BootstrapError> {
+    let endpoints = addresses
+        .iter()
+        .map(|(name, address)| address.endpoint(name.clone()));
+    endpoints
+        .collect::<Result<_, _>>()
+        .map_err(|source| BootstrapError::Address {
+            node: node.clone(),
+            source,
+        })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,20 +138,4 @@ mod tests {
         shared.update(|inventory| inventory.leave(&name)).unwrap();
         assert_eq!((before.len(), shared.snapshot().len()), (1, 0));
     }
-}
-
-/// The addresses of a node as endpoints.
-pub(crate) fn endpoints(
-    node: &NodeName,
-    addresses: &BTreeMap<EndpointName, Address>,
-) -> Result<BTreeSet<Endpoint>, BootstrapError> {
-    let endpoints = addresses
-        .iter()
-        .map(|(name, address)| address.endpoint(name.clone()));
-    endpoints
-        .collect::<Result<_, _>>()
-        .map_err(|source| BootstrapError::Address {
-            node: node.clone(),
-            source,
-        })
 }

@@ -244,6 +244,7 @@ impl Request {
 
     /// The same request for an operation: its filter may confirm it by the absence of a key, as `.errors | length == 0` does.
     #[doc(hidden)]
+    #[must_use]
     pub fn with_plain_jq(self) -> Self {
         self.changed(|it| it.filter = it.filter.take().map(|it| Arc::new(it.as_plain_jq())))
     }
@@ -324,6 +325,7 @@ impl Request {
 
     /// A copy whose [`templates`](Self::templates) are changed.
     #[doc(hidden)]
+    #[must_use]
     pub fn with_templates(&self, change: impl FnMut(&mut String)) -> Self {
         let mut copy = self.clone();
         match &mut copy.kind {

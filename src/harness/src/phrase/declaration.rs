@@ -23,6 +23,7 @@ use trellis_sessions::{chain::ChainFeature, kv::KvFeature};
 use super::{StepRole, topic::Topic};
 
 /// The properties of a shipped phrase.
+#[must_use]
 pub struct Declaration {
     pub(crate) topic: Topic,
     /// A subject that the application must support besides that of the topic.

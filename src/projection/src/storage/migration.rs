@@ -22,8 +22,8 @@ use std::{
 
 use signet_libmdbx::MdbxError;
 
-pub(crate) use self::{procedure::open, target::Target};
 use self::reader::Mdbx;
+pub(crate) use self::{procedure::open, target::Target};
 use super::{DATA_FILE, FORMAT, StorageError, open_error, space};
 
 const REDB_FILE: &str = "views.redb";

@@ -58,7 +58,7 @@ impl ValueRef {
     pub fn parse(filled: &Filled) -> Result<Self, String> {
         let outline = filled.outline();
         let part = |text| filled.part(&outline, text);
-        let watch = |name| Some(part(name).to_string()).filter(|_| !str::is_empty(name));
+        let watch = |name| (!str::is_empty(name)).then(|| part(name).to_string());
         if let Some(metric) = outline.strip_prefix("metric ") {
             let (name, labels) = metric.split_at(metric.find('{').unwrap_or(metric.len()));
             let labels = part(labels).written(|_, value| inside_label(&value.text));

@@ -154,6 +154,7 @@ impl Request {
 
     /// The same request without the time limit that its file sets.
     #[doc(hidden)]
+    #[must_use]
     pub fn without_limit(self) -> Self {
         self.changed(|it| it.answer_within = None)
     }

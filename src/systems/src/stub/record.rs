@@ -87,7 +87,7 @@ impl Record {
     pub(super) fn open(folder: &Path) -> io::Result<Self> {
         let mut state = State::default();
         let log = Log::open(&folder.join("record"), |entry, span| {
-            state.apply(entry, span)
+            state.apply(entry, span);
         })?;
         for request in state.requests.iter_mut().filter(|it| it.is_arriving) {
             request.lose(Loss::Cut);

@@ -19,14 +19,13 @@ const RECOVERED_NTH_MAX: u32 = 8;
 impl Queue<'_> {
     /// Adds the states that `worker` has saved of its `node`, in the workload or in the start of its last check.
     pub(in crate::points) fn add_offer(&mut self, worker: usize, node: &str, offer: &Offer) {
-        let tasks = match self.checking.remove(&worker) {
-            Some(start) => self.tasks_after(start, offer),
-            None => {
-                let members = self.members(node, None, offer);
-                let mut tasks = self.recoveries(&members);
-                tasks.extend(self.checks(members));
-                tasks
-            }
+        let tasks = if let Some(start) = self.checking.remove(&worker) {
+            self.tasks_after(start, offer)
+        } else {
+            let members = self.members(node, None, offer);
+            let mut tasks = self.recoveries(&members);
+            tasks.extend(self.checks(members));
+            tasks
         };
         for task in tasks {
             let floor = Cell::new(Some(Rank::default()));
