@@ -204,7 +204,11 @@ async fn a_repeated_request_is_sent_again_only_if_it_met_a_closed_connection() {
         tokio::time::sleep(Duration::from_millis(20)).await;
         let mut sent = Box::pin(request.send(WITHIN));
         assert!(futures::FutureExt::now_or_never(&mut sent).is_none());
-        drop(stream);
+        // A drop would not close it while a process that another test starts has a copy.
+        if let Some(stream) = stream {
+            let stream = stream.into_std().unwrap();
+            stream.shutdown(std::net::Shutdown::Both).unwrap();
+        }
         sent.await.unwrap();
     }
 }
