@@ -57,6 +57,9 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("src/sessions/src/error/causes.rs", "registry"),
 ];
 
+/// Exported macros belong to the root, wherever they are defined.
+const MACROS: &[&str] = &["parameter", "plain_argument"];
+
 #[test]
 fn a_folder_imports_only_those_before_it() {
     let mut wrong = Vec::new();
@@ -77,7 +80,7 @@ fn a_folder_imports_only_those_before_it() {
                 let name = origins.get(&name).unwrap_or(&name);
                 let is_of_other_crate = name.starts_with("trellis_");
                 let is_listed = EXCEPTIONS.contains(&(file.to_str().unwrap(), name));
-                let is_exempt = is_of_other_crate || is_listed;
+                let is_exempt = is_of_other_crate || is_listed || MACROS.contains(&name.as_str());
                 if !allowed.contains(&name.as_str()) && !is_exempt {
                     let file = file.display();
                     wrong.push(format!("{file} uses crate::{name}; allowed: {allowed:?}"));

@@ -119,6 +119,7 @@ pub struct AppFile {
     watch: Vec<(String, Request)>,
     requests: BTreeMap<String, Request>,
     /// The condition of each role, a template.
+    #[doc(hidden)]
     pub roles: BTreeMap<String, String>,
     pub(crate) replica: BTreeMap<ReplicaField, ValueRef>,
     pub(crate) client: Option<KeyAccess>,

@@ -254,13 +254,16 @@ fn reports_can_be_made_from_the_event_file_alone() {
 }
 
 #[test]
-fn a_failed_write_keeps_the_old_report() {
+fn a_failed_write_names_its_report_and_leaves_no_part() {
     let mut run = Run::new("F", &["a"]);
-    let (xml, _) = run.save();
-    let part = run.folder.path().join("junit.part");
-    fs::create_dir(&part).unwrap();
+    run.save();
+    let report = run.folder.path().join("junit.xml");
+    fs::remove_file(&report).unwrap();
+    fs::create_dir(&report).unwrap();
+    let files = |run: &Run| fs::read_dir(run.folder.path()).unwrap().count();
+    let before = files(&run);
     run.attempt(2, 1, Status::Passed, "");
     let error = run.reports.save().unwrap_err();
     assert!(error.path.ends_with("junit.xml"), "{error}");
-    assert_eq!(run.texts().0, xml);
+    assert_eq!(files(&run), before);
 }
