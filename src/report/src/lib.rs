@@ -1,6 +1,6 @@
 //! The run folder, the event log, and the reports, histories and failure reports that are made from it.
 //!
-//! `trellis-steps` decides when a scenario fails and what is collected from its cluster.
+//! `trellis-harness` decides when a scenario fails and what is collected from its cluster.
 
 mod cucumber_json;
 mod event;

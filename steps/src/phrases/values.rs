@@ -1,6 +1,6 @@
 //! The phrases about requests, values, commands and logs.
 //!
-//! Querying nodes and evaluating conditions is the job of `trellis-apps`.
+//! Querying nodes and evaluating conditions is the job of `trellis-watch`.
 
 use std::time::Duration;
 

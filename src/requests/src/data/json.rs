@@ -107,7 +107,7 @@ pub fn check_syntax(text: &str) -> serde_json::Result<()> {
     serde_json::from_str::<&RawValue>(text).map(drop)
 }
 
-/// The value of a decimal number, [`NAN`], [`INFINITY`] or [`NEGATIVE_INFINITY`].
+/// The value of a decimal number, `NaN`, `+Inf` or `-Inf`.
 pub fn number(text: &str) -> Value {
     let native = as_native(text);
     native.map_or_else(|| json!({ NUMBER_KEY: text }), Value::Number)
