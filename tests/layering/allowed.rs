@@ -126,6 +126,15 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-requests",
         ],
     ),
+    (
+        "trellis-grpc",
+        &[
+            "node-http",
+            "readable",
+            "trellis-requests",
+            "trellis-settings",
+        ],
+    ),
     ("trellis-logs", &["readable", "trellis-clock"]),
     (
         "trellis-runtime",
@@ -310,6 +319,7 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-cucumber",
             "trellis-docker",
             "trellis-domain",
+            "trellis-grpc",
             "trellis-harness",
             "trellis-kubernetes",
             "trellis-local",

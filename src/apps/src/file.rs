@@ -54,7 +54,7 @@ use crate::file::{
 use check::Checker;
 use raw::RawFile;
 use source::Source;
-use trellis_requests::{ErrorFilter, Filter, Request, ValueRef, Variables, template};
+use trellis_requests::{ErrorFilter, Filter, Request, ValueRef, Variables, grpc::Schema, template};
 use vocabulary::Vocabulary;
 
 const SECRET_OUTPUT_REFUSED: &str =
@@ -119,6 +119,7 @@ pub struct AppFile {
     /// In the order of the file.
     watch: Vec<(String, Request)>,
     pub(crate) requests: BTreeMap<String, Request>,
+    pub(crate) protos: Option<Arc<dyn Schema>>,
     /// The condition of each role, a template.
     #[doc(hidden)]
     pub roles: BTreeMap<String, String>,

@@ -66,5 +66,5 @@ pub use template::Template;
 pub use topic::Topic;
 pub(crate) use trie::Trie;
 pub use value_parameters::{
-    CommandText, ConditionText, NodesRef, RequestText, SearchedText, ValueText,
+    CommandText, ConditionText, NodesRef, RequestText, SearchedText, StatusCode, ValueText,
 };

@@ -9,6 +9,7 @@ mod socket;
 mod tests;
 
 use std::{
+    any::Any,
     collections::{BTreeMap, VecDeque},
     future::poll_fn,
     io::{self, ErrorKind},
@@ -30,7 +31,11 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use reqwest::{Request, Url};
 use thiserror::Error;
-use tokio::{net::TcpStream, task::yield_now, time::timeout};
+use tokio::{
+    net::{TcpStream, ToSocketAddrs},
+    task::yield_now,
+    time::timeout,
+};
 use url::{Host, Position};
 
 use self::socket::Socket;
@@ -45,6 +50,8 @@ use crate::{
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// No node closes a connection that has been idle for less.
 const FRESH_FOR: Duration = Duration::from_millis(5);
+/// The number of kept connections of other protocols. Each may have a key of its own.
+const OTHERS_MAX: usize = 256;
 
 /// Open connections without a request, by address, the last used one last.
 #[derive(Default)]
@@ -52,6 +59,8 @@ pub struct Connections {
     idle: Mutex<BTreeMap<SocketAddr, VecDeque<Box<Connection>>>>,
     /// Replaces [`IDLE_MAX`] once a node has closed an idle connection just as a request arrived.
     idle_max: OnceLock<Duration>,
+    /// Those of other protocols, with their keys.
+    others: Mutex<VecDeque<(String, Box<dyn Any + Send>)>>,
     pub(crate) departure: Option<Departure>,
     /// Set on the connections of a single request whose response may be a stream of events.
     pub listener: Option<Listener>,
@@ -110,7 +119,7 @@ impl Connections {
                 Some(connection) => connection,
                 None => Connection::open(address).await?,
             };
-            let wire = wire_form(request, self.departure.as_ref())?;
+            let wire = wire_form(request, self.departing(content_of(request).to_vec()))?;
             let sent = connection.sender.try_send_request(wire);
             let (head, body) = match connection.drive(sent).await {
                 Ok(response) => response.into_parts(),
@@ -131,6 +140,22 @@ impl Connections {
             self.keep(address, connection);
             return Ok(Response::from_parts(head, body));
         }
+    }
+
+    /// The connection of another protocol that was last kept under `key`.
+    pub fn take_other<T: Any>(&self, key: &str) -> Option<Box<T>> {
+        let mut others = self.others.lock();
+        let index = others.iter().rposition(|(other, _)| other == key)?;
+        others.remove(index)?.1.downcast().ok()
+    }
+
+    /// Keeps such a `connection` after a complete exchange.
+    pub fn keep_other(&self, key: String, connection: Box<dyn Any + Send>) {
+        let mut others = self.others.lock();
+        if others.len() == OTHERS_MAX {
+            others.pop_front();
+        }
+        others.push_back((key, connection));
     }
 
     /// Whether the keep-alive timeout of the node can explain that it dropped a request on a connection that was idle for so long.
@@ -171,12 +196,7 @@ impl Connections {
 
 impl Connection {
     async fn open(address: SocketAddr) -> Result<Box<Self>, HttpError> {
-        let connected = async {
-            let stream = timeout(CONNECTED_WITHIN, TcpStream::connect(address)).await??;
-            stream.set_nodelay(true).map(|()| stream)
-        };
-        let stream = connected.await;
-        let stream = stream.map_err(|error| HttpError::of_connection(ConnectError(error)))?;
+        let stream = connect(address).await?;
         let parts = http1::handshake(TokioIo::new(Socket(stream))).await;
         let (sender, driver) = parts.map_err(HttpError::of_connection)?;
         Ok(Box::new(Self {
@@ -209,16 +229,19 @@ impl Connection {
     }
 }
 
-/// `request` with the headers that the client would add.
-fn wire_form(
-    request: &Request,
-    departure: Option<&Departure>,
-) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
-    let url = request.url();
-    let body = match departure {
-        Some(departure) => departure.body_of(request),
-        None => Bytes::copy_from_slice(content_of(request)),
+/// A socket for requests to `address`.
+pub async fn connect(address: impl ToSocketAddrs) -> Result<TcpStream, HttpError> {
+    let connected = async {
+        let stream = timeout(CONNECTED_WITHIN, TcpStream::connect(address)).await??;
+        stream.set_nodelay(true).map(|()| stream)
     };
+    let stream = connected.await;
+    stream.map_err(|error| HttpError::of_connection(ConnectError(error)))
+}
+
+/// `request` with the headers that the client would add.
+fn wire_form(request: &Request, body: Bytes) -> Result<hyper::Request<Full<Bytes>>, HttpError> {
+    let url = request.url();
     let mut wire = hyper::Request::new(Full::new(body));
     *wire.method_mut() = request.method().clone();
     let target = url[Position::BeforePath..Position::AfterQuery].parse();

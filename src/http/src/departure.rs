@@ -32,22 +32,23 @@ impl Departure {
     pub async fn wait(&self) {
         self.0.notified().await;
     }
-
-    pub(crate) fn body_of(&self, request: &Request) -> Bytes {
-        Bytes::from_owner(Unwritten {
-            content: content_of(request).to_vec(),
-            departure: self.clone(),
-        })
-    }
 }
 
 impl Connections {
+    /// The bytes of a body, which report to the [`Departure`] of these connections when they are dropped.
+    pub fn departing(&self, content: Vec<u8>) -> Bytes {
+        match self.departure.clone() {
+            Some(departure) => Bytes::from_owner(Unwritten { content, departure }),
+            None => content.into(),
+        }
+    }
+
     /// Prepares a `request` that needs a client instead of these connections, so that it also reports to their [`Departure`].
     pub fn prepare_for_client(&self, request: &mut Request) {
-        let Some(departure) = &self.departure else {
+        if self.departure.is_none() {
             return;
-        };
-        let bytes = departure.body_of(request);
+        }
+        let bytes = self.departing(content_of(request).to_vec());
         // `Full` drops empty bytes at once, so the closure holds them for as long as the body lives.
         let body = Full::new(bytes.clone()).map_err(move |never| {
             let _ = &bytes;

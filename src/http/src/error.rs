@@ -14,7 +14,8 @@ enum Cause {
 }
 
 impl HttpError {
-    pub(crate) fn of_connection(error: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+    /// The failure of a connection, whose `error` shows no URL.
+    pub fn of_connection(error: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self(Cause::Connection(error.into()))
     }
 

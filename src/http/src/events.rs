@@ -1,6 +1,6 @@
 //! Streams of server-sent events, which can be read before they end.
 
-use std::{num::NonZeroUsize, sync::Arc};
+use std::{num::NonZeroUsize, sync::Arc, time::Instant};
 
 use reqwest::{StatusCode, header::HeaderMap};
 use sse_core::{MessageEvent, SseDecoder, SseEvent};
@@ -31,6 +31,8 @@ pub struct EventStream {
     pub headers: HeaderMap,
     /// Its complete events, the oldest first.
     pub events: Vec<Event>,
+    /// When each of them has arrived.
+    pub arrivals: Vec<Instant>,
     decoder: SseDecoder,
     last_id: Option<Arc<str>>,
     retry_ms: Option<u32>,
@@ -55,6 +57,7 @@ impl EventStream {
             status,
             headers,
             events: Vec::new(),
+            arrivals: Vec::new(),
             // The reader of the body has the limit.
             decoder: SseDecoder::with_limit(NonZeroUsize::MAX),
             last_id: None,
@@ -65,7 +68,7 @@ impl EventStream {
 
     /// Adds a message that has only data.
     pub fn add(&mut self, data: String) {
-        self.events.push(Event {
+        self.keep(Event {
             kind: None,
             data: data.into(),
             id: None,
@@ -92,7 +95,7 @@ impl EventStream {
             return;
         }
         if let Some(comment) = std::mem::take(&mut self.line).strip_prefix(b":") {
-            self.events.push(Event {
+            self.keep(Event {
                 kind: None,
                 data: String::from_utf8_lossy(comment.trim_ascii()).into(),
                 id: None,
@@ -100,6 +103,11 @@ impl EventStream {
                 is_comment: true,
             });
         }
+    }
+
+    fn keep(&mut self, event: Event) {
+        self.events.push(event);
+        self.arrivals.push(Instant::now());
     }
 
     fn decode(&mut self, mut bytes: &[u8]) {
@@ -116,11 +124,12 @@ impl EventStream {
         let is_inherited = |id: &_| self.last_id.as_ref().is_some_and(|it| Arc::ptr_eq(it, id));
         let id = message.last_event_id.clone().filter(|it| !is_inherited(it));
         self.last_id = message.last_event_id;
-        self.events.push(Event {
+        let retry_ms = self.retry_ms.take();
+        self.keep(Event {
             kind: (message.event != "message").then(|| message.event.into()),
             data: message.data.into(),
             id,
-            retry_ms: self.retry_ms.take(),
+            retry_ms,
             is_comment: false,
         });
     }

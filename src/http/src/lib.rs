@@ -31,12 +31,12 @@ pub use client::{
     accept_gzip, builder, client, client_instead_of, followed_redirect, needs_new_connection,
     on_a_new_connection, unix_client, with_bearer, without_redirects,
 };
-pub use connections::{Connections, SendError};
+pub use connections::{Connections, SendError, connect};
 pub use departure::Departure;
 pub use error::HttpError;
 pub use events::{Event, EventStream, Listener};
 pub use gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 pub use media_type::{is_json, media_type, media_type_in};
 pub use messages::Splitter;
-pub use private_tls::{PrivateTls, TlsError};
+pub use private_tls::{PrivateTls, TlsConfig, TlsError};
 pub use rate_limit::RateLimit;

@@ -10,7 +10,7 @@ use rustls::{
 };
 use thiserror::Error;
 
-use crate::tls::{PROVIDER, Verifier};
+use crate::tls::{PROVIDER, Verifier, system_config};
 
 /// The certificates of a client, in PEM.
 #[derive(Clone, Copy)]
@@ -21,6 +21,24 @@ pub struct PrivateTls<'a> {
     pub identity: Option<(&'a str, &'a str)>,
     /// The name that it expects in the certificate of each server, instead of the host in the URL.
     pub server_name: Option<&'a str>,
+}
+
+/// Whom a client trusts, and what it presents. By default, it trusts the authorities of the system.
+#[derive(Clone)]
+pub struct TlsConfig(pub ClientConfig);
+
+impl Default for TlsConfig {
+    fn default() -> Self {
+        Self(system_config())
+    }
+}
+
+impl TlsConfig {
+    /// A client like that of [`client`](crate::client), with these certificates.
+    pub fn client(&self) -> Client {
+        let builder = crate::builder().tls_backend_preconfigured(self.0.clone());
+        builder.build().expect("the TLS configuration is valid")
+    }
 }
 
 /// Certificates or a key that cannot be used. The message does not show them.
@@ -38,11 +56,11 @@ impl<'a> PrivateTls<'a> {
         }
     }
 
-    /// A client like that of [`client`](crate::client), with these certificates.
+    /// Reads the certificates.
     ///
     /// # Errors
     /// A text that is not PEM, or a key that does not belong to its certificate.
-    pub fn client(self) -> Result<Client, TlsError> {
+    pub fn config(self) -> Result<TlsConfig, TlsError> {
         let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
             .with_safe_default_protocol_versions()
             .expect("ring supports TLS 1.2 and 1.3")
@@ -59,9 +77,7 @@ impl<'a> PrivateTls<'a> {
                     .map_err(|error| TlsError(format!("unusable certificate or key: {error}")))?
             }
         };
-        let builder = crate::builder().tls_backend_preconfigured(config);
-        let built = builder.build();
-        built.map_err(|error| TlsError(error.to_string()))
+        Ok(TlsConfig(config))
     }
 
     fn verifier(self) -> Result<Arc<Verifier>, TlsError> {

@@ -19,14 +19,14 @@ pub use data::{
     worker::DONE_WITHIN,
 };
 pub use request::{
-    HTTP, METRICS, Request, RequestKind,
+    HTTP, METRICS, Protocol, Request, RequestKind,
     answer::{Answer, Extent, Received},
     condition::{Condition, Incomparable},
     cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
     credentials::{conceal_credential, credentials_in, is_authorization},
     error::RequestError,
     error_filter::{ErrorFilter, is_set},
-    events,
+    events, grpc,
     guess::{
         Guess, Purpose,
         signs::{Fields, Sign, is_empty, is_error_line, is_only_error, is_outcome, is_page},

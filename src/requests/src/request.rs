@@ -1,6 +1,6 @@
 //! Requests and commands, in the syntax of application files and features.
 //!
-//! `GET /health`, `GET admin:/peers | length`, `rpc getblockhash [0]`, `ws /feed`, `run redis-cli -p {{ node.client.port }} info`.
+//! `GET /health`, `GET admin:/peers | length`, `rpc getblockhash [0]`, `ws /feed`, `grpc shop.Orders/Place`, `run redis-cli -p {{ node.client.port }} info`.
 
 pub(crate) mod answer;
 pub(crate) mod condition;
@@ -9,6 +9,7 @@ pub(crate) mod credentials;
 pub(crate) mod error;
 pub(crate) mod error_filter;
 pub mod events;
+pub mod grpc;
 pub(crate) mod guess;
 pub(crate) mod parts;
 pub(crate) mod payload;
@@ -46,6 +47,8 @@ pub struct Request {
     #[doc(hidden)]
     pub kind: RequestKind,
     #[doc(hidden)]
+    pub protocol: Protocol,
+    #[doc(hidden)]
     pub filter: Option<Arc<Filter>>,
     /// Whether the values that its templates insert are escaped.
     #[doc(hidden)]
@@ -61,6 +64,9 @@ pub struct Request {
     /// Whether it goes to the port `metrics`, or else to `http`, whichever the node has.
     #[doc(hidden)]
     pub finds_metrics_port: bool,
+    /// Whether it is a probe without a condition.
+    #[doc(hidden)]
+    pub is_bare_probe: bool,
     /// Whether the answer is one string.
     #[doc(hidden)]
     pub is_text: bool,
@@ -91,6 +97,17 @@ struct Variants {
     /// Such as `the watch "status"`.
     name: String,
     by_kind: Vec<(Option<KindName>, Request)>,
+}
+
+/// What a request to a port speaks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// HTTP. A command has this too.
+    Plain,
+    /// A WebSocket, whose body is a message.
+    Socket,
+    /// gRPC, whose path is the method.
+    Grpc,
 }
 
 /// What a request sends, and to whom.
@@ -135,7 +152,7 @@ impl Request {
         let rest = rest.trim();
         let invalid = || {
             format!(
-                "{call:?} is neither a request such as `GET /health`, `GET admin:/health`, `rpc METHOD` or `ws /feed` nor a command such as `run check --now`"
+                "{call:?} is neither a request such as `GET /health`, `GET admin:/health`, `rpc METHOD`, `ws /feed` or `grpc SERVICE/METHOD` nor a command such as `run check --now`"
             )
         };
         if first == "rpc" {
@@ -167,6 +184,15 @@ impl Request {
                 ));
             }
             RequestKind::Driver(rest.to_owned())
+        } else if first == "grpc" {
+            let (port, path) = grpc::parse(rest)?;
+            RequestKind::Http {
+                method: reqwest::Method::POST,
+                port: data::fill_text(port),
+                path,
+                headers: BTreeMap::new(),
+                body: None,
+            }
         } else if first == "ws" || METHODS.contains(&first) {
             let (port, path) = rest.split_at(path_start(rest).ok_or_else(invalid)?);
             let port = match port.strip_suffix(':') {
@@ -184,12 +210,13 @@ impl Request {
         } else {
             return Err(invalid());
         };
-        let stream = (first == "ws").then(|| streams::Streaming {
-            is_socket: true,
-            ..Default::default()
-        });
+        let protocol = match first {
+            "ws" => Protocol::Socket,
+            "grpc" => Protocol::Grpc,
+            _ => Protocol::Plain,
+        };
         Ok(Self {
-            stream,
+            protocol,
             ..Self::new(kind, filter, text.trim())
         })
     }
@@ -197,12 +224,14 @@ impl Request {
     fn new(kind: RequestKind, filter: Option<Arc<Filter>>, text: &str) -> Self {
         Self {
             kind,
+            protocol: Protocol::Plain,
             filter,
             escapes: false,
             follows_redirects: true,
             expected: None,
             is_for_metrics: false,
             finds_metrics_port: false,
+            is_bare_probe: false,
             is_text: false,
             answer_within: None,
             input: None,
@@ -388,9 +417,17 @@ impl Request {
     #[doc(hidden)]
     pub fn is_repeatable(&self) -> bool {
         self.forms().all(|it| match &it.kind {
-            RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
+            RequestKind::Http { method, .. } => {
+                method == "GET" || method == "HEAD" || it.protocol == Protocol::Grpc
+            }
             RequestKind::Command(_) | RequestKind::Driver(_) => true,
         })
+    }
+
+    /// Whether it speaks `protocol` to any kind of node.
+    #[doc(hidden)]
+    pub fn speaks(&self, protocol: Protocol) -> bool {
+        self.forms().any(|it| it.protocol == protocol)
     }
 
     /// The name of its port; `None` for a command.

@@ -78,6 +78,9 @@ pub use trellis_static::StaticProvider;
 pub use trellis_up::UpClusters;
 // The shipped phrases register themselves.
 use trellis_steps as _;
+// It installs itself.
+#[cfg(feature = "grpc")]
+use trellis_grpc as _;
 
 pub use trellis_domain::Evidence;
 pub use trellis_harness::{

@@ -29,7 +29,7 @@ use std::{
 use regex::Regex;
 use trellis_bootstrap::{ArtifactFile, FileMode, LogAlarms, PortSpec, Transport};
 use trellis_domain::{AppName, KindName};
-use trellis_requests::{Variables, escape::check_operators, template};
+use trellis_requests::{Variables, escape::check_operators, grpc::Schema, template};
 use trellis_settings::TomlError;
 
 use super::{
@@ -62,6 +62,8 @@ pub(super) struct Checker<'a> {
     uses_tls: Rc<Cell<bool>>,
     /// Whether the kind that is checked has `client.driver`.
     has_driver: bool,
+    /// Its `protos`.
+    protos: Option<Arc<dyn Schema>>,
     /// The kind that is checked.
     kind: Option<KindName>,
 }
@@ -81,6 +83,7 @@ impl<'a> Checker<'a> {
             secret_outputs: secret_outputs.collect(),
             uses_tls: Rc::default(),
             has_driver: false,
+            protos: None,
             kind: None,
             source,
             text: &source.text,
@@ -131,7 +134,8 @@ impl<'a> Checker<'a> {
         self.refuse_env_calls(raw)?;
         self.refuse_templates(raw)?;
         let own = self.outline(raw, kind)?;
-        let checker = self.with_samples(raw, &own, neighbours, true);
+        let mut checker = self.with_samples(raw, &own, neighbours, true);
+        checker.protos = self.protos(raw)?;
         let mut app = checker.fields(raw, own, neighbours)?;
         checker.references(&app, raw)?;
         if app.is_serverless {
@@ -202,6 +206,7 @@ impl<'a> Checker<'a> {
                 .requests(&raw.requests, within)?
                 .into_iter()
                 .collect(),
+            protos: self.protos.clone(),
             roles: roles.map(|(name, it)| (name.clone(), plain(it))).collect(),
             replica: self.replica(raw)?,
             client: raw.client.as_ref().map(|it| later.client(it)).transpose()?,

@@ -8,7 +8,11 @@ use std::{
 };
 
 use trellis_bootstrap::Transport;
-use trellis_requests::{METRICS, Request, ValueRef, data, template};
+use trellis_requests::{
+    METRICS, Protocol, Request, RequestKind, ValueRef, data,
+    grpc::{self, Schema},
+    template,
+};
 use trellis_settings::suggest;
 
 use super::{AppFile, SECRET_OUTPUT_REFUSED, vocabulary::Scope};
@@ -29,6 +33,15 @@ fn check_body(path: &Path) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// Refuses a gRPC method that its service in `protos` lacks, and any in a build without gRPC.
+pub(super) fn check_method(request: &Request, protos: Option<&dyn Schema>) -> Result<(), String> {
+    let (Protocol::Grpc, RequestKind::Http { path, .. }) = (request.protocol, &request.kind) else {
+        return Ok(());
+    };
+    let found = grpc::client().and_then(|_| protos.map_or(Ok(None), |it| it.method(path)));
+    found.map(drop).map_err(|error| error.to_string())
 }
 
 /// The usual time limit of the request of a step.
@@ -88,6 +101,14 @@ impl AppFile {
     pub fn request(&self, text: &str) -> Result<Request, String> {
         if text.contains(' ') {
             let mut request = Request::parse(text)?;
+            // A kind may be another release, with more methods.
+            let mut checked = self
+                .with_kinds()
+                .map(|(_, it)| check_method(&request, it.protos.as_deref()));
+            checked
+                .next()
+                .unwrap_or(Ok(()))
+                .or_else(|error| checked.find(Result::is_ok).unwrap_or(Err(error)))?;
             // A short limit is meant for probes, and must not cut off the request of a step.
             request.answer_within = self.stated_answer_within().filter(|it| *it > STEP_WITHIN);
             return Ok(request);

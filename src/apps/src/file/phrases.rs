@@ -1,6 +1,10 @@
 //! The table `[phrases]`. Only the steps know what its entries mean.
 
-use std::{collections::HashMap, path::PathBuf, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    path::PathBuf,
+    sync::Arc,
+};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -57,6 +61,18 @@ impl AppFile {
             phrase.is_shipped = true;
         }
         self
+    }
+
+    /// The recorded values or arguments that its named requests use, by the names of those that use any.
+    #[doc(hidden)]
+    pub fn recalled_by_requests(&self) -> BTreeMap<String, BTreeSet<String>> {
+        let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+        for (name, request) in self.with_kinds().flat_map(|(_, it)| &it.requests) {
+            for value in request.recalled() {
+                all.entry(name.clone()).or_default().insert(value);
+            }
+        }
+        all
     }
 
     /// A copy with the phrases of `other`, and with the named requests and watches that those may use.

@@ -100,6 +100,8 @@ pub(super) struct RawFile {
     pub(super) redelivery_within: Option<Duration>,
     /// The files of applications of which one node starts first, or "stub" for a stand-in for an outside service.
     pub(super) needs: BTreeMap<String, Spanned<RawNeed>>,
+    /// The .proto files of its gRPC services, or folders with such files. Without them, Trellis asks a node by reflection.
+    pub(super) protos: Option<Spanned<Vec<PathBuf>>>,
     /// Names for requests.
     pub(super) requests: BTreeMap<String, Spanned<RawRequest>>,
     /// Named requests that are polled on every node.
@@ -281,7 +283,7 @@ pub(super) enum RawAfter {
 pub(super) enum RawRequest {
     Short(String),
     Long {
-        /// A request such as "GET /health" or "rpc METHOD [PARAMS]", a command such as "run check --now", or "driver NAME".
+        /// A request such as "GET /health", "rpc METHOD [PARAMS]", "ws /feed" or "grpc SERVICE/METHOD", a command such as "run check --now", or "driver NAME".
         request: String,
         /// The headers of a request.
         #[serde(default)]

@@ -3,8 +3,7 @@
 use std::{fmt, path::Path};
 
 use minijinja::Value;
-use node_http::PrivateTls;
-use reqwest::Client;
+use node_http::{PrivateTls, TlsConfig};
 use trellis_bootstrap::DynError;
 
 use crate::file::variables::table;
@@ -53,13 +52,13 @@ pub(crate) fn paths(folder: &Path) -> Value {
     table(MEMBERS.map(|name| (name, path(name).into())))
 }
 
-pub(crate) fn http_client(
+pub(crate) fn client_config(
     authority: &str,
     server_name: Option<&str>,
     client: Option<&Identity>,
-) -> Result<Client, DynError> {
+) -> Result<TlsConfig, DynError> {
     let identity = client.map(|it| (it.cert.as_str(), it.key.as_str()));
     let mut tls = PrivateTls::new(authority, identity);
     tls.server_name = server_name;
-    Ok(tls.client()?)
+    Ok(tls.config()?)
 }

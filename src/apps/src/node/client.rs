@@ -4,6 +4,7 @@ pub(crate) mod call;
 pub(super) mod command;
 mod evidence;
 mod exchange;
+pub(super) mod grpc;
 mod http;
 pub(crate) mod judge;
 mod proxy;
@@ -11,6 +12,7 @@ mod redirect;
 mod repeated;
 pub(crate) mod response;
 pub(crate) mod shown;
+mod socket;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -34,8 +36,8 @@ pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread};
 pub(super) use trellis_requests::Purpose;
 use trellis_requests::{
-    Answer, Escape, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling, ValueRef,
-    Variables, data, escape, is_outcome, json, template,
+    Answer, Escape, Protocol, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling,
+    ValueRef, Variables, data, escape, is_outcome, json, template,
 };
 
 use crate::{
@@ -353,7 +355,15 @@ impl NodeClient {
         let within = request.answer_within.unwrap_or(within);
         // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
         let answer: BoxFuture<_> = match rendered {
-            Rendered::Http(http) => Box::pin(self.exchange(request, http, route)),
+            Rendered::Http(http) => match request.protocol {
+                Protocol::Plain => Box::pin(self.exchange(request, http, route)),
+                Protocol::Grpc => Box::pin(self.call_method(http, route)),
+                Protocol::Socket => {
+                    let replied: BoxFuture<_> =
+                        Box::pin(self.exchange_message(request, http, route, within));
+                    return replied.await;
+                }
+            },
             Rendered::Driver(name) => {
                 let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
                 return watched.await;

@@ -23,6 +23,7 @@ use crate::{
         variables::{self, Traits},
     },
     node::{
+        client::grpc::Methods,
         driver::Drivers,
         evidence::RequestEvidence,
         keys::{missing::MissingKeys, padding::Padding},
@@ -52,6 +53,7 @@ pub(crate) struct ClusterState {
     pub(crate) drivers: Drivers,
     /// Each rise replaces all drivers and consoles of the cluster.
     pub(crate) driver_renewals: AtomicU64,
+    pub(crate) methods: Opaque<Methods>,
     pub(crate) reader: ValueReader,
     guess: Mutex<Guess>,
     /// Whether a response had the keys that the filter `error` reads, so that they are not misspelt.
@@ -101,6 +103,7 @@ impl ClusterState {
             lent: OnceLock::new(),
             drivers: Drivers::default(),
             driver_renewals: AtomicU64::default(),
+            methods: Opaque::new(Methods::default()),
             reader: ValueReader::default(),
             guess: Mutex::default(),
             has_error_keys: AtomicBool::default(),

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use node_http::TlsConfig;
 use opaque::Opaque;
 use parking_lot::Mutex;
 use rcgen::{
@@ -18,7 +19,7 @@ use tempfile::TempDir;
 use trellis_bootstrap::{ArtifactFile, DynError, FileMode, NodePlan};
 use trellis_domain::NodeName;
 
-use crate::file::tls::{FOLDER, Identity, TlsSource, http_client};
+use crate::file::tls::{FOLDER, Identity, TlsSource, client_config};
 
 /// The harness reaches published and forwarded ports at these hosts.
 const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
@@ -27,10 +28,9 @@ const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 pub(crate) struct ClusterTls {
     authority: String,
     nodes: NodeIdentities,
-    server_name: Option<String>,
-    /// That of the harness.
-    identity: Option<Identity>,
     /// Trusts the authority, and presents the certificate of the harness.
+    pub(crate) config: Opaque<TlsConfig>,
+    /// A client with those.
     pub(crate) http: Opaque<Client>,
     /// The folder with the files of the harness, for commands.
     pub(crate) folder: PathBuf,
@@ -73,12 +73,12 @@ impl ClusterTls {
         for file in files("", &authority, client.as_ref()) {
             file.write_to(&mut File::create_new(folder.path().join(&file.path))?)?;
         }
+        let config = client_config(&authority, server_name, client.as_ref())?;
         Ok(Self {
-            http: Opaque::new(http_client(&authority, server_name, client.as_ref())?),
+            http: Opaque::new(config.client()),
+            config: Opaque::new(config),
             authority,
             nodes,
-            server_name: server_name.map(str::to_owned),
-            identity: client,
             folder: folder.path().to_owned(),
             removal: Mutex::new(Some(folder)),
         })
@@ -93,16 +93,6 @@ impl ClusterTls {
             node: None,
             client: Some(Identity::new(read("cert.pem")?, read("key.pem")?)),
         })
-    }
-
-    /// A client like `http` that shares no connection with it.
-    pub(crate) fn another_client(&self) -> Client {
-        let made = http_client(
-            &self.authority,
-            self.server_name.as_deref(),
-            self.identity.as_ref(),
-        );
-        made.expect("the same certificates have made a client before")
     }
 
     /// The files of `node`. It keeps its certificate for all its starts.

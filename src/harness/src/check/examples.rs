@@ -21,6 +21,7 @@ const PARAMETERS: &[(&str, &str)] = &[
     ("nodes", "every node"),
     ("outcome", "torn writes"),
     ("percent", "95 %"),
+    ("status_code", "200"),
     ("point", "before it next renames \"*.tmp\""),
     ("port_name", "p2p"),
     ("rate", "1 Mbit/s"),

@@ -6,7 +6,7 @@ mod columns;
 mod composites;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -18,7 +18,7 @@ use trellis_apps::{AppFile, WrittenPhrase};
 pub(super) use self::composites::composite_phrase;
 use self::{
     arguments::{ARGUMENTS_MAX, Parameter, parameters_of, stray},
-    call::{Call, Filled, has_data},
+    call::{Call, Filled, has_data, meaning_of},
     columns::Column,
 };
 use super::{
@@ -26,8 +26,8 @@ use super::{
     problem::{FeatureText, Problem},
 };
 use crate::{
-    phrase::{Index, Trie, compile, parsed_steps, required_words},
-    world::{Definition, Definitions, Expansion, Found, InnerStep},
+    phrase::{Effect, Index, Reads, Recorded, Trie, compile, parsed_steps, required_words},
+    world::{Definition, Definitions, Expansion, Found, InnerStep, arguments::Variable},
 };
 
 /// The most steps that one phrase stands for.
@@ -40,7 +40,11 @@ const MISTAKES_MAX: usize = 20;
 pub(crate) struct OwnPhrases {
     all: Vec<OwnPhrase>,
     trie: Trie,
+    recalled: Recalled,
 }
+
+/// The values that each named request of an application takes from a scenario.
+type Recalled = BTreeMap<String, BTreeSet<String>>;
 
 #[derive(Debug)]
 pub(crate) struct OwnPhrase {
@@ -67,10 +71,13 @@ impl OwnPhrases {
             let message = format!("the phrase {:?} {message}", written.expression);
             Problem::new(&text, written.line, message)
         };
-        let mut phrases = Self::default();
+        let mut phrases = Self {
+            recalled: file.recalled_by_requests(),
+            ..Self::default()
+        };
         let mut unread = Vec::new();
         for written in file.phrases() {
-            match OwnPhrase::read(written, None) {
+            match OwnPhrase::read(written, None, &phrases.recalled) {
                 Ok(phrase) => {
                     phrases
                         .trie
@@ -196,6 +203,7 @@ impl OwnPhrases {
                         shown: step.value.clone(),
                         step,
                         arguments: Vec::new(),
+                        lent: Vec::new(),
                         row: calls.iter().find_map(|it| it.row),
                         is_outer: calls.is_empty(),
                     };
@@ -223,7 +231,13 @@ impl OwnPhrases {
             } else {
                 inline
             };
-            let Filled { step, variables } = filled.settled();
+            let call = calls.last().expect("the step is one of a phrase");
+            let lent = self.lent_to(
+                &filled.step,
+                call,
+                steps.get(call.begin..).unwrap_or_default(),
+            );
+            let Filled { step, variables } = filled.settled(&lent);
             let definition = self.definition_of(&step.value)?;
             let step = placed(step);
             steps.push((
@@ -231,6 +245,7 @@ impl OwnPhrases {
                 InnerStep {
                     step,
                     arguments: variables,
+                    lent,
                     shown,
                     row: calls.iter().find_map(|it| it.row),
                     is_outer: false,
@@ -238,6 +253,31 @@ impl OwnPhrases {
             ));
         }
         Ok(steps)
+    }
+
+    /// The arguments of `call` that the named request of `step` uses, unless one of its `earlier` steps has recorded a value of that name.
+    fn lent_to(
+        &self,
+        step: &Step,
+        call: &Call<'_>,
+        earlier: &[(&Definition, InnerStep)],
+    ) -> Vec<Variable> {
+        if self.recalled.is_empty() {
+            return Vec::new();
+        }
+        let effects = |step| meaning_of(step).unwrap_or_default().effects;
+        let names = effects(step).into_iter().find_map(|it| match it {
+            Effect::Reads(Reads::Request(name)) => self.recalled.get(&name),
+            _ => None,
+        });
+        let mut lent: Vec<_> = names.into_iter().flat_map(|it| call.lend(it)).collect();
+        lent.retain(|variable| {
+            let recording = Effect::Records(Recorded::Value, variable.name.clone());
+            !earlier
+                .iter()
+                .any(|(_, it)| effects(&it.step).contains(&recording))
+        });
+        lent
     }
 
     fn inner_phrase(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
@@ -296,6 +336,7 @@ impl OwnPhrase {
     fn read(
         written: &WrittenPhrase,
         function: Option<&'static Definition>,
+        recalled: &Recalled,
     ) -> Result<Self, String> {
         let (expression, parameters) = parameters_of(&written.expression)?;
         let regex = function.map(|it| it.regex().clone());
@@ -321,12 +362,12 @@ impl OwnPhrase {
         for parameter in phrase.parameters.iter_mut().chain(columns) {
             parameter.is_in_braces = parameter.is_in(&texts);
         }
-        phrase.check_parameters(&texts)?;
+        phrase.check_parameters(&texts, recalled)?;
         phrase.check_columns()?;
         Ok(phrase)
     }
 
-    fn check_parameters(&self, texts: &[String]) -> Result<(), String> {
+    fn check_parameters(&self, texts: &[String], recalled: &Recalled) -> Result<(), String> {
         if texts.is_empty() {
             return Err("has no steps".to_owned());
         }
@@ -354,7 +395,10 @@ impl OwnPhrase {
             .flat_map(|it| &it.table);
         let cells = tables.flat_map(|it| it.rows.iter().flatten());
         let parts: Vec<String> = texts.iter().chain(cells).cloned().collect();
-        match self.parameters.iter().find(|it| !it.is_used_in(&parts)) {
+        let words = texts.iter().flat_map(|it| it.split_whitespace());
+        let lent: Vec<_> = words.filter_map(|it| recalled.get(it)).flatten().collect();
+        let mut parameters = self.parameters.iter();
+        match parameters.find(|it| !it.is_used_in(&parts) && !lent.contains(&&it.name)) {
             Some(unused) if self.function.is_none() => Err(format!(
                 "does not use {{{}}} in any of its steps",
                 unused.name

@@ -2,17 +2,18 @@
 //!
 //! Variables in double braces are filled in when the step runs. The check reads a sample in their place.
 
-use std::{convert::Infallible, fmt, ops::Deref, str::FromStr, sync::OnceLock};
+use std::{convert::Infallible, fmt, num::ParseIntError, ops::Deref, str::FromStr, sync::OnceLock};
 
 use cucumber::Parameter;
 use trellis_domain::KindName;
-use trellis_requests::{Condition, Text, ValueRef};
+use trellis_requests::{Condition, Protocol, Request, Text, ValueRef, grpc::STATUSES};
+use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Quantifier;
 
 use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, unescape};
 use crate::parameter;
 
-parameter!(NodesRef, ValueText, ConditionText, RequestText);
+parameter!(NodesRef, ValueText, ConditionText, RequestText, StatusCode);
 
 /// The nodes that a claim is about, such as `every node`, `at least 2 nodes` or `NODE_1`.
 /// You can also write `no node`, `exactly 2 nodes`, `at most 2 nodes`, `a majority of the nodes`, or any form of `{node}`.
@@ -71,15 +72,61 @@ pub struct ConditionText(Text, Sample<Condition>);
 /// | `GET admin:/path` | an HTTP request to the port called `admin` |
 /// | `rpc METHOD [PARAMS]` | a JSON-RPC call, whose error code counts as the status |
 /// | `ws /path` | a WebSocket, which stays open |
+/// | `grpc SERVICE/METHOD` | a gRPC call to the port called `grpc` |
 /// | a single word | the request of that name in the application file |
 ///
 /// `{{ name }}` inserts a recorded value, which is percent-encoded.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]
 #[param(
     name = "request",
-    regex = "(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|ws) (?:\\{\\{[^{}]*\\}\\}|\\S)+|rpc (?:[^\\s/]*/(?:\\{\\{[^{}]*\\}\\}|\\S)* )?[A-Za-z0-9_.:-]+(?: [\\[{].*[\\]}])?|[a-z][a-z0-9_-]*"
+    regex = "(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|ws|grpc) (?:\\{\\{[^{}]*\\}\\}|\\S)+|rpc (?:[^\\s/]*/(?:\\{\\{[^{}]*\\}\\}|\\S)* )?[A-Za-z0-9_.:-]+(?: [\\[{].*[\\]}])?|[a-z][a-z0-9_-]*"
 )]
 pub struct RequestText(Text);
+
+/// The status of a response, such as `404`, or that of a gRPC call by its name, such as `NOT_FOUND`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Parameter)]
+#[param(
+    name = "status_code",
+    regex = "-?\\d+|OK|CANCELLED|UNKNOWN|INVALID_ARGUMENT|DEADLINE_EXCEEDED|NOT_FOUND|ALREADY_EXISTS|PERMISSION_DENIED|RESOURCE_EXHAUSTED|FAILED_PRECONDITION|ABORTED|OUT_OF_RANGE|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS|UNAUTHENTICATED"
+)]
+pub struct StatusCode {
+    number: i32,
+    is_named: bool,
+}
+
+impl FromStr for StatusCode {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIntError> {
+        let named = (0..).zip(STATUSES).find(|(_, name)| *name == text);
+        Ok(Self {
+            number: named.map_or_else(|| text.parse(), |(number, _)| Ok(number))?,
+            is_named: named.is_some(),
+        })
+    }
+}
+
+impl StatusCode {
+    /// Its number, unless `request` cannot have such a status.
+    pub fn of(self, request: &Request) -> StepResult<i32> {
+        let text = request.text();
+        let is_grpc = request.speaks(Protocol::Grpc);
+        if self.is_named && !is_grpc {
+            let text = format!("only a status of gRPC has a name; write a number for {text}");
+            return Err(StepError::mistake(text));
+        }
+        if is_grpc && !usize::try_from(self.number).is_ok_and(|it| it < STATUSES.len()) {
+            let text = format!(
+                "gRPC has no status {}; a success of {text} is OK",
+                self.number
+            );
+            return Err(StepError::mistake(text));
+        }
+        Ok(self.number)
+    }
+}
+
+impl Argument for StatusCode {}
 
 /// A text with samples for its tags, parsed when the check first needs it.
 type Sample<T> = OnceLock<Result<T, String>>;

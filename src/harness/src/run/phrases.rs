@@ -93,12 +93,8 @@ fn advice_for(words: &str) -> Option<&'static str> {
         "mock" | "stub" | "webhook" | "fake" | "callback" => {
             "for an outside service, add needs.NAME = \"stub\" to the application file"
         }
-        "grpc" => {
-            "for gRPC, name a request that runs a client: requests.health = \"run grpcurl -plaintext {{ node.grpc.address }} grpc.health.v1.Health/Check\""
-        }
-        "websocket" => {
-            "for a WebSocket, run a client such as websocat with `I run`, or write a driver"
-        }
+        "grpc" => "a gRPC call is a request, as in `I send grpc shop.Orders/Place to NODE_1`",
+        "websocket" => "a WebSocket is a request, as in `I send ws /feed to NODE_1`",
         "browser" | "selenium" | "playwright" => {
             "Trellis has no browser; start one with `I run`, and pass it {{ node.http.url }}"
         }

@@ -214,11 +214,14 @@ pub(super) async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepR
     };
     for inner in &expansion.steps {
         log_lines::mark(world);
-        let mut arguments = inner.arguments.iter();
+        let mut arguments = inner.arguments.iter().chain(&inner.lent);
         let ran = match arguments.try_for_each(|it| world.record_argument(it)) {
             Ok(()) => run_plain(world, &inner.step).await,
             failed => failed,
         };
+        for variable in &inner.lent {
+            world.forget_argument(variable);
+        }
         if let Err(error) = ran {
             let fact = Fact::new(FAILED_INNER_STEP, None, readable::text(&inner.origin()));
             world.attempt.journal.observe(|| vec![fact]);

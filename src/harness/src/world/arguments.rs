@@ -96,6 +96,11 @@ impl TrellisWorld {
         Ok(())
     }
 
+    pub(crate) fn forget_argument(&mut self, variable: &Variable) {
+        let state = self.extension_mut::<ValueState>();
+        state.recorded.remove(&variable.name);
+    }
+
     /// The value of the variable that `cell` names as `env(NAME)`. No output shows it from now on.
     #[doc(hidden)]
     pub fn secret_of(&self, cell: &str) -> StepResult<String> {

@@ -24,6 +24,8 @@ pub(crate) struct InnerStep {
     pub(crate) step: Step,
     /// The arguments that it refers to like recorded values, each after those that it needs.
     pub(crate) arguments: Vec<Variable>,
+    /// The arguments that its named request uses, under their own names. They end with the step.
+    pub(crate) lent: Vec<Variable>,
     /// Its text with these in their places, for messages.
     pub(crate) shown: String,
     /// The index of the row of the data table for which it runs.

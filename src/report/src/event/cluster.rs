@@ -125,6 +125,15 @@ pub enum ClusterEvent {
     },
     /// A request or command of a step, with its answer.
     Exchange(Exchange),
+    /// The last messages of a stream.
+    Messages {
+        /// Such as `ws /feed to NODE_1`.
+        stream: String,
+        /// The number of those before them.
+        left_out: usize,
+        /// How many microseconds before this event each has arrived, and its beginning.
+        messages: Vec<(u64, String)>,
+    },
     /// The log of a node is complete, and has a [`LogExcerpt`](crate::LogExcerpt).
     Log {
         /// The node.
@@ -141,6 +150,13 @@ impl fmt::Display for ClusterEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Note { text } => f.write_str(text),
+            Self::Messages {
+                stream,
+                left_out,
+                messages,
+            } => {
+                write!(f, "{stream} got {} messages", left_out + messages.len())
+            }
             Self::Operation {
                 operation,
                 node,

@@ -153,6 +153,14 @@ impl ClusterEvent {
                 .chain(body)
                 .chain(answer)
                 .for_each(mask),
+            Self::Messages {
+                stream,
+                left_out: _,
+                messages,
+            } => {
+                let texts = messages.iter_mut().map(|(_, text)| text);
+                texts.chain([stream]).for_each(mask);
+            }
             // Only names of nodes and files, and numbers.
             Self::FaultInjected { fault: _ }
             | Self::StepBegan { step: _ }

@@ -27,6 +27,7 @@ pub(super) struct PageAttempt {
     events_left_out: usize,
     exchanges: Vec<Exchange>,
     exchanges_left_out: usize,
+    streams: Vec<Stream>,
     anomalies: Vec<Contradiction>,
     logs: Vec<PageLog>,
     #[serde(flatten)]
@@ -62,6 +63,14 @@ enum Kind {
     Fault,
     Evidence,
     Failure,
+}
+
+#[derive(Serialize)]
+struct Stream {
+    name: String,
+    left_out: usize,
+    /// Each with its time.
+    messages: Vec<(u64, String)>,
 }
 
 /// Operations that contradict each other.
@@ -137,6 +146,19 @@ impl PageAttempt {
                 times.and_modify(|(_, to_us)| *to_us = Some(at_us));
             }
             ClusterEvent::Exchange(exchange) => self.exchanges.push(exchange.clone()),
+            ClusterEvent::Messages {
+                stream,
+                left_out,
+                messages,
+            } => {
+                let timed =
+                    |(ago_us, text): &(u64, String)| (at_us.saturating_sub(*ago_us), text.clone());
+                self.streams.push(Stream {
+                    name: stream.clone(),
+                    left_out: *left_out,
+                    messages: messages.iter().map(timed).collect(),
+                });
+            }
             ClusterEvent::Log { node, file } => {
                 self.logs.extend(PageLog::new(node.to_string(), file));
             }

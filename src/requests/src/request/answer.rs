@@ -145,6 +145,14 @@ impl Received {
         self
     }
 
+    /// The end of a gRPC call, with the JSON of its message or of its error.
+    pub fn of_grpc(status: i32, metadata: HeaderMap, json: String) -> Self {
+        let mut received = Self::of_driver(status == 0, json);
+        received.answer.status = status;
+        received.headers = metadata;
+        received
+    }
+
     /// What a command has printed.
     pub fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
         let mut received = Self::decoded(output, UTF_8);

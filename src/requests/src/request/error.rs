@@ -82,7 +82,7 @@ pub enum RequestError {
     #[doc(hidden)]
     #[error("{0}")]
     Driver(String),
-    /// A node without a server is down, or has ended before its answer.
+    /// A node without a server is down, or a node has ended or hung up before its answer.
     #[error("{0}")]
     Disconnected(String),
     /// A part of what Trellis has collected cannot be read.
@@ -105,6 +105,22 @@ pub enum RequestError {
         "this stream is already open with other cookies or another `Authorization`; close it first, or give each user a named request with its own `headers`"
     )]
     OtherUser,
+    /// A step writes to a gRPC method that has got its only message.
+    #[doc(hidden)]
+    #[error(
+        "this method takes only one message, and has got another; close the stream first, or give each call a named request with its own `body`"
+    )]
+    SecondMessage,
+    /// A WebSocket has more messages than replies.
+    #[doc(hidden)]
+    #[error(
+        "the node sends more than one message for each that it gets; give a named request a filter that selects the reply, as in `ws /feed | select(.type == \"ack\")`"
+    )]
+    Unasked,
+    /// A gRPC method is unknown, or a message does not fit it.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Schema(String),
     /// The deadline passed.
     #[error("no answer within {:?}", readable::rounded(*.0))]
     TimedOut(Duration),
@@ -128,6 +144,9 @@ impl RequestError {
             | Self::Program { .. }
             | Self::NoStep
             | Self::OtherUser
+            | Self::SecondMessage
+            | Self::Unasked
+            | Self::Schema(_)
             | Self::OtherKind(_) => VerdictKind::Mistake,
             // A filter or a driver may fail because it is wrong, or because the node is.
             Self::Filter { .. }

@@ -8,7 +8,7 @@ use std::{
 use serde::de::IgnoredAny;
 
 use super::{
-    Request, RequestKind,
+    Protocol, Request, RequestKind,
     cookies::CookieJar,
     payload::{Field, JSON, Payload},
     split_filter,
@@ -53,9 +53,10 @@ impl Request {
     #[doc(hidden)]
     pub fn with_form(self, fields: Vec<(String, Field)>) -> Result<Self, String> {
         let form = Arc::new(Payload::Form(fields));
-        let is_socket = self.is_socket();
         self.try_changed(|it| match &mut it.kind {
-            RequestKind::Http { headers, body, .. } if it.rpc.is_none() && !is_socket => {
+            RequestKind::Http { headers, body, .. }
+                if it.rpc.is_none() && it.protocol == Protocol::Plain =>
+            {
                 headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
                 *body = None;
                 it.payload = Some(Arc::clone(&form));
@@ -142,9 +143,9 @@ impl Request {
                     .to_owned(),
             );
         }
-        if self.port().is_none() {
-            let text =
-                String::from_utf8(content).map_err(|_| "the input of a command must be UTF-8")?;
+        if self.port().is_none() || self.protocol != Protocol::Plain {
+            let text = String::from_utf8(content)
+                .map_err(|_| "a message, or the input of a command, must be UTF-8")?;
             return Ok(self.with_body(data::placeholder(&text.into())));
         }
         let is_json = serde_json::from_slice::<IgnoredAny>(&content).is_ok();

@@ -6,20 +6,26 @@ use std::{
 };
 
 use node_http::{Event, EventStream};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Request, RequestKind};
+use super::{Protocol, Request, RequestKind, error::RequestError};
 use crate::data::{
     json,
     text::{has_text, shortened},
 };
 
+/// The size of the largest message.
+pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
+
+/// A message to write, and where to report that.
+pub type Outgoing = (String, oneshot::Sender<Result<(), RequestError>>);
+/// The messages that steps write to a stream.
+pub type Input = mpsc::UnboundedReceiver<Outgoing>;
+
 /// What a request has if it is a stream.
 #[derive(Debug, Clone, Default)]
 pub struct Streaming {
-    /// Whether it is a WebSocket, whose body is its first message.
-    pub is_socket: bool,
     /// The headers that its file gives it. Unlike those of the scenario, they tell streams apart.
     pub own_headers: Vec<String>,
     /// The template of what this use writes to it.
@@ -28,9 +34,14 @@ pub struct Streaming {
     pub open: Weak<OpenStreams>,
 }
 
-/// The streams of a scenario, by their node and their rendered request.
+/// The streams of a scenario.
 #[derive(Default)]
-pub struct OpenStreams(Mutex<BTreeMap<String, (Stream, oneshot::Sender<()>)>>);
+pub struct OpenStreams {
+    /// By their node and their rendered request, each with a guard, whose drop closes it.
+    pub open: Mutex<BTreeMap<String, (Stream, oneshot::Sender<()>)>>,
+    /// Also those that a step has closed, the oldest first.
+    pub all: Mutex<Vec<Stream>>,
+}
 
 /// A stream that has begun. Cheap to clone.
 #[derive(Clone)]
@@ -48,26 +59,22 @@ pub struct Stream {
     /// How it has ended by itself.
     pub end: watch::Receiver<Option<String>>,
     /// Takes each message to write, and confirms it.
-    pub input: mpsc::UnboundedSender<(String, oneshot::Sender<()>)>,
-}
-
-impl OpenStreams {
-    /// Each with a guard, whose drop closes it.
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (Stream, oneshot::Sender<()>)>> {
-        self.0.lock()
-    }
+    pub input: mpsc::UnboundedSender<Outgoing>,
 }
 
 impl Request {
-    /// The same request as a stream.
+    /// The same request as a stream, as far as it speaks `protocol`.
     #[doc(hidden)]
     #[must_use]
-    pub fn into_stream(mut self) -> Self {
-        let stream = self.stream.get_or_insert_default();
-        if let RequestKind::Http { headers, .. } = &self.kind {
-            stream.own_headers = headers.keys().cloned().collect();
-        }
-        self
+    pub fn into_stream(self, protocol: Protocol) -> Self {
+        self.changed(|it| {
+            if it.protocol == protocol {
+                let stream = it.stream.get_or_insert_default();
+                if let RequestKind::Http { headers, .. } = &it.kind {
+                    stream.own_headers = headers.keys().cloned().collect();
+                }
+            }
+        })
     }
 
     /// Whether it is a stream for any kind of node.
@@ -76,10 +83,10 @@ impl Request {
         self.forms().any(|it| it.stream.is_some())
     }
 
-    /// Whether it opens a WebSocket.
+    /// Whether steps can write messages to it, if it is a stream.
     #[doc(hidden)]
-    pub fn is_socket(&self) -> bool {
-        self.stream.as_ref().is_some_and(|it| it.is_socket)
+    pub fn takes_messages(&self) -> bool {
+        self.port().is_none() || self.protocol != Protocol::Plain
     }
 
     /// The same request in a scenario with these `open` streams.
@@ -98,9 +105,9 @@ impl Request {
     #[must_use]
     pub fn with_doc_string(self, text: &str) -> Self {
         self.changed(|it| {
-            let is_command = it.port().is_none();
+            let takes_messages = it.takes_messages();
             match &mut it.stream {
-                Some(stream) if stream.is_socket || is_command => {
+                Some(stream) if takes_messages => {
                     stream.message = Some(text.to_owned());
                 }
                 _ => it.set_body(text),
@@ -132,6 +139,11 @@ pub fn contain(messages: &[Event], part: &str) -> bool {
     messages.iter().any(|it| has_text(&it.data, part))
 }
 
+/// The data of `message` without line breaks.
+pub fn in_one_line(message: &Event) -> String {
+    readable::joined(message.data.lines().map(str::trim), " ")
+}
+
 /// The last `messages`, in about `chars_max` characters.
 pub fn shown(messages: &[Event], chars_max: usize) -> String {
     let mut length = 0;
@@ -142,7 +154,7 @@ pub fn shown(messages: &[Event], chars_max: usize) -> String {
     // Masking would not recognise the end of a secret, so no message loses its beginning.
     let first = first.map_or(0, |it| (it + 1).min(messages.len() - 1));
     let last = messages[first..].iter().filter(|it| !it.is_comment);
-    let last = last.map(|it| readable::joined(it.data.lines().map(str::trim), " "));
+    let last = last.map(in_one_line);
     let mark = if first > 0 { ".., " } else { "" };
     format!(
         "[{mark}{}]",

@@ -455,6 +455,9 @@ async fn send(
     let blame = match &answer {
         // As long as no request has succeeded, the step may look for its value in the wrong place.
         Ok((_, Some(_))) | Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),
+        Err(RequestError::TimedOut(_)) if request.is_message() => {
+            Blame::Of(VerdictKind::Inconclusive)
+        }
         Ok((answer, _)) if request.is_ambiguous(answer) => {
             entry.note_unknown();
             Blame::Unknown
@@ -475,7 +478,7 @@ async fn send(
         Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
             return Err(skip(entry, "it stalled until a request timed out"));
         }
-        Err(error @ RequestError::Template { .. }) if request.is_varying() => {
+        Err(error) if ends_load(&error, &request) => {
             entry.skip(error.to_string());
             return Err(Failed::Workload(error.into()));
         }
@@ -490,6 +493,15 @@ async fn send(
         due,
         error,
     })
+}
+
+/// Whether `error` shows that no verdict about `request` is possible.
+fn ends_load(error: &RequestError, request: &RepeatedRequest) -> bool {
+    match error {
+        RequestError::Template { .. } => request.is_varying(),
+        RequestError::Unasked | RequestError::NoStep | RequestError::Schema(_) => true,
+        _ => false,
+    }
 }
 
 fn skip(entry: Entry, cause: &str) -> Failed {

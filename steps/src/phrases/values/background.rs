@@ -16,7 +16,7 @@ use trellis_harness::{
     phrase::{
         Companion, Declaration, Effect, NodeRef,
         Position::{Earlier, Later},
-        RequestText, Topic, Within,
+        RequestText, StatusCode, Topic, Within,
     },
     world::{Ending, Extension, TrellisWorld, Verdict},
 };
@@ -251,7 +251,7 @@ async fn begin(
 ) -> StepResult {
     let name = world.resolve(node).await?;
     let client = world.values()?.client(&name)?;
-    let request = request_of(world, request, body)?;
+    let request = request_of(world, request, body).await?;
     forget_answer(world);
     let begun = Instant::now();
     let started = Call::begin(&client, request.clone());
@@ -310,13 +310,22 @@ async fn arrives(world: &mut TrellisWorld, within: Within) -> Verdict {
 /// Then the answer arrives within 20 seconds, expecting 201
 /// ```
 #[phrase(counts_as(&[AWAIT]), companions(&[(Earlier, BEGIN)]), effect = Effect::GetsAnswer)]
-#[then(expr = "the answer arrives within {duration}, expecting {int}")]
-async fn arrives_expecting(world: &mut TrellisWorld, within: Within, status: i32) -> Verdict {
+#[then(expr = "the answer arrives within {duration}, expecting {status_code}")]
+async fn arrives_expecting(
+    world: &mut TrellisWorld,
+    within: Within,
+    status: StatusCode,
+) -> Verdict {
     await_answer(world, *within, Some(status)).await
 }
 
-async fn await_answer(world: &mut TrellisWorld, within: Duration, status: Option<i32>) -> Verdict {
+async fn await_answer(
+    world: &mut TrellisWorld,
+    within: Duration,
+    status: Option<StatusCode>,
+) -> Verdict {
     let mut pending = Pending::oldest(world)?;
+    let status = status.map(|it| it.of(pending.call.request())).transpose()?;
     let mut response = pending.end(world, within, true).await?.map_err(|error| {
         let seen = readable::in_one_line(&error);
         let text = format!("expected an answer to {}; it got {seen}", pending.name());

@@ -2,7 +2,7 @@
 //!
 //! A later step may declare a part of an answer a secret, so they are recorded at the end of the attempt.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use readable::is_distinct;
 use trellis_apps::{Call, NodeClient, Response, Sent};
@@ -11,17 +11,23 @@ use trellis_domain::NodeName;
 use trellis_harness::world::{Extension, TrellisWorld};
 use trellis_macros::async_trait;
 use trellis_report::{ClusterEvent, Exchange};
-use trellis_requests::{Request, RequestError, Variables, json::Value};
+use trellis_requests::{Request, RequestError, Variables, json::Value, streams::OpenStreams};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Polled;
 
-use super::{ValueState, stubs::faults::as_rule_of_step};
+use super::{
+    ValueState,
+    streams::{Streams, messages_of},
+    stubs::faults::as_rule_of_step,
+};
 
 /// The number of recorded exchanges of an attempt, the last ones.
 const EXCHANGES_MAX: usize = 200;
 /// The number of recorded characters of a stream, which an exchange keeps whole.
 const EVENTS_CHARS_MAX: usize = 3_900;
+/// The number of streams of an attempt whose messages are recorded, the first ones.
+const STREAMS_MAX: usize = 20;
 /// Follows each timeout of a request.
 pub(super) const SLOWER: &str = "if it needs longer, set `answer_within` in the application file";
 
@@ -30,6 +36,7 @@ struct Exchanges {
     journal: Option<Journal>,
     kept: VecDeque<Exchange>,
     dropped: usize,
+    streams: Arc<OpenStreams>,
     /// The number of the last step that records a secret.
     last_planned_secret: u64,
     /// The number of the last step whose secret is masked by now.
@@ -63,6 +70,9 @@ impl Extension for Exchanges {
                 exchange.headers.clear();
             }
             journal.attach(ClusterEvent::Exchange(exchange));
+        }
+        for stream in self.streams.all.lock().iter().take(STREAMS_MAX) {
+            journal.attach(messages_of(stream, !has_unknown_secret));
         }
     }
 }
@@ -156,7 +166,9 @@ pub(super) fn keep_sent(
         .secrets
         .last()
         .map_or(0, |it| it.steps.end);
+    let streams = Arc::clone(&world.extension_mut::<Streams>().0);
     let exchanges = world.extension_mut::<Exchanges>();
+    exchanges.streams = streams;
     exchanges.last_planned_secret = exchanges.last_planned_secret.max(planned);
     exchanges.journal = Some(journal);
     if exchanges.kept.len() == EXCHANGES_MAX {

@@ -127,7 +127,7 @@ async fn answers_always(
 ) -> Verdict {
     let quantifier = nodes.resolve(world).await?;
     let values = world.values()?;
-    let request = request_of(world, &request, None)?;
+    let request = request_of(world, &request, None).await?;
     let condition = condition_of(world, &condition)?;
     let (claim, expectation) =
         Claim::of_lasting_responses(quantifier, request.clone(), condition, values.size());

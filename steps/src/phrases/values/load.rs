@@ -8,8 +8,8 @@ use trellis_apps::Response;
 use trellis_clock::timeout;
 use trellis_harness::{
     phrase::{
-        Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText, Topic,
-        ValueText, Within,
+        Companion, Count, Declaration, Effect, NodesRef, Percent, Position, RequestText,
+        StatusCode, Topic, ValueText, Within,
     },
     world::{RunningSender, TrellisWorld, Verdict, current_load},
 };
@@ -21,7 +21,7 @@ use trellis_settings::Limit;
 use super::{
     ValueState,
     last_answer::keep_answer,
-    outgoing::{body, request_of},
+    outgoing::{body, repeated_request_of},
 };
 
 /// How long the first successful answer may take.
@@ -99,12 +99,12 @@ async fn keep_sending_body(
 /// When I keep sending GET /missing 20 times a second, expecting 404
 /// ```
 #[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate))]
-#[when(expr = "I keep sending {request} {count} times a second, expecting {int}")]
+#[when(expr = "I keep sending {request} {count} times a second, expecting {status_code}")]
 async fn keep_expecting(
     world: &mut TrellisWorld,
     request: RequestText,
     rate: Count,
-    status: i32,
+    status: StatusCode,
 ) -> StepResult {
     let sending = Sending {
         status: Some(status),
@@ -122,12 +122,12 @@ async fn keep_expecting(
 ///   """
 /// ```
 #[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), effect = body(step)?)]
-#[when(expr = "I keep sending {request} {count} times a second, expecting {int}:")]
+#[when(expr = "I keep sending {request} {count} times a second, expecting {status_code}:")]
 async fn keep_sending_body_expecting(
     world: &mut TrellisWorld,
     request: RequestText,
     rate: Count,
-    status: i32,
+    status: StatusCode,
     step: &Step,
 ) -> StepResult {
     let sending = Sending {
@@ -196,13 +196,15 @@ async fn keep_sending_body_to(
 /// When I keep sending GET /admin 20 times a second to NODE_1, expecting 401
 /// ```
 #[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate), check = check_aim(&nodes))]
-#[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}")]
+#[when(
+    expr = "I keep sending {request} {count} times a second to {nodes}, expecting {status_code}"
+)]
 async fn keep_expecting_of(
     world: &mut TrellisWorld,
     request: RequestText,
     rate: Count,
     nodes: NodesRef,
-    status: i32,
+    status: StatusCode,
 ) -> StepResult {
     let sending = Sending {
         nodes: Some(nodes),
@@ -226,13 +228,15 @@ async fn keep_expecting_of(
     check = check_aim(&nodes),
     effect = body(step)?
 )]
-#[when(expr = "I keep sending {request} {count} times a second to {nodes}, expecting {int}:")]
+#[when(
+    expr = "I keep sending {request} {count} times a second to {nodes}, expecting {status_code}:"
+)]
 async fn keep_sending_body_expecting_of(
     world: &mut TrellisWorld,
     request: RequestText,
     rate: Count,
     nodes: NodesRef,
-    status: i32,
+    status: StatusCode,
     step: &Step,
 ) -> StepResult {
     let sending = Sending {
@@ -248,7 +252,7 @@ async fn keep_sending_body_expecting_of(
 #[derive(Default)]
 pub(crate) struct Sending<'a> {
     pub(crate) nodes: Option<NodesRef>,
-    pub(crate) status: Option<i32>,
+    pub(crate) status: Option<StatusCode>,
     pub(crate) body: Option<&'a Step>,
     /// The value of each response that is the id of a transaction.
     pub(crate) transaction: Option<ValueText>,
@@ -263,12 +267,8 @@ impl Sending<'_> {
     ) -> StepResult {
         let load = current_load(world)?;
         let context = &load.context;
-        let mut prepared = request_of(world, request, self.body)?;
-        if prepared.is_stream() {
-            return Err(
-                StepError::from(trellis_requests::RequestError::NoStep).within(prepared.text())
-            );
-        }
+        let mut prepared = repeated_request_of(world, request, self.body)?;
+        let status = self.status.map(|it| it.of(&prepared)).transpose()?;
         let state = world.extension_mut::<ValueState>();
         if let Some(jar) = &state.cookies {
             prepared = prepared.with_cookies(&Arc::new(jar.snapshot()));
@@ -279,7 +279,7 @@ impl Sending<'_> {
         if let Some(value) = &self.transaction {
             requests = requests.naming_transactions(state.value(value)?);
         }
-        if let Some(status) = self.status {
+        if let Some(status) = status {
             requests = requests.expecting(status);
         }
         if let Some(nodes) = self.nodes {

@@ -1,40 +1,86 @@
 //! Builds the request of a step, with its body, and with the headers, cookies and recorded values of the scenario.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use readable::{conceal_named, is_received};
 use trellis_apps::AppFile;
+use trellis_domain::NodeState;
 use trellis_harness::{
     phrase::{RequestText, Template, Upload, media_type_of, rows_of},
     world::{TrellisWorld, arguments::split_at_env},
 };
-use trellis_requests::{Field, Request, data};
+use trellis_requests::{Field, Protocol, Request, data};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{ValueState, effects::input, streams::Streams};
+use super::{ValueState, effects::input, requests::ANSWER_WITHIN, streams::Streams};
 
 /// The request that a phrase refers to, with the doc string or the table of the step `body`.
-pub(super) fn request_of(
+pub(super) async fn request_of(
     world: &mut TrellisWorld,
     written: &RequestText,
     body: Option<&Step>,
 ) -> StepResult<Request> {
+    let mut request = written_request(world, written)?.into_stream(Protocol::Socket);
+    if request.speaks(Protocol::Grpc) && calls_stream(world, &request).await? {
+        request = request.into_stream(Protocol::Grpc);
+    }
+    let request = request.among(&world.extension_mut::<Streams>().0);
+    completed(world, request, body)
+}
+
+/// The same for load, for which each message on a WebSocket is a request.
+pub(super) fn repeated_request_of(
+    world: &mut TrellisWorld,
+    written: &RequestText,
+    body: Option<&Step>,
+) -> StepResult<Request> {
+    let request = written_request(world, written)?;
+    completed(world, request, body)
+}
+
+fn written_request(world: &mut TrellisWorld, written: &RequestText) -> StepResult<Request> {
     let values = world.values()?;
-    let streams = Arc::clone(&world.extension_mut::<Streams>().0);
     let state = world.extension_mut::<ValueState>();
     let text = state.request(written)?;
-    let mut request = values
-        .file()
-        .request(&text)
-        .map_err(|error| StepError::mistake(data::fill_text(&error)))?;
-    if !text.contains(' ') {
-        state.require(&request.recalled())?;
-        request = request
-            .with_recorded(&state.recorded)
-            .map_err(StepError::mistake)?;
+    let request = values.file().request(&text);
+    let request = request.map_err(|error| StepError::mistake(data::fill_text(&error)))?;
+    if text.contains(' ') {
+        return Ok(request);
     }
-    request = request.with_headers(state.headers.clone()).among(&streams);
+    state.require(&request.recalled())?;
+    let request = request.with_recorded(&state.recorded);
+    request.map_err(StepError::mistake)
+}
+
+/// Whether the gRPC method of `request` is a stream. If no node can tell, the call itself will fail with the reason.
+async fn calls_stream(world: &mut TrellisWorld, request: &Request) -> StepResult<bool> {
+    let values = world.values()?;
+    let headers = world.extension_mut::<ValueState>().headers.clone();
+    let request = request.clone().with_headers(headers);
+    let mut nodes = values.cluster().all_nodes();
+    nodes.sort_by_key(|it| it.state != NodeState::Running);
+    for client in nodes.iter().filter_map(|it| values.client(it.name()).ok()) {
+        let is_up = client.node().state == NodeState::Running;
+        // The others only have the time to find the method in `protos`.
+        let within = if is_up { ANSWER_WITHIN } else { Duration::ZERO };
+        let asked = client.calls_stream(&request, within);
+        if let Ok(is_stream) = world.interruptible(asked).await? {
+            return Ok(is_stream);
+        }
+    }
+    Ok(false)
+}
+
+/// `request` with what the scenario and the step `body` add to it.
+fn completed(
+    world: &mut TrellisWorld,
+    request: Request,
+    body: Option<&Step>,
+) -> StepResult<Request> {
+    let values = world.values()?;
+    let state = world.extension_mut::<ValueState>();
+    let mut request = request.with_headers(state.headers.clone());
     if let Some(jar) = &state.cookies {
         request = request.with_cookies(jar);
     }

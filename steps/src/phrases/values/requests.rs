@@ -7,7 +7,7 @@ use cucumber::gherkin::Step;
 use readable::joined;
 use trellis_apps::Response;
 use trellis_harness::{
-    phrase::{Declaration, Effect, NodeRef, RequestText, Template, Topic, rows_of},
+    phrase::{Declaration, Effect, NodeRef, RequestText, StatusCode, Template, Topic, rows_of},
     world::TrellisWorld,
 };
 use trellis_macros::phrase;
@@ -71,12 +71,12 @@ async fn send_body(
 /// When I send GET /missing to NODE_1, expecting 404
 /// ```
 #[phrase(effect = Effect::GetsAnswer)]
-#[when(expr = "I send {request} to {node}, expecting {int}")]
+#[when(expr = "I send {request} to {node}, expecting {status_code}")]
 async fn send_expecting(
     world: &mut TrellisWorld,
     request: RequestText,
     node: NodeRef,
-    status: i32,
+    status: StatusCode,
 ) -> StepResult {
     send_request(world, &request, &node, &[status], None).await
 }
@@ -90,12 +90,12 @@ async fn send_expecting(
 ///   """
 /// ```
 #[phrase(effect = body(step)?, effect = Effect::GetsAnswer)]
-#[when(expr = "I send {request} to {node}, expecting {int}:")]
+#[when(expr = "I send {request} to {node}, expecting {status_code}:")]
 async fn send_body_expecting(
     world: &mut TrellisWorld,
     request: RequestText,
     node: NodeRef,
-    status: i32,
+    status: StatusCode,
     step: &Step,
 ) -> StepResult {
     send_request(world, &request, &node, &[status], Some(step)).await
@@ -108,13 +108,13 @@ async fn send_body_expecting(
 /// When I send DELETE /products/tea to NODE_1, expecting 204 or 404
 /// ```
 #[phrase(effect = Effect::GetsAnswer)]
-#[when(expr = "I send {request} to {node}, expecting {int} or {int}")]
+#[when(expr = "I send {request} to {node}, expecting {status_code} or {status_code}")]
 async fn send_expecting_either(
     world: &mut TrellisWorld,
     request: RequestText,
     node: NodeRef,
-    one: i32,
-    other: i32,
+    one: StatusCode,
+    other: StatusCode,
 ) -> StepResult {
     send_request(world, &request, &node, &[one, other], None).await
 }
@@ -128,13 +128,13 @@ async fn send_expecting_either(
 ///   """
 /// ```
 #[phrase(effect = body(step)?, effect = Effect::GetsAnswer)]
-#[when(expr = "I send {request} to {node}, expecting {int} or {int}:")]
+#[when(expr = "I send {request} to {node}, expecting {status_code} or {status_code}:")]
 async fn send_body_expecting_either(
     world: &mut TrellisWorld,
     request: RequestText,
     node: NodeRef,
-    one: i32,
-    other: i32,
+    one: StatusCode,
+    other: StatusCode,
     step: &Step,
 ) -> StepResult {
     send_request(world, &request, &node, &[one, other], Some(step)).await
@@ -145,12 +145,14 @@ async fn send_request(
     world: &mut TrellisWorld,
     request: &RequestText,
     node: &NodeRef,
-    statuses: &[i32],
+    statuses: &[StatusCode],
     body: Option<&Step>,
 ) -> StepResult {
     let name = world.resolve(node).await?;
     let client = world.values()?.client(&name)?;
-    let mut request = request_of(world, request, body)?;
+    let mut request = request_of(world, request, body).await?;
+    let statuses = statuses.iter().map(|it| it.of(&request));
+    let statuses = &statuses.collect::<StepResult<Vec<_>>>()?;
     // An expected redirect must not be followed.
     let redirect = statuses.iter().find(|it| (300..400).contains(*it));
     if let Some(status) = redirect.or(statuses.first()) {

@@ -10,7 +10,11 @@ use trellis_harness::{
     world::{Ending, Extension, TrellisWorld},
 };
 use trellis_macros::{async_trait, phrase};
-use trellis_requests::{Variables, streams::OpenStreams};
+use trellis_report::ClusterEvent;
+use trellis_requests::{
+    Variables, shortened,
+    streams::{OpenStreams, Stream, in_one_line},
+};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
@@ -18,6 +22,10 @@ use super::{
     last_answer::keep_answer,
     outgoing::request_of,
 };
+
+/// The number of recorded messages of a stream, the last ones.
+const MESSAGES_MAX: usize = 300;
+const MESSAGE_CHARS_MAX: usize = 200;
 
 const PHRASE: Declaration = Topic::Values.phrase();
 
@@ -29,7 +37,7 @@ pub(super) struct Streams(pub(super) Arc<OpenStreams>);
 impl Extension for Streams {
     /// Closes them. A client that has ended may be the reason why a step has failed.
     async fn finish(&mut self, ending: &Ending) {
-        let all = std::mem::take(&mut *self.0.lock());
+        let all = std::mem::take(&mut *self.0.open.lock());
         for (stream, _) in all.into_values() {
             let end = stream.end.borrow().clone();
             if let Some(end) = end.filter(|_| stream.is_command && !ending.steps_passed) {
@@ -40,6 +48,26 @@ impl Extension for Streams {
                     .failed(VerdictKind::Inconclusive, text);
             }
         }
+    }
+}
+
+/// The last messages of `stream` for reports. Their texts are left out unless `has_texts`.
+pub(super) fn messages_of(stream: &Stream, has_texts: bool) -> ClusterEvent {
+    let head = stream.messages.borrow();
+    let all = head
+        .iter()
+        .flat_map(|it| it.arrivals.iter().zip(&it.events));
+    let all: Vec<_> = all.filter(|(_, it)| !it.is_comment).collect();
+    let left_out = all.len().saturating_sub(MESSAGES_MAX);
+    let messages = all[left_out..].iter().map(|(arrival, message)| {
+        let ago_us = u64::try_from(arrival.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let text = has_texts.then(|| shortened(&in_one_line(message), MESSAGE_CHARS_MAX));
+        (ago_us, text.unwrap_or_default())
+    });
+    ClusterEvent::Messages {
+        stream: stream.name.clone(),
+        left_out,
+        messages: messages.collect(),
     }
 }
 
@@ -56,7 +84,7 @@ impl Extension for Streams {
 async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
     let client = world.values()?.client(&name)?;
-    let request = request_of(world, &request, None)?;
+    let request = request_of(world, &request, None).await?;
     let label = client.rendered(&request, &Variables::new());
     let closed = Call::close(&client, &request).await;
     let Some((call, response)) = closed.map_err(|error| unanswered(&client, &label, error))? else {

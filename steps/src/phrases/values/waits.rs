@@ -5,7 +5,9 @@ use std::time::Duration;
 use cucumber::gherkin::Step;
 use trellis_apps::{Response, Section};
 use trellis_harness::{
-    phrase::{ConditionText, Declaration, Effect, NodesRef, RequestText, Topic, Within},
+    phrase::{
+        ConditionText, Declaration, Effect, NodesRef, RequestText, StatusCode, Topic, Within,
+    },
     world::{TrellisWorld, Verdict, names::condition_of},
 };
 use trellis_macros::phrase;
@@ -42,17 +44,18 @@ pub(super) fn skips_answer(nodes: &NodesRef) -> Option<Effect> {
 /// Then every node answers GET /health with 200 within 10 seconds
 /// ```
 #[phrase(check = nodes.check_awaitable(), effect = request.repeated(), effect = skips_answer(&nodes))]
-#[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
+#[then(expr = "{nodes} answer(s) {request} with {status_code} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
     nodes: NodesRef,
     request: RequestText,
-    status: i32,
+    status: StatusCode,
     within: Within,
 ) -> Verdict {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
-    let request = request_of(world, &request, None)?;
+    let request = request_of(world, &request, None).await?;
+    let status = status.of(&request)?;
     let claim = Claim::answers(
         nodes,
         request,
@@ -103,7 +106,7 @@ pub(super) fn keep_last_exchanges(
 }
 
 /// Repeats a request until the responses of the nodes meet the condition.
-/// The request must be a GET, a HEAD, an `rpc` call, or a named request of the application file.
+/// The request must be a GET, a HEAD, an `rpc` or `grpc` call, a stream, or a named request of the application file.
 /// If the step names a single node, its response is kept for `the answer has`.
 /// A stream of server-sent events is read as it arrives, as in `with / containing "event: shipped"`.
 ///
@@ -124,7 +127,7 @@ async fn answer_meets(
     condition: ConditionText,
     within: Within,
 ) -> Verdict {
-    let request = request_of(world, &request, None)?;
+    let request = request_of(world, &request, None).await?;
     await_response(
         world,
         &nodes,
@@ -161,7 +164,7 @@ async fn answer_to_body_meets(
     within: Within,
     step: &Step,
 ) -> Verdict {
-    let request = request_of(world, &request, Some(step))?;
+    let request = request_of(world, &request, Some(step)).await?;
     await_response(
         world,
         &nodes,

@@ -217,7 +217,7 @@ impl Checker<'_> {
         let node = identity(&given.cert, &given.key)?;
         let client = identity(&given.client_cert, &given.client_key)?.or_else(|| node.clone());
         let server_name = given.server_name.as_ref().map(|it| it.get_ref().clone());
-        let usable = tls::http_client(&authority, server_name.as_deref(), client.as_ref());
+        let usable = tls::client_config(&authority, server_name.as_deref(), client.as_ref());
         usable.map_err(|error| self.at(table.span(), error.to_string()))?;
         Ok(Some(TlsSource::Given {
             authority,

@@ -3,12 +3,15 @@
 use std::{
     collections::BTreeMap,
     ops::{Range, RangeInclusive},
+    path::PathBuf,
+    sync::Arc,
     time::Duration,
 };
 
 use trellis_requests::{
-    Condition, ErrorFilter, Escape, Request, RequestKind, SEQUENCE, ValueRef, recorded, rpc,
-    split_filter,
+    Condition, ErrorFilter, Escape, Request, RequestKind, SEQUENCE, ValueRef,
+    grpc::{self, Schema},
+    recorded, rpc, split_filter,
 };
 use trellis_settings::suggest;
 
@@ -16,7 +19,7 @@ use super::{Checked, Checker};
 use crate::file::{
     AppFile,
     kinds::leader_condition,
-    lookup::read_body,
+    lookup::{check_method, read_body},
     raw::{RawBody, RawFile, RawRequest, Spanned, Text},
     ready::Ready,
     results_in,
@@ -51,6 +54,7 @@ impl Checker<'_> {
                 return Err(self.at(span.clone(), "a stream cannot be `rpc`, `driver` or `text`"));
             }
         }
+        check_method(request, self.protos.as_deref()).map_err(|it| self.at(span.clone(), it))?;
         let sampled = |text: &str| {
             if is_for_steps {
                 recorded::sampled(text)
@@ -74,6 +78,16 @@ impl Checker<'_> {
             checked.map_err(|error| self.at(span.clone(), error))?;
         }
         request.port().map_or(Ok(()), |port| self.port(port, span))
+    }
+
+    pub(super) fn protos(&self, raw: &RawFile) -> Checked<Option<Arc<dyn Schema>>> {
+        let compile = |entries: &Spanned<Vec<PathBuf>>| {
+            let paths = entries.get_ref().iter().map(|it| self.folder().join(it));
+            let client = grpc::client().map_err(|error| error.to_string());
+            let schema = client.and_then(|it| it.compile(&paths.collect::<Vec<_>>()));
+            schema.map_err(|error| self.at(entries.span(), error))
+        };
+        raw.protos.as_ref().map(compile).transpose()
     }
 
     fn port(&self, port: &str, span: &Range<usize>) -> Checked {
@@ -116,6 +130,7 @@ impl Checker<'_> {
                 // The text without its condition.
                 request.text().clone_into(text);
                 **request = self.request(&Spanned::new(span.clone(), written), within)?;
+                request.is_bare_probe = condition.is_none();
                 if let Some(condition) = condition {
                     self.condition(condition, &span)?;
                 }
@@ -171,8 +186,9 @@ impl Checker<'_> {
                 }
                 let mut request = request.with_headers(headers.clone());
                 (request.answer_within, request.is_text) = (*answer_within, *text);
-                if *stream || request.is_stream() {
-                    request = request.into_stream();
+                if *stream {
+                    let protocol = request.protocol;
+                    request = request.into_stream(protocol);
                 }
                 match body {
                     None => request,

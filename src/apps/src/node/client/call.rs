@@ -10,8 +10,8 @@ use node_http::{Connections, Departure, Event, EventStream, Listener};
 use tokio::sync::watch;
 use trellis_clock::timeout;
 use trellis_requests::{
-    DONE_WITHIN, Extent, Received, Request, RequestError, Variables, conceal_cookies, escape,
-    events::last_beyond, streams::Stream,
+    DONE_WITHIN, Extent, Protocol, Received, Request, RequestError, Variables, conceal_cookies,
+    escape, events::last_beyond, streams::Stream,
 };
 
 use super::{
@@ -127,7 +127,7 @@ impl Call {
             return Ok(None);
         }
         let (usage, sent) = StreamUse::new(client, own, &Variables::new())?;
-        let Some(stream) = usage.close() else {
+        let Some(stream) = usage.close().await else {
             return Ok(None);
         };
         let call = Self::of_stream(client, request, sent, stream);
@@ -162,6 +162,11 @@ impl Call {
     pub fn is_command(&self) -> bool {
         let own = self.client.own(&self.request);
         own.is_ok_and(|it| it.port().is_none())
+    }
+
+    fn is_grpc(&self) -> bool {
+        let own = self.client.own(&self.request);
+        own.is_ok_and(|it| it.protocol == Protocol::Grpc)
     }
 
     /// Waits until the head of a stream has arrived, which is never for another response. Returns its status.
@@ -273,10 +278,12 @@ impl Call {
         let own = self.client.own(&self.request)?;
         let within = own.answer_within.unwrap_or(manner.within);
         let stream = usage.stream.clone();
+        // A stream that ends soon after this use has opened it still has its messages.
+        let had_ended = stream.end.borrow().is_some();
         if let Some(refusal) = usage.run(&self.client, own, within).await? {
             return self.read(refusal, manner.within).await;
         }
-        if manner.keeps_streams || stream.end.borrow().is_some() {
+        if manner.keeps_streams || had_ended {
             return Err(end_of(&stream).await);
         }
         self.so_far().await
@@ -336,7 +343,7 @@ impl Call {
             Some(_) => Received::of_messages(status, headers, events),
             None => Received::of_events(status, headers, events),
         };
-        if self.is_command() {
+        if self.is_command() || self.is_grpc() {
             (received.answer.status, received.http_status) = (0, None);
         }
         received.extent = match gap {

@@ -14,6 +14,7 @@ use super::{
     http::failed,
     redirect::{self, REDIRECTS_MAX},
 };
+use crate::node::tls::ClusterTls;
 
 /// How a request travels.
 #[derive(Clone, Copy)]
@@ -141,12 +142,37 @@ impl NodeClient {
         }
     }
 
+    /// The certificates of the cluster, if they apply to its node.
+    pub(super) fn private_tls(&self) -> Option<&ClusterTls> {
+        self.has_private_tls.then(|| self.cluster.tls().ok()?)?
+    }
+
     /// One that has no connection yet.
-    pub(super) fn another_http_client(&self) -> reqwest::Client {
-        match self.cluster.tls() {
-            Ok(Some(tls)) if self.has_private_tls => tls.another_client(),
-            _ => node_http::client(),
+    fn another_http_client(&self) -> reqwest::Client {
+        self.private_tls()
+            .map_or_else(node_http::client, |it| it.config.client())
+    }
+
+    /// Sends `http` for a response that stays open. The inner error is a whole response with another status than a success.
+    pub(super) async fn begin_response(
+        &self,
+        own: &Request,
+        http: reqwest::Request,
+    ) -> Result<Result<reqwest::Response, Received>, RequestError> {
+        let url = http.url().clone();
+        // A kept connection may be that to an earlier start of the node.
+        let sent = self.another_http_client().execute(http);
+        let response = node_http::without_redirects(sent).await.map_err(failed)?;
+        if let Some(jar) = &own.cookies {
+            jar.store(&self.node, &url, response.headers());
         }
+        let status = response.status();
+        if status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS {
+            return Ok(Ok(response));
+        }
+        let headers = response.headers().clone();
+        let body = node_http::body(response, BYTES_MAX).await?;
+        Ok(Err(Received::of_response(status, headers, &body)))
     }
 
     async fn by_client(
@@ -170,7 +196,7 @@ impl NodeClient {
     }
 }
 
-fn copy(http: &reqwest::Request) -> reqwest::Request {
+pub(super) fn copy(http: &reqwest::Request) -> reqwest::Request {
     http.try_clone().expect("the body is a text")
 }
 

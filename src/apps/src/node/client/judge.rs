@@ -1,13 +1,13 @@
 //! Whether a response with a successful status is a success. Every reader decides that here.
 //!
-//! What the user wrote comes first, and then the standard of JSON-RPC. A guess comes last, and makes a response unknown.
+//! What the user wrote comes first, and then the standards of JSON-RPC and gRPC. A guess comes last, and makes a response unknown.
 
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use trellis_requests::{
-    Answer, Fields, Guess, Purpose, Received, Request, RequestKind, Sign, is_empty, is_only_error,
-    rpc,
+    Answer, Fields, Guess, Protocol, Purpose, Received, Request, RequestKind, Sign, is_empty,
+    is_only_error, rpc,
 };
 
 use super::{NodeClient, RequestError};
@@ -84,7 +84,7 @@ impl NodeClient {
         let is_served = purpose == Purpose::Ready
             && request.filter.is_none()
             && (is_command || Fields::of(body).rejects_request());
-        let is_error = if request.rpc.is_some() {
+        let is_error = if request.rpc.is_some() || request.protocol == Protocol::Grpc {
             false
         } else if rpc::is_error(body) {
             !request.reads("error")

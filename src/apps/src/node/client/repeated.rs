@@ -9,7 +9,7 @@ use node_http::Connections;
 use readable::without_values;
 use trellis_clock::timeout;
 use trellis_requests::{
-    Answer, Received, Request, ValueRef, Variables, cookie_values, json::Value, quotes,
+    Answer, Protocol, Received, Request, ValueRef, Variables, cookie_values, json::Value, quotes,
 };
 
 use super::{
@@ -59,6 +59,11 @@ impl RepeatedRequest {
     /// Whether it uses `sequence`.
     pub fn is_varying(&self) -> bool {
         self.client.own(&self.request).is_ok_and(is_varying)
+    }
+
+    /// Whether it is a message on a WebSocket, to which no standard requires a reply.
+    pub fn is_message(&self) -> bool {
+        self.request.speaks(Protocol::Socket)
     }
 
     /// Whether `answer` looks like an error, and may be a success all the same.

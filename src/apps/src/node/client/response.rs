@@ -10,9 +10,10 @@ use node_http::EventStream;
 use readable::{is_received, joined, without_values};
 use reqwest::{StatusCode, header::HeaderMap};
 use trellis_requests::{
-    Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Received, Request,
-    RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of, has_text,
-    header_object, is_set,
+    Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Protocol, Received,
+    Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of,
+    grpc::STATUSES,
+    has_text, header_object, is_set,
     json::{self, Map, Value},
     quotes, streams,
 };
@@ -389,7 +390,21 @@ impl Response {
         {
             part.value = Some(typed);
         }
+        if Section::of(&condition.value) == Some(Section::Status)
+            && let Some(name) = self.status_name_for(condition)
+        {
+            part.value = Some(name.into());
+        }
         Ok(part)
+    }
+
+    /// The name of its status, if it is that of a gRPC call and `condition` tells such names apart.
+    fn status_name_for(&self, condition: &Condition) -> Option<&'static str> {
+        let own = self.client.own(&self.request).ok()?;
+        let results = STATUSES.map(|name| condition.test(Some(&name.into())).ok());
+        let is_about_names = results.contains(&Some(true)) && results.contains(&Some(false));
+        let name = STATUSES.get(usize::try_from(self.answer.status).ok()?)?;
+        (own.protocol == Protocol::Grpc && is_about_names).then_some(name)
     }
 
     /// Whether the events of an open stream prove `condition`: it must not hold without them.

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 
 use reqwest::header::{HeaderMap, LOCATION};
 use trellis_requests::{
-    Escape, Filled, HTTP, Request, RequestKind, Variables, conceal_credential, credentials_in,
-    data, escape, is_authorization,
+    Escape, Filled, HTTP, Protocol, Request, RequestKind, Variables, conceal_credential,
+    credentials_in, data, escape, grpc, is_authorization,
 };
 
 use super::{NodeClient, Rendered, RequestError, escaping};
@@ -158,12 +158,14 @@ fn shown(
             let path = Filled::from_template(&path)
                 .path()
                 .unwrap_or_else(|_| data::fill_text(&path));
-            let method = if own.is_socket() {
-                "ws"
-            } else {
-                method.as_str()
+            let method = match own.protocol {
+                Protocol::Socket => "ws",
+                _ => method.as_str(),
             };
             let line = match port.as_str() {
+                port if own.protocol == Protocol::Grpc => {
+                    format!("grpc {}", grpc::written(port, &path))
+                }
                 HTTP => format!("{method} {path}"),
                 port => format!("{method} {port}:{path}"),
             };

@@ -1,6 +1,7 @@
 //! One use of a stream by a step. The first one opens it, and a task then collects its messages.
 
 mod connection;
+mod method;
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,8 +11,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use trellis_clock::timeout;
 use trellis_domain::NodeState;
 use trellis_requests::{
-    Extent, Received, Request, RequestError, Variables,
-    streams::{OpenStreams, Stream},
+    Extent, Protocol, Received, Request, RequestError, Variables,
+    streams::{Input, OpenStreams, Stream},
 };
 
 use self::connection::Opening;
@@ -31,7 +32,7 @@ struct FirstUse {
     rendered: Rendered,
     messages: watch::Sender<Option<EventStream>>,
     end: watch::Sender<Option<String>>,
-    input: mpsc::UnboundedReceiver<(String, oneshot::Sender<()>)>,
+    input: Input,
 }
 
 impl StreamUse {
@@ -63,7 +64,7 @@ impl StreamUse {
             Rendered::Command(line, _) | Rendered::Driver(line) => (line.clone(), Vec::new()),
         };
         let key = format!("{} {target} {:?}", client.node.name(), rendered.body());
-        let known = open.lock().get(&key).map(|(stream, _)| stream.clone());
+        let known = open.open.lock().get(&key).map(|(stream, _)| stream.clone());
         let has_other_user = known.as_ref().is_some_and(|it| it.user != user);
         let mut first = None;
         let stream = known.unwrap_or_else(|| {
@@ -106,7 +107,7 @@ impl StreamUse {
 
     /// Opens the stream if need be, and writes the message. Returns the response of a node that refuses it.
     pub(super) async fn run(
-        self,
+        mut self,
         client: &NodeClient,
         own: &Request,
         within: Duration,
@@ -119,8 +120,18 @@ impl StreamUse {
                 end,
                 input,
             } = *first;
-            let greeting = rendered.body().filter(|_| takes_messages(own));
-            let opening = timeout(within, connection::open(client, own, rendered));
+            let mut greeting = rendered.body().filter(|_| own.takes_messages());
+            let opening = async {
+                match rendered {
+                    // A server may send no head before it has these.
+                    Rendered::Http(http) if own.protocol == Protocol::Grpc => {
+                        let first = greeting.take().into_iter().chain(self.message.take());
+                        method::open(client, own, &http, first.collect()).await
+                    }
+                    rendered => connection::open(client, own, rendered).await,
+                }
+            };
+            let opening = timeout(within, opening);
             let (connection, head) = match opening.await.map_err(late)?? {
                 Opening::Refused(received) => return Ok(Some(*received)),
                 Opening::Open(connection, head) => (connection, head),
@@ -130,9 +141,9 @@ impl StreamUse {
                 drop(self.stream.input.send((greeting, oneshot::channel().0)));
             }
             let (guard, closed) = oneshot::channel();
-            self.open
-                .lock()
-                .insert(self.key, (self.stream.clone(), guard));
+            let open = (self.stream.clone(), guard);
+            self.open.open.lock().insert(self.key, open);
+            self.open.all.lock().push(self.stream.clone());
             tokio::spawn(async move {
                 end.send_replace(connection.follow(&messages, input, closed).await);
             });
@@ -144,7 +155,7 @@ impl StreamUse {
         drop(self.stream.input.send((message, confirm)));
         let outcome = async {
             match written.await {
-                Ok(()) => Ok(None),
+                Ok(written) => written.map(|()| None),
                 Err(_) => Err(end_of(&self.stream).await),
             }
         };
@@ -157,8 +168,13 @@ impl StreamUse {
     }
 
     /// Closes the stream. `None` if no step has opened it.
-    pub(super) fn close(self) -> Option<Stream> {
-        self.open.lock().remove(&self.key).map(|(stream, _)| stream)
+    pub(super) async fn close(self) -> Option<Stream> {
+        let (stream, guard) = self.open.open.lock().remove(&self.key)?;
+        drop(guard);
+        // Its task has the sender, and may still get the result of a gRPC call.
+        let mut end = stream.end.clone();
+        while end.changed().await.is_ok() {}
+        Some(stream)
     }
 }
 
@@ -196,8 +212,4 @@ pub(super) async fn end_of(stream: &Stream) -> RequestError {
     let end = end.wait_for(Option::is_some).await.ok();
     let end = end.and_then(|it| it.clone());
     RequestError::StreamEnded(end.unwrap_or_else(|| "a step has closed it".to_owned()))
-}
-
-fn takes_messages(own: &Request) -> bool {
-    own.port().is_none() || own.is_socket()
 }

@@ -4,8 +4,8 @@ use futures::future::BoxFuture;
 use trellis_clock::Instant;
 use trellis_consistency::Action;
 use trellis_requests::{
-    Answer, Fields, Received, Request, RequestError, Sign, Variables, is_error_line, json::Value,
-    keys_in, wording,
+    Answer, Fields, Protocol, Received, Request, RequestError, Sign, Variables, grpc,
+    is_error_line, json::Value, keys_in, wording,
 };
 
 use super::{
@@ -100,7 +100,10 @@ impl KeyClient {
         let Exchange {
             request, received, ..
         } = &exchange;
-        if BUSY.contains(&received.answer.status) {
+        let is_grpc = request.protocol == Protocol::Grpc;
+        let status = received.answer.status;
+        let busy = if is_grpc { grpc::BUSY } else { BUSY };
+        if busy.contains(&status) {
             *self.client.cluster.last_busy() = Some(Instant::now());
         }
         let (content, problem) = match content(request, received).await {
@@ -113,7 +116,11 @@ impl KeyClient {
             signs: &keys.signs,
             was_written: &|value| self.was_written(call, value),
         };
-        let class = classify(call.operation(), said);
+        let is_absent = is_grpc && status == grpc::NOT_FOUND && call.operation() == Operation::Read;
+        let class = match classify(call.operation(), said) {
+            Class::Unknown(Doubt::Unrecognised) if is_absent => Class::Missing,
+            class => class,
+        };
         if let Some(message) = self.message(&exchange, &class) {
             return Ok(Outcome::Message(message));
         }

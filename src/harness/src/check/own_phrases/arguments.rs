@@ -115,6 +115,15 @@ impl<'a> Argument<'a> {
         })
     }
 
+    /// It under the name of its parameter.
+    pub(super) fn variable(&self) -> Variable {
+        Variable {
+            name: self.parameter.name.clone(),
+            source: self.source(),
+            written: self.value.clone(),
+        }
+    }
+
     /// `value` as a feature would have it.
     fn written(&self, value: String) -> String {
         if !self.parameter.is_quoted() {

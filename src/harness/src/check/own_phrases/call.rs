@@ -1,6 +1,6 @@
 //! One use of a phrase: its arguments, and its steps with these in their places.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use cucumber::gherkin::Step;
 
@@ -132,6 +132,12 @@ impl<'a> Call<'a> {
         })
     }
 
+    /// Its arguments with these `names`, as variables of the same names.
+    pub(super) fn lend(&self, names: &BTreeSet<String>) -> impl Iterator<Item = Variable> {
+        let all = self.arguments.iter().map(Argument::variable);
+        all.filter(|it| names.contains(&it.name))
+    }
+
     fn filled(&self, template: &Step, named: Arguments, sampled: Arguments) -> (Step, Variables) {
         let filling = Filling {
             depth: self.depth,
@@ -159,17 +165,15 @@ impl Filled {
             .rfold(self.step.value.clone(), restore)
     }
 
-    /// Keeps the variables that the step inserts, and writes the others back. Such a step may read `env(NAME)` by itself.
-    pub(super) fn settled(mut self) -> Self {
+    /// Keeps the variables that the step inserts or the `lent` ones need, and writes the others back. Such a step may read `env(NAME)` by itself.
+    pub(super) fn settled(mut self, lent: &[Variable]) -> Self {
         if self.variables.is_empty() {
             return self;
         }
         let meaning = meaning_of(&self.step).unwrap_or_default();
-        let mut needed: HashSet<String> = meaning
-            .templates
-            .iter()
-            .flat_map(Template::inserted)
-            .collect();
+        let mut templates = meaning.templates;
+        templates.extend(lent.iter().flat_map(|it| it.source.templates()));
+        let mut needed: HashSet<String> = templates.iter().flat_map(Template::inserted).collect();
         needed.extend(meaning.effects.into_iter().filter_map(|it| match it {
             Effect::Recalls(Recorded::Value, name) => Some(name),
             _ => None,
@@ -217,7 +221,7 @@ fn with_data_of(outer: &Step, mut step: Step) -> Step {
 }
 
 /// What `step` does, if it is a valid step with a function of its own.
-fn meaning_of(step: &Step) -> Option<Meaning> {
+pub(super) fn meaning_of(step: &Step) -> Option<Meaning> {
     let Found::One(definition, values) = &Definitions::get().find(&step.value) else {
         return None;
     };

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use trellis_apps::WrittenPhrase;
 
-use super::OwnPhrase;
+use super::{OwnPhrase, Recalled};
 use crate::world::{Definition, Definitions, Found};
 
 static ALL: LazyLock<Vec<(&Definition, Result<OwnPhrase, String>)>> = LazyLock::new(|| {
@@ -43,7 +43,7 @@ fn read(definition: &'static Definition) -> Option<Result<OwnPhrase, String>> {
     written.file = place.path.into();
     written.line = place.line as usize;
     Some(
-        OwnPhrase::read(&written, Some(definition)).map_err(|problem| {
+        OwnPhrase::read(&written, Some(definition), &Recalled::new()).map_err(|problem| {
             format!(
                 "`expands!` for {:?} ({}:{}) {problem}",
                 composite.expression, place.path, place.line

@@ -51,7 +51,8 @@ impl Planner<'_> {
             for variable in &inner.arguments {
                 self.record_argument(variable, &inner.step);
             }
-            let definition = self.step(&inner.step, lookup);
+            let definition =
+                self.with_lent(&inner.lent, &inner.step, |it| it.step(&inner.step, lookup));
             defined.extend(definition.map(|it| (it, inner.step.clone())));
         }
         self.origin = None;

@@ -89,14 +89,38 @@ impl Planner<'_> {
             self.recall(Recorded::Value, &name, step);
         }
         for name in variable.source.doubtful_names() {
-            if self.is_recorded(Recorded::Value, name) {
-                let message =
-                    format!("{{{{ {name} }}}} could be the argument or the recorded value");
-                let help = "rename the parameter of the phrase, or the recorded value";
-                self.problem(step, message, Some(help.to_owned()));
-            }
+            self.refuse_recorded(name, step);
         }
         self.record(Recorded::Value, variable.name.clone());
+    }
+
+    /// Runs `plan` with the `lent` arguments as recorded values.
+    pub(super) fn with_lent<T>(
+        &mut self,
+        lent: &[Variable],
+        step: &Step,
+        plan: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        for variable in lent {
+            self.refuse_recorded(&variable.name, step);
+            self.record_argument(variable, step);
+        }
+        let planned = plan(self);
+        if let Some(known) = self.names.recorded.get_mut(&Recorded::Value) {
+            for variable in lent {
+                known.remove(&variable.name);
+            }
+        }
+        planned
+    }
+
+    fn refuse_recorded(&mut self, argument: &str, step: &Step) {
+        if self.is_recorded(Recorded::Value, argument) {
+            let message =
+                format!("{{{{ {argument} }}}} could be the argument or the recorded value");
+            let help = "rename the parameter of the phrase, or the recorded value";
+            self.problem(step, message, Some(help.to_owned()));
+        }
     }
 
     /// `command` with a sample for each tag of recorded values. The `order.id` of such a tag is no variable of the file.

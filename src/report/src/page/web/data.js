@@ -41,6 +41,7 @@
  * @property {number} events_left_out
  * @property {Exchange[]} exchanges
  * @property {number} exchanges_left_out
+ * @property {{name: string, left_out: number, messages: [number, string][]}[]} streams
  * @property {Anomaly[]} anomalies
  * @property {Log[]} logs
  * @property {Record<string, Record<string, Span[]> | undefined>} states By title and node.

@@ -121,6 +121,7 @@ class Timeline {
       this.drawMarks(general, this.y);
       this.endRow('Events');
     }
+    for (const stream of attempt.streams) this.drawStream(stream);
     for (const { origin_us, operations } of attempt.anomalies) {
       for (const it of operations) this.bar(origin_us + it.begin_us, origin_us + (it.end_us ?? Infinity), 'var(--bad)', it.text, '');
       this.endRow('Anomaly');
@@ -193,6 +194,15 @@ class Timeline {
       this.bar(from_us, to_us, `var(--${colour})`, `${index + 1} ${keyword} ${text}`, label, 'Steps');
     });
     this.endRow('Steps');
+  }
+
+  /** @param {Attempt['streams'][number]} stream */
+  drawStream({ name, left_out, messages }) {
+    const count = left_out ? `the last ${messages.length} of ${left_out + messages.length}` : messages.length;
+    this.axis.append(svg('text', { y: this.y + 20, class: 'title' }, shortened(`Messages of ${name}: ${count}`, Math.floor(this.width / CHARACTER))));
+    this.y += ROW;
+    for (const [at, text] of messages) this.bar(at, at, 'var(--c2)', `${offset(this.attempt, at)} s: ${text}`, '', 'Messages');
+    this.y += ROW;
   }
 
   shownFaults() {

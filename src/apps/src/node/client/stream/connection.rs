@@ -1,46 +1,38 @@
-//! What carries the messages of a stream: a command, a WebSocket, or the body of a response.
+//! What carries the messages of a stream: a command, a WebSocket, a gRPC call, or the body of a response.
 
 use std::{convert::Infallible, future::pending, process::Stdio, time::Duration};
 
 use futures::{FutureExt as _, SinkExt as _, StreamExt as _};
 use node_http::{EventStream, Splitter};
 use readable::in_one_line;
-use reqwest::{
-    StatusCode, Upgraded,
-    header::{
-        CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
-        SEC_WEBSOCKET_VERSION, UPGRADE,
-    },
-};
+use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     process::Child,
-    sync::{mpsc, oneshot, watch},
+    sync::{oneshot, watch},
 };
-use tokio_tungstenite::{
-    WebSocketStream,
-    tungstenite::{
-        Message,
-        handshake::{client::generate_key, derive_accept_key},
-        protocol::{Role, WebSocketConfig},
-    },
-};
+use tokio_tungstenite::tungstenite::Message;
 use trellis_clock::timeout;
 use trellis_os::Tether;
-use trellis_requests::{BYTES_MAX, Received, Request, RequestError, json};
+use trellis_requests::{
+    BYTES_MAX, Protocol, Received, Request, RequestError, json,
+    streams::{Input, MESSAGE_BYTES_MAX},
+};
 
-use crate::node::client::{NodeClient, Rendered, command::Printed, http::failed};
+use super::method::OpenCall;
+use crate::node::client::{
+    NodeClient, Rendered,
+    command::Printed,
+    socket::{Socket, next_message},
+};
 
-/// The size of the largest message.
-const MESSAGE_BYTES_MAX: usize = 4 << 20;
 /// The number of messages of one stream.
 const MESSAGES_MAX: usize = 500_000;
 /// How long a node may take to accept the close of a WebSocket.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
-type Input = mpsc::UnboundedReceiver<(String, oneshot::Sender<()>)>;
 /// The error says how a stream has ended.
-type Ended<T = Infallible> = Result<T, String>;
+pub(super) type Ended<T = Infallible> = Result<T, String>;
 
 pub(super) enum Opening {
     Open(Connection, Box<EventStream>),
@@ -53,12 +45,13 @@ pub(super) enum Connection {
         /// Kills it with its children.
         _tether: Tether,
     },
-    Socket(Box<WebSocketStream<Upgraded>>),
+    Socket(Box<Socket>),
+    Method(OpenCall),
     Body(Box<reqwest::Response>),
 }
 
 /// Adds messages to a stream, up to its limits.
-struct Collector<'a> {
+pub(super) struct Collector<'a> {
     stream: &'a watch::Sender<Option<EventStream>>,
     splitter: Splitter,
     bytes: usize,
@@ -88,58 +81,27 @@ pub(super) async fn open(
 async fn open_http(
     client: &NodeClient,
     own: &Request,
-    mut http: reqwest::Request,
+    http: reqwest::Request,
 ) -> Result<Opening, RequestError> {
-    let is_socket = own.is_socket();
-    let key = generate_key();
-    if is_socket {
-        *http.body_mut() = None;
-        let headers = http.headers_mut();
-        headers.remove(CONTENT_TYPE);
-        headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
-        headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-        headers.insert(SEC_WEBSOCKET_VERSION, 13.into());
-        headers.insert(SEC_WEBSOCKET_KEY, key.parse().expect("it is Base64"));
-    }
-    let url = http.url().clone();
-    // A kept connection may be that to an earlier start of the node.
-    let sent = client.another_http_client().execute(http);
-    let response = node_http::without_redirects(sent).await.map_err(failed)?;
-    let (status, headers) = (response.status(), response.headers().clone());
-    if let Some(jar) = &own.cookies {
-        jar.store(&client.node, &url, &headers);
-    }
-    if !status.is_success() && status != StatusCode::SWITCHING_PROTOCOLS {
-        let body = node_http::body(response, BYTES_MAX).await?;
-        return Ok(Opening::Refused(
-            Received::of_response(status, headers, &body).into(),
-        ));
-    }
-    if !is_socket {
-        let events = EventStream::begin(status, &headers);
-        let head = events.unwrap_or_else(|| EventStream::of_messages(status, headers));
-        return Ok(Opening::Open(
-            Connection::Body(response.into()),
-            head.into(),
-        ));
-    }
-    let proof = headers.get(SEC_WEBSOCKET_ACCEPT);
-    if proof.is_none_or(|it| *it != derive_accept_key(key.as_bytes())) {
-        return Err(RequestError::Unreadable {
-            status: status.as_u16().into(),
-            problem: "the node serves no WebSocket at this path".to_owned(),
-        });
-    }
-    let upgraded = response.upgrade().await.map_err(failed)?;
-    let config = WebSocketConfig::default()
-        .max_message_size(Some(MESSAGE_BYTES_MAX))
-        .max_frame_size(Some(MESSAGE_BYTES_MAX));
-    let socket = WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await;
-    let head = EventStream::of_messages(StatusCode::OK, headers);
-    Ok(Opening::Open(
-        Connection::Socket(socket.into()),
-        head.into(),
-    ))
+    let opened = if own.protocol == Protocol::Socket {
+        client
+            .open_socket(own, http)
+            .await?
+            .map(|(socket, headers)| {
+                let head = EventStream::of_messages(StatusCode::OK, headers);
+                (Connection::Socket(socket), head)
+            })
+    } else {
+        client.begin_response(own, http).await?.map(|response| {
+            let status = response.status();
+            let head = EventStream::of_messages(status, response.headers().clone());
+            (Connection::Body(response.into()), head)
+        })
+    };
+    Ok(match opened {
+        Ok((connection, head)) => Opening::Open(connection, head.into()),
+        Err(refusal) => Opening::Refused(refusal.into()),
+    })
 }
 
 impl Connection {
@@ -150,7 +112,7 @@ impl Connection {
         input: Input,
         closed: oneshot::Receiver<()>,
     ) -> Option<String> {
-        let collector = Collector {
+        let collector = &mut Collector {
             stream,
             splitter: Splitter::default(),
             bytes: 0,
@@ -159,6 +121,7 @@ impl Connection {
             match &mut self {
                 Self::Command { child, .. } => follow_command(child, collector, input).await,
                 Self::Socket(socket) => follow_socket(socket, collector, input).await,
+                Self::Method(call) => call.follow(collector, input).await,
                 Self::Body(response) => follow_body(response, collector).await,
             }
         };
@@ -166,8 +129,10 @@ impl Connection {
             Err(end) = followed => return Some(end),
             _ = closed => {}
         }
-        if let Self::Socket(socket) = &mut self {
-            drop(timeout(CLOSE_WITHIN, WebSocketStream::close(socket, None)).await);
+        match &mut self {
+            Self::Socket(socket) => drop(timeout(CLOSE_WITHIN, Socket::close(socket, None)).await),
+            Self::Method(call) => return call.close(collector).await.err(),
+            Self::Command { .. } | Self::Body(_) => {}
         }
         None
     }
@@ -175,7 +140,7 @@ impl Connection {
 
 async fn follow_command(
     child: &mut Child,
-    mut collector: Collector<'_>,
+    collector: &mut Collector<'_>,
     mut input: Input,
 ) -> Ended {
     let mut output = child.stdout.take().expect("it is piped");
@@ -196,7 +161,7 @@ async fn follow_command(
             }
             message.push('\n');
             if pipe.write_all(message.as_bytes()).await.is_ok() {
-                let _ = written.send(());
+                drop(written.send(Ok(())));
             }
         }
         pending::<Infallible>().await
@@ -216,30 +181,21 @@ async fn follow_command(
 }
 
 async fn follow_socket(
-    socket: &mut WebSocketStream<Upgraded>,
-    mut collector: Collector<'_>,
+    socket: &mut Socket,
+    collector: &mut Collector<'_>,
     mut input: Input,
 ) -> Ended {
     let (mut sink, mut source) = socket.split();
     let read = async {
-        while let Some(message) = source.next().await {
-            match message.map_err(|error| in_one_line(&error))? {
-                Message::Text(text) => collector.add(text.as_str().to_owned())?,
-                Message::Binary(bytes) => collector.add(String::from_utf8_lossy(&bytes).into())?,
-                Message::Close(Some(frame)) => {
-                    let reason = format!("{} {}", frame.code, frame.reason);
-                    return Err(format!("the node has closed it with {}", reason.trim_end()));
-                }
-                Message::Close(None) => break,
-                Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
-            }
+        loop {
+            let message = next_message(&mut source).await?;
+            collector.add(String::from_utf8_lossy(&message).into())?;
         }
-        Err("the node has closed it".to_owned())
     };
     let write = async {
         while let Some((message, written)) = input.recv().await {
             if sink.send(Message::text(message)).await.is_ok() {
-                let _ = written.send(());
+                drop(written.send(Ok(())));
             }
         }
         pending::<Infallible>().await
@@ -250,7 +206,7 @@ async fn follow_socket(
     }
 }
 
-async fn follow_body(response: &mut reqwest::Response, mut collector: Collector<'_>) -> Ended {
+async fn follow_body(response: &mut reqwest::Response, collector: &mut Collector<'_>) -> Ended {
     let broken = |error: reqwest::Error| in_one_line(&error.without_url());
     while let Some(chunk) = response.chunk().await.map_err(broken)? {
         collector.add_bytes(&chunk)?;
@@ -260,7 +216,7 @@ async fn follow_body(response: &mut reqwest::Response, mut collector: Collector<
 }
 
 impl Collector<'_> {
-    fn add(&mut self, message: String) -> Ended<()> {
+    pub(super) fn add(&mut self, message: String) -> Ended<()> {
         self.keep(message.len(), |stream| stream.add(message))
     }
 

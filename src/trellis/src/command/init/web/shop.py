@@ -6,6 +6,7 @@ usage: shop.py api ADDRESS | worker | proxy ADDRESS REPLICA...
 import contextlib
 import hmac
 import http.client
+import itertools
 import json
 import logging
 import os
@@ -13,6 +14,7 @@ import random
 import sys
 import time
 import uuid
+from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import parse_qsl
@@ -43,7 +45,20 @@ class Handler(BaseHTTPRequestHandler):
     def respond(self, body: bytes) -> Response:
         raise NotImplementedError
 
+    def shipments(self) -> Iterator[bytes]:
+        raise NotImplementedError
+
+    def send_events(self, events: Iterator[bytes]) -> None:
+        self.send_response(200)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        for event in events:
+            self.wfile.write(event)
+
     def do_GET(self) -> None:
+        if self.path == "/shipments":
+            self.send_events(self.shipments())
+            return
         try:
             status, headers, value = self.respond(self.rfile.read(int(self.headers.get("Content-Length", 0))))
         except (KeyError, ValueError) as error:
@@ -66,6 +81,15 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Api(Handler):
+    def shipments(self) -> Iterator[bytes]:
+        last = self.headers["Last-Event-ID"] or query("select coalesce(max(shipment), 0) as last from orders")[0]["last"]
+        yield f"id: {last}\nevent: connected\ndata: {{}}\n\n".encode()
+        while True:
+            for order in query("select id, shipment from orders where shipment > $1 order by shipment", last):
+                last = order["shipment"]
+                yield f"id: {last}\nevent: shipped\ndata: {json.dumps(order)}\n\n".encode()
+            time.sleep(0.2)
+
     def respond(self, body: bytes) -> Response:
         route = f"{self.command} {self.path}"
         if route == "GET /version":
@@ -93,6 +117,22 @@ class Api(Handler):
 
 
 class Proxy(Handler):
+    def shipments(self) -> Iterator[bytes]:
+        """Keeps its client connected. When a replica stops, the next one goes on after the last event."""
+        headers: dict[str, str] = {}
+        for replica in itertools.cycle(sys.argv[3:]):
+            connection = http.client.HTTPConnection(replica)
+            with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+                connection.request("GET", "/shipments", headers=headers)
+                event = b""
+                for line in connection.getresponse():
+                    event += line
+                    if line == b"\n":
+                        yield event
+                        headers["Last-Event-ID"] = event.split()[1].decode()
+                        event = b""
+            time.sleep(1)
+
     def respond(self, body: bytes) -> Response:
         replicas = sys.argv[3:]
         random.shuffle(replicas)
@@ -116,9 +156,10 @@ class Proxy(Handler):
 
 def ship_orders() -> None:
     logging.info("waiting for orders")
+    sql = "update orders set status = 'shipped', shipment = nextval('shipments') where status = 'paid' returning id"
     while True:
         with contextlib.suppress(ConnectionError):
-            for order in query("update orders set status = 'shipped' where status = 'paid' returning id"):
+            for order in query(sql):
                 logging.info("shipped %s", order["id"])
         time.sleep(0.5)
 

@@ -63,6 +63,19 @@ Feature: The shop
     And no request has failed
 
   @faults
+  Scenario: A connected client misses no shipment during a rolling restart
+    Given I log in
+    And the proxy node answers shipments with /0/event = connected within 10 seconds
+    And I keep sending POST /orders 10 times a second to the proxy node:
+      """
+      {"cart": "{{ uuid() }}", "product": "tea"}
+      """
+    When I restart all api nodes one after the other
+    And I stop sending
+    And I record `.answers | map(.id)` of the answer as "placed"
+    Then the proxy node answers shipments with `{{ placed }} - map(.data.id)` = [] within 20 seconds
+
+  @faults
   Scenario: The reply of the database is lost
     Given I log in
     When I cut the link from DB to NODE_1

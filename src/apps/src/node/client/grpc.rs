@@ -1,0 +1,96 @@
+//! Calls of gRPC methods: where their schemas come from, and the calls that have one message each way.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use node_http::Connections;
+use parking_lot::Mutex;
+use trellis_clock::timeout;
+use trellis_domain::KindName;
+use trellis_requests::{
+    Received, Request, RequestError, Variables,
+    grpc::{self, Method, Target},
+};
+
+use super::{NodeClient, Rendered, Route};
+
+/// The methods that a cluster has used, by their kinds of nodes and their paths.
+#[derive(Default)]
+pub(crate) struct Methods {
+    known: Mutex<BTreeMap<Option<KindName>, BTreeMap<String, Arc<dyn Method>>>>,
+    /// For callers without connections of their own.
+    connections: Connections,
+}
+
+impl NodeClient {
+    /// Whether `request` calls a gRPC method that is a stream. The node has the time `within` to describe it.
+    ///
+    /// # Errors
+    /// Another request, or a method whose schema cannot be found.
+    #[doc(hidden)]
+    pub async fn calls_stream(
+        &self,
+        request: &Request,
+        within: Duration,
+    ) -> Result<bool, RequestError> {
+        let Rendered::Http(http) = self.render(self.own(request)?, &Variables::new())? else {
+            return Ok(false);
+        };
+        let found = timeout(within, self.method(&http)).await;
+        let method = found.map_err(|_| RequestError::TimedOut(within))??;
+        Ok(method.takes_stream() || method.gives_stream())
+    }
+
+    /// The method that `http` calls, from `protos` or else from the node.
+    pub(super) async fn method(
+        &self,
+        http: &reqwest::Request,
+    ) -> Result<Arc<dyn Method>, RequestError> {
+        let methods = &self.cluster.methods.known;
+        let path = http.url().path();
+        if let Some(known) = methods
+            .lock()
+            .get(&self.node.kind)
+            .and_then(|it| it.get(path))
+        {
+            return Ok(Arc::clone(known));
+        }
+        let declared = self.file.protos.as_ref().map(|it| it.method(path));
+        let method = match declared.transpose()?.flatten() {
+            Some(method) => method,
+            None => grpc::client()?.reflect(self.target(http, None)).await?,
+        };
+        let mut methods = methods.lock();
+        let of_kind = methods.entry(self.node.kind.clone()).or_default();
+        of_kind.insert(path.to_owned(), Arc::clone(&method));
+        Ok(method)
+    }
+
+    pub(super) fn target<'a>(
+        &'a self,
+        http: &'a reqwest::Request,
+        connections: Option<&'a Connections>,
+    ) -> Target<'a> {
+        Target {
+            request: http,
+            tls: self.private_tls().map(|it| &*it.config),
+            connections: connections.unwrap_or(&self.cluster.methods.connections),
+        }
+    }
+
+    /// Sends the body of `http` as the one message of a call.
+    pub(super) async fn call_method(
+        &self,
+        http: &reqwest::Request,
+        route: Route<'_>,
+    ) -> Result<Received, RequestError> {
+        let method = self.method(http).await?;
+        if method.takes_stream() || method.gives_stream() {
+            return Err(RequestError::NoStep);
+        }
+        let body = http.body().and_then(|it| it.as_bytes());
+        let message = method.encode(&String::from_utf8_lossy(body.unwrap_or(b"{}")))?;
+        let own = node_http::needs_new_connection().then(Connections::default);
+        let target = self.target(http, own.as_ref().or(route.connections));
+        method.call(target, message).await
+    }
+}

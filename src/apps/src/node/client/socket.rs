@@ -1,0 +1,190 @@
+//! WebSockets: the handshake, and the exchange of one message for one reply, as load, watches, probes and `[client]` need it.
+
+use std::time::Duration;
+
+use futures::{FutureExt as _, SinkExt as _, StreamExt as _};
+use readable::in_one_line;
+use reqwest::{
+    StatusCode, Upgraded,
+    header::{
+        CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
+        SEC_WEBSOCKET_VERSION, UPGRADE,
+    },
+};
+use tokio_tungstenite::{
+    WebSocketStream,
+    tungstenite::{
+        Bytes, Message,
+        handshake::{client::generate_key, derive_accept_key},
+        protocol::{Role, WebSocketConfig},
+    },
+};
+use trellis_clock::timeout;
+use trellis_requests::{
+    DONE_WITHIN, Received, Request, RequestError, shortened, streams::MESSAGE_BYTES_MAX,
+};
+
+use super::{NodeClient, Resend, Route, exchange::copy, http::failed};
+
+/// The library clears this much before each read, and a larger message takes several reads.
+const READ_BYTES: usize = 4 << 10;
+/// The number of characters of a message in an error.
+const SHOWN_CHARS_MAX: usize = 300;
+
+pub(super) type Socket = WebSocketStream<Upgraded>;
+
+impl NodeClient {
+    /// Opens the WebSocket of `http`. The inner error is the response of a node that refuses it.
+    pub(super) async fn open_socket(
+        &self,
+        own: &Request,
+        mut http: reqwest::Request,
+    ) -> Result<Result<(Box<Socket>, HeaderMap), Received>, RequestError> {
+        let key = generate_key();
+        *http.body_mut() = None;
+        let headers = http.headers_mut();
+        headers.remove(CONTENT_TYPE);
+        headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+        headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+        headers.insert(SEC_WEBSOCKET_VERSION, 13.into());
+        headers.insert(SEC_WEBSOCKET_KEY, key.parse().expect("it is Base64"));
+        let response = match self.begin_response(own, http).await? {
+            Ok(response) => response,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let headers = response.headers().clone();
+        let proof = headers.get(SEC_WEBSOCKET_ACCEPT);
+        if proof.is_none_or(|it| *it != derive_accept_key(key.as_bytes())) {
+            return Err(RequestError::Unreadable {
+                status: response.status().as_u16().into(),
+                problem: "the node serves no WebSocket at this path".to_owned(),
+            });
+        }
+        let upgraded = response.upgrade().await.map_err(failed)?;
+        let config = WebSocketConfig::default()
+            .read_buffer_size(READ_BYTES)
+            .max_message_size(Some(MESSAGE_BYTES_MAX))
+            .max_frame_size(Some(MESSAGE_BYTES_MAX));
+        let socket = WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await;
+        Ok(Ok((socket.into(), headers)))
+    }
+
+    /// Sends the body of `http` as a message. The answer is the first message for which the filter of `own` has a result.
+    pub(super) async fn exchange_message(
+        &self,
+        own: &Request,
+        http: &reqwest::Request,
+        route: Route<'_>,
+        within: Duration,
+    ) -> Result<Received, RequestError> {
+        let mut skipped = None;
+        let replied = timeout(within, self.await_reply(own, http, route, &mut skipped)).await;
+        replied.unwrap_or_else(|_| {
+            let Some(last) = skipped else {
+                return Err(RequestError::TimedOut(within));
+            };
+            let last = shortened(&last, SHOWN_CHARS_MAX);
+            Err(RequestError::Filter {
+                request: own.text().to_owned(),
+                problem: format!(
+                    "it has no result for any message within {within:?}; the last one: {}",
+                    readable::text(&last)
+                ),
+            })
+        })
+    }
+
+    async fn await_reply(
+        &self,
+        own: &Request,
+        http: &reqwest::Request,
+        route: Route<'_>,
+        skipped: &mut Option<String>,
+    ) -> Result<Received, RequestError> {
+        let message = http.body().and_then(|it| it.as_bytes());
+        let pool = route.connections.filter(|_| message.is_some());
+        let key = key_of(http);
+        let mut kept = None;
+        while kept.is_none()
+            && let Some(mut socket) = pool.and_then(|it| it.take_other::<Socket>(&key))
+        {
+            kept = is_still_open(&mut socket, own)?.then_some(socket);
+        }
+        let mut socket = match kept {
+            Some(socket) => socket,
+            None => match Box::pin(self.open_socket(own, copy(http))).await? {
+                Ok((socket, _)) => socket,
+                Err(refusal) => return Ok(refusal),
+            },
+        };
+        if let Some(message) = message {
+            let message = Message::text(String::from_utf8_lossy(message).into_owned());
+            let sent = socket.send(message).await;
+            sent.map_err(|error| RequestError::Disconnected(in_one_line(&error)))?;
+        } else if !own.has_filter() && (own.is_bare_probe || matches!(route.resend, Resend::AsLoad))
+        {
+            drop(Socket::close(&mut socket, None).await);
+            return Ok(answer_of(b""));
+        }
+        let reply = loop {
+            let message = next_message(&mut socket).await;
+            let received = answer_of(&message.map_err(RequestError::Disconnected)?);
+            if !own.has_filter() {
+                break received;
+            }
+            match Box::pin(received.value(own, DONE_WITHIN)).await {
+                Ok(result) if !result.has_missing() => break received,
+                _ => *skipped = Some(received.answer.text),
+            }
+        };
+        match pool {
+            Some(pool) => pool.keep_other(key, socket),
+            None => drop(Socket::close(&mut socket, None).await),
+        }
+        Ok(reply)
+    }
+}
+
+/// The content of the next message. The error says how the socket has ended.
+pub(super) async fn next_message<E: std::error::Error + 'static>(
+    socket: &mut (impl futures::Stream<Item = Result<Message, E>> + Unpin),
+) -> Result<Bytes, String> {
+    while let Some(message) = socket.next().await {
+        match message.map_err(|error| in_one_line(&error))? {
+            message @ (Message::Text(_) | Message::Binary(_)) => return Ok(message.into_data()),
+            Message::Close(Some(frame)) => {
+                let reason = format!("{} {}", frame.code, frame.reason);
+                return Err(format!("the node has closed it with {}", reason.trim_end()));
+            }
+            Message::Close(None) => break,
+            Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
+        }
+    }
+    Err("the node has closed it".to_owned())
+}
+
+/// Drops the messages that have come since the last reply. Without a filter, any of those could be taken for a reply.
+fn is_still_open(socket: &mut Socket, own: &Request) -> Result<bool, RequestError> {
+    loop {
+        match next_message(socket).now_or_never() {
+            None => return Ok(true),
+            Some(Err(_)) => return Ok(false),
+            Some(Ok(_)) if own.has_filter() => {}
+            Some(Ok(_)) => return Err(RequestError::Unasked),
+        }
+    }
+}
+
+fn answer_of(message: &[u8]) -> Received {
+    Received::of_response(StatusCode::OK, HeaderMap::new(), message)
+}
+
+/// Sockets with the same key belong to the same user.
+fn key_of(http: &reqwest::Request) -> String {
+    let mut key = http.url().as_str().to_owned();
+    for value in http.headers().values() {
+        key.push('\n');
+        key += &String::from_utf8_lossy(value.as_bytes());
+    }
+    key
+}
