@@ -16,7 +16,7 @@ use super::{answer::Received, error::RequestError};
 use crate::data;
 
 /// The default port.
-const PORT: &str = "grpc";
+pub const PORT: &str = "grpc";
 /// The names of the statuses, by their numbers.
 pub const STATUSES: [&str; 17] = [
     "OK",

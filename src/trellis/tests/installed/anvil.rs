@@ -29,6 +29,26 @@ fn has_anvil() -> bool {
 }
 
 #[test]
+fn new_heads_arrive_over_a_websocket() {
+    if !has_anvil() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "anvil"]);
+    let steps = format!(
+        r#"{MINED}
+        And I send ws / to NODE_1:
+          """
+          {{"jsonrpc": "2.0", "id": 1, "method": "eth_subscribe", "params": ["newHeads"]}}
+          """
+        And NODE_1 answers ws / with /0/result within 30 seconds
+        And I mine 2 blocks on NODE_1
+        Then NODE_1 answers ws / with `.[1:] | map(.params.result.number)` = ["0xb", "0xc"] within 30 seconds"#
+    );
+    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn the_first_feature_passes_for_an_ordinary_user() {
     if !has_anvil() {
         return;

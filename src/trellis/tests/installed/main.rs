@@ -23,6 +23,8 @@ mod ecosystem;
 mod explore;
 mod faults;
 mod first_files;
+#[cfg(feature = "grpc")]
+mod grpc;
 mod help;
 mod histories;
 mod imported;

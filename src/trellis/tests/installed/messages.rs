@@ -6,9 +6,10 @@ use std::{
     thread,
 };
 
+use test_support::machine::has;
 use tokio_tungstenite::tungstenite::{Message, accept};
 
-use super::{assert_steps, with_file};
+use super::{assert_steps, trellis, with_file};
 
 const FILE: &str = r#"image = 'none'
 ports.http = 80
@@ -25,7 +26,7 @@ hangs = "run sh -c 'echo parcel; exec sleep 1000'"
 const VIOLATION: &str = "kind: violation";
 const INCONCLUSIVE: &str = "kind: inconclusive";
 
-/// A WebSocket at `/echo` returns each message, and closes after `bye`.
+/// A WebSocket at `/echo` returns each message, and closes after `bye`. That at `/greets` sends a message of its own first.
 fn serve(mut stream: TcpStream) {
     let mut head = [0; 1_000];
     let length = stream.peek(&mut head).unwrap_or_default();
@@ -37,6 +38,15 @@ fn serve(mut stream: TcpStream) {
                 if message == Message::text("bye") {
                     socket.close(None).unwrap();
                 }
+            }
+            return;
+        }
+        Some(path @ ("/greets" | "/silent")) => {
+            let mut socket = accept(stream).unwrap();
+            let mut next = Message::text(r#"{"hello": true}"#);
+            while path == "/silent" || socket.send(next).is_ok() {
+                let Ok(message) = socket.read() else { break };
+                next = message;
             }
             return;
         }
@@ -52,31 +62,37 @@ fn serve(mut stream: TcpStream) {
 }
 
 /// `SEND request: text` in `steps` stands for a step with a doc string.
-#[track_caller]
-fn check(steps: &[&str], code: i32, parts: &[&str]) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    thread::spawn(move || {
-        for stream in listener.incoming().take(100).flatten() {
-            thread::spawn(|| serve(stream));
-        }
-    });
-    let mut text = format!(
-        "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready"
-    );
-    for step in steps {
-        let lines = match step
-            .strip_prefix("SEND ")
-            .and_then(|it| it.split_once(": "))
-        {
+pub(super) fn steps_of(steps: &[&str]) -> String {
+    let lines = steps.iter().map(|step| {
+        match step.strip_prefix("SEND ").and_then(|it| it.split_once(": ")) {
             Some((request, body)) => {
                 format!("\n* I send {request} to WEB:\n\"\"\"\n{body}\n\"\"\"")
             }
             None => format!("\n* {step}"),
-        };
-        text += &lines;
-    }
-    assert_steps(&with_file(FILE), &text, code, parts);
+        }
+    });
+    lines.collect::<Vec<_>>().concat()
+}
+
+#[track_caller]
+fn check(steps: &[&str], code: i32, parts: &[&str]) {
+    check_with(FILE, steps, code, parts);
+}
+
+#[track_caller]
+fn check_with(file: &str, steps: &[&str], code: i32, parts: &[&str]) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for stream in listener.incoming().take(1_000).flatten() {
+            thread::spawn(|| serve(stream));
+        }
+    });
+    let text = format!(
+        "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready{}",
+        steps_of(steps)
+    );
+    assert_steps(&with_file(file), &text, code, parts);
 }
 
 #[test]
@@ -205,14 +221,63 @@ fn a_refusal_is_a_response_and_a_misuse_is_a_mistake() {
     ] {
         check(steps, 1, &[reason, "kind: mistake"]);
     }
-    let trellis =
-        with_file("image = 'none'\nports.http = 80\nready = ['tcp http']\nwatch.feed = 'ws /feed'");
-    assert_steps(
-        &trellis,
-        "Given a cluster of 1 node",
-        2,
-        &["only steps can use a stream"],
+    let watch = "image = 'none'\nwatch.feed = { request = 'run cat', stream = true }";
+    check_with(watch, &[], 2, &["only steps can use a stream"]);
+    let load = ["I keep sending cat 5 times a second"];
+    check(&load, 1, &["it is a stream", "kind: mistake"]);
+}
+
+#[test]
+fn outside_steps_a_message_gets_one_reply() {
+    let file = r#"image = 'none'
+        ports.http = 80
+        ready = ['ws /silent', 'ws /greets has /hello = true']
+        watch.id = { request = 'ws /greets | .id', body = '{"id": 7}' }
+        requests.ping = { request = 'ws /greets | .id', body = '{"id": {{ sequence }}}' }
+        requests.misspelt = { request = 'ws /greets | .ib', body = '{"id": 1}', answer_within = "2s" }"#;
+    let steps = [
+        "every node has id = 7 within 30 seconds",
+        "I keep sending ping 50 times a second",
+        "the cluster runs for 500 ms",
+        "I stop sending",
+        "the answer has `.failed == 0 and (.answers | unique | length) == .sent`",
+    ];
+    check_with(file, &steps, 0, &["1 passed"]);
+    let load = |path| format!("I keep sending ws {path} 5 times a second:\n\"\"\"\n1\n\"\"\"");
+    let (greets, silent) = (load("/greets"), load("/silent"));
+    for (steps, parts) in [
+        (&[&*greets, "the cluster runs for 1 hour"][..], ["selects the reply", "kind: mistake"]),
+        (&[&*silent], ["no answer", INCONCLUSIVE]),
+        (&["I keep sending misspelt 5 times a second"], ["the last one: {", INCONCLUSIVE]),
+    ] {
+        check_with(file, steps, 1, &parts);
+    }
+}
+
+#[test]
+fn a_subscriber_of_mosquitto_is_a_stream() {
+    if !has(&["which", "mosquitto_sub"], "apt-get install mosquitto mosquitto-clients") {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "mosquitto"]);
+    let address = "-h {{ node.client.listen_ip }} -p {{ node.client.port }} -t orders";
+    let file = format!(
+        "extends = 'mosquitto.toml'
+        requests.orders = {{ request = 'run mosquitto_sub {address}', stream = true }}
+        requests.publish = 'run mosquitto_pub {address} --retain --stdin-file'"
     );
+    trellis.write("apps/mine.toml", &file);
+    let publish = |id| format!("And I send publish to NODE_1:\n\"\"\"\n{{\"id\": {id}}}\n\"\"\"");
+    let steps = format!(
+        "Given the application is \"mine\"\nAnd a cluster of 1 node\n{}
+        And NODE_1 answers orders with /0/id = 1 within 30 seconds\n{}
+        Then NODE_1 answers orders with `map(.id)` = [1, 2] within 30 seconds
+        And for 5 seconds, NODE_1 answers orders with `all(.id != 2)`",
+        publish(1),
+        publish(2)
+    );
+    assert_steps(&trellis, &steps, 1, &["at And for 5 seconds", VIOLATION]);
 }
 
 #[test]

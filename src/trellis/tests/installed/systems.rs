@@ -139,13 +139,24 @@ fn only_a_lost_reply_shows_the_bug_of_the_web_example() {
         "at And no cart was ordered twice",
         "| no cart was ordered twice: expected",
         "kind: violation",
-        "6 passed, 1 failed, 0 skipped",
+        "7 passed, 1 failed, 0 skipped",
     ];
     trellis.call(&["test"]).assert(1, &failure);
     trellis
         .call(&["test", "--app", "web-fixed"])
-        .assert(0, &["7 passed, 0 failed, 0 skipped"]);
+        .assert(0, &["8 passed, 0 failed, 0 skipped"]);
     trellis.assert_clean();
+}
+
+#[test]
+fn a_proxy_of_the_web_example_that_does_not_resume_misses_shipments() {
+    let Some(trellis) = web_example() else {
+        return;
+    };
+    let shop = fs::read_to_string(trellis.path("apps/web/shop.py")).unwrap();
+    trellis.write("apps/web/shop.py", &shop.replace(", headers=headers)", ")"));
+    let run = trellis.call(&["test", "--name", "misses no shipment"]);
+    run.assert(1, &["at Then the proxy node answers shipments", "kind: violation"]);
 }
 
 #[test]
@@ -158,7 +169,7 @@ fn the_web_example_passes_twice_on_a_kept_cluster() {
     let against = ["--against", "up:web-fixed", "--allow-changes"];
     for _ in 0..2 {
         let printed = trellis.call(&[&["test", "-t", "not @upgrade"], &against[..]].concat());
-        printed.assert(0, &["6 passed, 0 failed, 0 skipped"]);
+        printed.assert(0, &["7 passed, 0 failed, 0 skipped"]);
     }
     trellis.ok(&["down"]);
     up.wait();

@@ -5,7 +5,7 @@ use reqwest::{
     header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
-use trellis_requests::{Escape, FORM, Filled, HTTP, JSON, METRICS, Request, RequestKind, data};
+use trellis_requests::{Escape, FORM, Filled, HTTP, JSON, METRICS, Protocol, Request, RequestKind, data, grpc};
 use url::{Url, form_urlencoded};
 
 use super::{NodeClient, RequestError};
@@ -28,7 +28,9 @@ impl NodeClient {
             unreachable!("the caller runs commands")
         };
         let port = if request.finds_metrics_port {
-            self.metrics_port()
+            self.port_or_http(METRICS)
+        } else if port == grpc::PORT && request.protocol == Protocol::Grpc {
+            self.port_or_http(grpc::PORT)
         } else {
             port
         };
@@ -110,9 +112,9 @@ impl NodeClient {
     }
 
     /// An external node may be known by its port `http` alone.
-    fn metrics_port(&self) -> &'static str {
-        match self.node.endpoint(METRICS) {
-            Some(port) if port.url().expose().scheme() != "udp" => METRICS,
+    fn port_or_http(&self, name: &'static str) -> &'static str {
+        match self.node.endpoint(name) {
+            Some(port) if port.url().expose().scheme() != "udp" => name,
             _ => HTTP,
         }
     }

@@ -1,0 +1,157 @@
+//! Requests of the form `grpc SERVICE/METHOD`.
+
+mod server;
+
+use std::fs;
+
+use test_support::machine::{has_etcd, has_namespaces};
+
+use super::{assert_steps, messages::steps_of, trellis, with_file};
+
+const FILE: &str = r#"image = 'none'
+ports.grpc = 80
+ready = ['grpc test.Echo/Say']
+watch.note = { request = "grpc test.Echo/Say", body = '{"orderId": 7}' }
+requests.follow = { request = "grpc test.Echo/Follow", body = '{"text": "{{ user }}"}' }
+phrases."{user:word} listens" = ["I send follow to WEB"]
+phrases."{user:word} has heard {text:word}" = ["WEB answers follow with /0/text = {text} within 30 seconds"]
+"#;
+const PASSED: &[&str] = &["1 passed"];
+const MISTAKE: &str = "kind: mistake";
+const INCONCLUSIVE: &str = "kind: inconclusive";
+
+#[track_caller]
+fn check_with(file: &str, has_reflection: bool, steps: &[&str], code: i32, parts: &[&str]) {
+    let address = server::start(has_reflection);
+    let text = format!(
+        "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready{}",
+        steps_of(steps)
+    );
+    assert_steps(&with_file(file), &text, code, parts);
+}
+
+#[track_caller]
+fn check(steps: &[&str], code: i32, parts: &[&str]) {
+    check_with(FILE, true, steps, code, parts);
+}
+
+fn with_protos() -> String {
+    format!("protos = ['{}/echo.proto']\n{FILE}", server::FOLDER)
+}
+
+#[test]
+fn a_call_has_json_metadata_and_a_status_with_either_schema() {
+    let steps = [
+        "requests carry these headers:\n| header | value |\n| User | ann |",
+        r#"SEND grpc test.Echo/Say: {"order_id": 9007199254740993}"#,
+        r#"the answer has / = {"text": "", "orderId": "9007199254740993", "paid": false}"#,
+        "the answer has /orderId > 9007199254740992",
+        "the answer has headers/user = ann",
+        "the answer has status = OK",
+        "I send grpc test.Echo/Fail to WEB, expecting NOT_FOUND",
+        r#"the answer has /message = "no such order""#,
+        "the answer has status = 5",
+        "the answer has status != ABORTED",
+        "I send grpc test.Echo/Refuse to WEB, expecting 5",
+        "WEB answers grpc test.Echo/Fail with NOT_FOUND within 30 seconds",
+        "every node has note/orderId = 7 within 30 seconds",
+        "I begin sending grpc test.Echo/Say to WEB",
+        "the answer arrives within 30 seconds, expecting OK",
+        "I keep sending grpc test.Echo/Say 20 times a second:\n\"\"\"\n{\"orderId\": {{ sequence }}}\n\"\"\"",
+        "no request has failed",
+    ];
+    check(&steps, 0, PASSED);
+    check_with(&with_protos(), false, &steps, 0, PASSED);
+}
+
+#[test]
+fn each_shape_of_a_streaming_method_is_a_stream() {
+    let steps = [
+        r#"SEND grpc test.Echo/Chat: {"text": "a"}"#,
+        r#"SEND grpc test.Echo/Chat: {"text": "b"}"#,
+        r#"WEB answers grpc test.Echo/Chat with `map(.text)` = ["a", "b"] within 30 seconds"#,
+        "for 300 ms, WEB answers grpc test.Echo/Chat with `length` = 2",
+        r#"SEND grpc test.Echo/List: {"paid": true}"#,
+        "WEB answers grpc test.Echo/List with /0/paid = true within 30 seconds",
+        r#"SEND grpc test.Echo/Last: {"text": "first"}"#,
+        r#"SEND grpc test.Echo/Last: {"text": "last"}"#,
+        "I close grpc test.Echo/Last to WEB",
+        r#"the answer has `map(.text)` = ["last"]"#,
+        "ann listens",
+        "bob listens",
+        "ann has heard ann",
+        "bob has heard bob",
+    ];
+    check(&steps, 0, PASSED);
+}
+
+#[test]
+fn only_a_status_of_the_node_is_an_answer() {
+    let fail = "I send grpc test.Echo/Fail to WEB";
+    for steps in [
+        &[fail][..],
+        &["I send grpc test.Echo/Refuse to WEB"],
+        &["I send grpc test.Echo/Fail to WEB, expecting ABORTED"],
+    ] {
+        check(steps, 1, &["NOT_FOUND", "no such order", "kind: violation"]);
+    }
+    let expected = format!("{fail}, expecting 5");
+    for (steps, reason) in [
+        (&["I send grpc test.Echo/Cut to WEB, expecting OK or UNKNOWN"][..], "status"),
+        (&[&expected, "the answer has status != NOTFOUND"], "NOTFOUND"),
+        (&["WEB answers grpc test.Echo/List with /1 within 1 hour"], "has ended it with 0"),
+    ] {
+        check(steps, 1, &[reason, INCONCLUSIVE]);
+    }
+}
+
+#[test]
+fn a_call_that_does_not_fit_its_schema_is_a_mistake() {
+    let follow = r#"SEND grpc test.Echo/Follow: {"text": "a"}"#;
+    for (steps, reason) in [
+        (&["I send grpc test.Echo/Sai to WEB"][..], "Say"),
+        (&["I send grpc Echo/Say to WEB"], "test.Echo"),
+        (&[r#"SEND grpc test.Echo/Say: {"txt": 1}"#], "its fields: text, orderId"),
+        (&["I send grpc test.Echo/Chat to WEB", r#"SEND grpc test.Echo/Chat: {"txt": 1}"#], "is no test.Note"),
+        (&[follow, follow, "SEND grpc test.Echo/Follow: {}"], "only one message"),
+        (&["I keep sending grpc test.Echo/Chat 5 times a second"], "it is a stream"),
+        (&["WEB answers grpc test.Echo/Say with 200 within 5 seconds"], "no status 200"),
+        (&["I send GET / to WEB, expecting OK"], "write a number"),
+    ] {
+        check(steps, 1, &[reason, MISTAKE]);
+    }
+    let unprobed = FILE.replace("'grpc test.Echo/Say']", "'tcp grpc']");
+    let say = ["I send grpc test.Echo/Say to WEB"];
+    check_with(&unprobed, false, &say, 1, &["`protos`", MISTAKE]);
+}
+
+#[test]
+fn the_check_finds_mistakes_in_protos_and_in_arguments() {
+    let unknown = ["I send grpc test.Echo/Sai to WEB"];
+    check_with(&with_protos(), false, &unknown, 2, &["no method Sai"]);
+    let missing = format!("protos = ['shop.proto']\n{FILE}");
+    check_with(&missing, false, &[], 2, &["shop.proto"]);
+    let recorded = [
+        "I send grpc test.Echo/Say to WEB",
+        r#"I record /text of the answer as "user""#,
+        "ann listens",
+    ];
+    check(&recorded, 2, &["could be the argument or the recorded value"]);
+    let outside = ["ann listens", "I send follow to WEB"];
+    check(&outside, 2, &["\"user\""]);
+}
+
+#[test]
+fn etcd_is_linearizable_and_its_watch_misses_nothing() {
+    if !has_etcd() || !has_namespaces() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "etcd"]);
+    for (name, folder) in [("etcd.proto", "apps"), ("etcd-grpc.toml", "apps"), ("etcd.feature", "features")] {
+        let text = fs::read_to_string(format!("{}/{name}", server::FOLDER)).unwrap();
+        trellis.write(&format!("{folder}/{name}"), &text);
+    }
+    let run = trellis.call(&["test", "--app", "etcd-grpc", "--concurrency", "1"]);
+    run.assert(0, &["3 passed"]);
+}
