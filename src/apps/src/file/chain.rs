@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use trellis_domain::KindName;
 use trellis_requests::Request;
 
 use crate::file::AppFile;
@@ -47,6 +48,12 @@ pub(crate) enum Steady {
 }
 
 impl AppFile {
+    /// Whether the chain steps leave out the nodes of `kind`, because they lack the port of `[chain]`.
+    pub fn is_beside_chain(&self, kind: Option<&KindName>) -> bool {
+        let of_kind = self.with_kinds().find(|(it, _)| *it == kind);
+        self.chain.is_some() && of_kind.is_some_and(|(_, it)| it.chain.is_none())
+    }
+
     /// Its `[chain]` table.
     pub fn chain(&self) -> Option<&Arc<ChainTable>> {
         self.chain.as_ref()

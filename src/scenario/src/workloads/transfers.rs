@@ -102,7 +102,8 @@ impl Transfers {
     }
 
     async fn wallets(&self, context: &Context) -> StepResult<Vec<WalletView>> {
-        let (chain, nodes) = (context.chain()?, context.cluster.running());
+        let chain = context.chain()?;
+        let nodes = chain.running();
         let mut wallets = Vec::new();
         for (index, home) in (1..=self.wallets).zip(nodes.iter().cycle()) {
             let wallet = NamedWallet {

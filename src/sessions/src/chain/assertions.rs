@@ -67,7 +67,7 @@ impl ChainSession {
         };
         let reached = self.reach(stall, witnesses.needs(), goal, within, &mut is_reached);
         let last = reached.await?;
-        witnesses.evidence(&tally, &last, self.cluster())
+        witnesses.evidence(&tally, &last, self)
     }
 
     /// Checks the view of one new poll, which the `witnesses` must answer. `problem` says why the claim is not true in it.
@@ -92,7 +92,7 @@ impl ChainSession {
             return Err(StepError::of(kind, format!("{problem}\n{seen}")));
         }
         tally.count(answering(&view));
-        witnesses.evidence(&tally, &view, self.cluster())
+        witnesses.evidence(&tally, &view, self)
     }
 
     /// Waits until `predicate` holds for all `wallets` in one view. `stall` is as for [`ChainSession::confirm_unless`].

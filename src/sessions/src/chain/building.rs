@@ -178,7 +178,7 @@ impl ChainSession {
         within: Duration,
         built: &mut Vec<TxId>,
     ) -> StepResult<usize> {
-        let nodes = self.cluster().running();
+        let nodes = self.running();
         let outputs = |index: usize| [(wallet.owner.clone(), value.saturating_add(index as u64))];
         let (largest, gateway) = (outputs(nodes.len()), self.gateway(wallet)?);
         let fee = self

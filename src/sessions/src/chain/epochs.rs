@@ -109,7 +109,8 @@ impl ChainClock<'_> {
         let mut evidence = tally.evidence(asked.iter().map(|node| (node.as_str(), true)))?;
         for node in self.chain.cluster().inventory().snapshot().nodes() {
             if self.node.is_none() && !asked.contains(node.name()) {
-                evidence = evidence.leaving_out(node.name().as_str(), &node.state);
+                evidence = evidence
+                    .leaving_out(node.name().as_str(), self.chain.reason_to_leave_out(node));
             }
         }
         Ok(evidence)
@@ -122,6 +123,7 @@ impl ChainClock<'_> {
         let nodes = self.chain.cluster().inventory().snapshot();
         let expected = nodes
             .nodes()
+            .filter(|it| self.chain.deployment().serves(it))
             .filter(|it| it.state.is_running() || it.state == NodeState::Unreachable);
         expected.map(|it| it.name().clone()).collect()
     }

@@ -250,7 +250,17 @@ impl ChainDeployment for FileChain {
     }
 
     fn source(&self, node: &NodeHandle) -> StepResult<Arc<dyn ChainSource>> {
+        if !self.serves(node) {
+            return Err(StepError::mistake(format!(
+                "{} serves no chain",
+                node.name()
+            )));
+        }
         Ok(Arc::new(self.source_of(node)))
+    }
+
+    fn serves(&self, node: &NodeHandle) -> bool {
+        !self.app.file().is_beside_chain(node.kind.as_ref())
     }
 
     fn observer(&self, _: &str) -> ChainObserverConfig {

@@ -79,7 +79,7 @@ impl ChainSession {
     /// The running managed nodes whose silence no fault explains.
     fn answerable_nodes(&self) -> BTreeSet<NodeName> {
         let excused = self.cluster().excuses();
-        let running = self.cluster().running().into_iter();
+        let running = self.running().into_iter();
         let names = running
             .filter(NodeHandle::is_managed)
             .map(|it| it.name().clone());
@@ -93,7 +93,7 @@ impl ChainSession {
     pub async fn check_finality(&self) -> Vec<String> {
         let mut unchecked = Vec::new();
         for _ in 0..LAST_POLLS_MAX {
-            if self.cluster().running().is_empty() {
+            if self.running().is_empty() {
                 break;
             }
             let Ok(view) = self.now().await else {

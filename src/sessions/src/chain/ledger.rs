@@ -167,7 +167,7 @@ impl ChainSession {
 
     /// The running managed nodes whose data no step has replaced or damaged.
     fn intact_nodes(&self) -> BTreeSet<String> {
-        let running = self.cluster().running().into_iter();
+        let running = self.running().into_iter();
         let managed = running.filter(NodeHandle::is_managed);
         let is_intact = |node: &String| {
             let mut done = self.cluster().journal().operations_on(node).into_iter();
@@ -183,7 +183,7 @@ impl ChainSession {
         if self.state().has_refusals || timeline.open().any(|it| it.kind.is_of_links()) {
             return nodes;
         }
-        for node in self.cluster().running() {
+        for node in self.running() {
             let Ok(source) = self.source(&node) else {
                 continue;
             };

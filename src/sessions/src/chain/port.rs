@@ -127,6 +127,12 @@ pub trait ChainDeployment: Send + Sync + 'static {
     /// A node without the necessary endpoints.
     fn source(&self, node: &NodeHandle) -> StepResult<Arc<dyn ChainSource>>;
 
+    /// Whether `node` keeps the chain. A signer or a relayer does not, and the chain steps leave it out.
+    fn serves(&self, node: &NodeHandle) -> bool {
+        let _ = node;
+        true
+    }
+
     /// The configuration of the observer. `network` is that of the cluster.
     fn observer(&self, network: &str) -> ChainObserverConfig;
 

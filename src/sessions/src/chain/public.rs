@@ -76,7 +76,10 @@ impl ChainSession {
     pub fn followers(&self) -> Vec<NodeHandle> {
         let nodes = self.cluster().inventory().snapshot();
         let peers = self.comparison().peers.lock();
-        followers(&nodes, &peers.listed).cloned().collect()
+        followers(&nodes, &peers.listed)
+            .filter(|it| self.deployment().serves(it))
+            .cloned()
+            .collect()
     }
 }
 

@@ -172,7 +172,7 @@ impl<'a> Sought<'a> {
             .map(|it| format!("{}\"", it.trim_start_matches("0x")));
         let spelt = spelt.filter(|it| it.len() > DISTINCT_BYTES_MIN);
         let mut blocks = BTreeMap::new();
-        for node in self.chain.cluster().running() {
+        for node in self.chain.running() {
             let source = self.chain.source(&node).ok()?;
             for entry in view.blocks_of(node.name().as_str()) {
                 blocks.insert(entry.block_ref(), source.clone());

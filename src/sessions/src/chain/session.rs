@@ -163,6 +163,21 @@ impl ChainSession {
         &self.0.cluster
     }
 
+    /// The running nodes that keep the chain.
+    pub fn running(&self) -> Vec<NodeHandle> {
+        let mut nodes = self.0.cluster.running();
+        nodes.retain(|it| self.0.deployment.serves(it));
+        nodes
+    }
+
+    /// Why a claim about all nodes has not asked `node`.
+    pub(super) fn reason_to_leave_out(&self, node: &NodeHandle) -> String {
+        if self.0.deployment.serves(node) {
+            return node.state.to_string();
+        }
+        "it serves no chain".to_owned()
+    }
+
     /// The options of its chain.
     pub fn options(&self) -> &ChainOptions {
         &self.0.options
@@ -229,7 +244,7 @@ impl ChainSession {
 
     /// Fails if a running node cannot be observed; a check of all nodes would skip it.
     pub fn check_all_observed(&self) -> StepResult {
-        for node in self.0.cluster.running() {
+        for node in self.running() {
             let source = self.source(&node).map(drop);
             source.map_err(|error| error.within(format!("cannot observe {}", node.name())))?;
         }
@@ -261,6 +276,7 @@ impl ChainSession {
             let name = node.name().as_str();
             let why = match &node.state {
                 _ if view.node(name).is_some_and(|node| node.observed) => continue,
+                _ if !self.0.deployment.serves(node) => continue,
                 NodeState::Unreachable => "unreachable since the cluster started",
                 state if state.is_running() => "not polled",
                 _ => continue,

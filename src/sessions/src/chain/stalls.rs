@@ -39,7 +39,7 @@ impl BlockStall {
         if !session.is_isolated() {
             return None;
         }
-        for node in session.cluster().running() {
+        for node in session.running() {
             let request = session.deployment().makes_blocks(&node);
             let answer = timeout(ANSWER_WITHIN, request).await;
             if !matches!(answer, Ok(Ok(false))) {

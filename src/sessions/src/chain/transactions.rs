@@ -79,7 +79,7 @@ impl ChainSession {
                 && !sent.signed.is_empty()
                 && !view.was_final(&sent.id)
         };
-        let Some(node) = self.cluster().running().into_iter().next() else {
+        let Some(node) = self.running().into_iter().next() else {
             return Ok(());
         };
         let source = self.source(&node)?;
@@ -148,7 +148,7 @@ impl ChainSession {
         if home.state.is_running() {
             return Ok(home);
         }
-        let running = self.cluster().running().into_iter();
+        let running = self.running().into_iter();
         let mut group =
             running.filter(|node| wallet.group.is_empty() || wallet.group.contains(node.name()));
         group.next().ok_or_else(|| {

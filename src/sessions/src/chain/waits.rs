@@ -239,7 +239,7 @@ impl ChainSession {
             .options()
             .nodes
             .len()
-            .div_ceil(self.cluster().running().len().max(1));
+            .div_ceil(self.running().len().max(1));
         let slowdown = u32::try_from(slowdown.max(1)).unwrap_or(u32::MAX);
         self.pace().map_or(least, |it| {
             it.limit(blocks).saturating_mul(slowdown).max(least)

@@ -2,8 +2,8 @@
 
 use trellis_chain::{ChainView, NodeView};
 use trellis_domain::{Evidence, NodeName};
-use trellis_runtime::Cluster;
 
+use super::ChainSession;
 use crate::{Needs, StepResult, tally::Tally};
 
 /// The nodes that must answer a poll before a claim is checked on its view.
@@ -48,16 +48,16 @@ impl Witnesses {
         &self,
         tally: &Tally,
         last: &ChainView,
-        cluster: &Cluster,
+        chain: &ChainSession,
     ) -> StepResult<Evidence> {
         let asked = last.nodes.values();
         let asked = asked.filter(|node| node.observed && self.include(&node.name));
         let mut evidence = tally.evidence(asked.map(|it| (&*it.name, it.is_running())))?;
-        for node in cluster.inventory().snapshot().nodes() {
+        for node in chain.cluster().inventory().snapshot().nodes() {
             let name = node.name().as_str();
             let was_asked = last.node(name).is_some_and(|node| node.observed);
             if !was_asked && self.include(name) {
-                evidence = evidence.leaving_out(name, &node.state);
+                evidence = evidence.leaving_out(name, chain.reason_to_leave_out(node));
             }
         }
         Ok(evidence)

@@ -29,6 +29,30 @@ fn has_anvil() -> bool {
 }
 
 #[test]
+fn the_chain_steps_leave_out_a_kind_that_serves_no_chain() {
+    if !has_anvil() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "anvil"]);
+    let file = "extends = 'ethereum.toml'\n[kinds.node]\n[kinds.signer]
+        program = 'sh'\nargs = ['-c', 'echo up; exec sleep 1000']\nports = {}\nready = ['log up']";
+    trellis.write("apps/mine.toml", file);
+    let mined = "Given the application is \"mine\"
+        And a cluster of 1 node and 1 signer nodes
+        When I mine 10 blocks on NODE_1";
+    let claims = format!(
+        "{mined}\nThen all nodes have at least 10 blocks and converged to within 0 blocks in 30 seconds
+        And all nodes share the same LIB at or above height 2 in 30 seconds"
+    );
+    assert_steps(&trellis, &claims, 0, &["1 passed"]);
+    let events = fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson"));
+    assert!(events.unwrap().contains("it serves no chain"));
+    let of_signer = format!("{mined}\nThen NODE_2 is at height 5 in 3 seconds");
+    assert_steps(&trellis, &of_signer, 2, &["NODE_2 serves no chain"]);
+}
+
+#[test]
 fn new_heads_arrive_over_a_websocket() {
     if !has_anvil() {
         return;

@@ -263,7 +263,7 @@ async fn leaves_alone(
 ) -> Verdict {
     let name = world.resolve(&node).await?;
     let chain = world.chain()?;
-    let running = chain.cluster().running();
+    let running = chain.running();
     if running.len() < 2 || running.iter().all(|it| *it.name() != name) {
         return Err(StepError::inconclusive(format!(
             "cannot compare {name} with the other nodes, unless it and at least one other node are running"

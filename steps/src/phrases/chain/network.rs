@@ -338,7 +338,7 @@ async fn query_info(world: &mut TrellisWorld) -> StepResult {
     chain.check_all_observed()?;
     let view = chain.now().await?;
     let mut text = describe_chain(&view);
-    for node in chain.cluster().running() {
+    for node in chain.running() {
         let info = chain.deployment().chain_info(&node);
         let info = world.interruptible(info).await??;
         write!(text, "\n  {} reports {info}", node.name())?;

@@ -272,7 +272,7 @@ async fn start_with_wallets(world: &mut TrellisWorld, step: &Step) -> StepResult
 async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let names = node_names(step).map_err(StepError::mistake)?;
     let chain = world.chain()?;
-    let running = chain.cluster().running();
+    let running = chain.running();
     let (ones, others): (Vec<NodeHandle>, Vec<NodeHandle>) = running
         .into_iter()
         .partition(|node| names.contains(node.name()));
@@ -307,7 +307,7 @@ async fn split(world: &mut TrellisWorld, step: &Step) -> StepResult {
 async fn join_again(world: &mut TrellisWorld) -> StepResult {
     let chain = world.chain()?;
     chain.note_refusals(false);
-    for node in chain.cluster().running() {
+    for node in chain.running() {
         let acceptance = chain.deployment().refuse_peers(&node, &[]);
         change_peers(
             world,

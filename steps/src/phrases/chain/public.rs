@@ -111,7 +111,11 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     options.existing_deployment = deployment.shared_settings(cluster.id());
     // The shared settings contain them.
     options.deployment_overrides.clear();
-    for node in cluster.running() {
+    for node in cluster
+        .running()
+        .into_iter()
+        .filter(|it| deployment.serves(it))
+    {
         options.initial_peers.push(deployment.peer_address(&node)?);
     }
     Ok(())

@@ -29,6 +29,9 @@ impl RawFile {
             .retain(|request| !own.after_start.is_empty() || fits(request));
         self.checks
             .retain(|name, request| own.checks.contains_key(name) || fits(request));
+        if self.chain.take_if(|it| !fits(&it.get_ref().head)).is_some() {
+            self.chain_driver = None;
+        }
         self.release
             .take_if(|request| own.release.is_none() && !fits(request));
     }

@@ -10,7 +10,7 @@ use trellis_watch::Quantifier;
 
 use super::Planner;
 use crate::{
-    phrase::{KindEffect, KindList, KindRef, NodeRef, RoleRef},
+    phrase::{CHAIN, KindEffect, KindList, KindRef, NodeRef, RoleRef},
     world::Definition,
 };
 
@@ -30,11 +30,30 @@ impl Planner<'_> {
                         .collect()
                 }
                 "nodes" => Quantifier::split_kind(value).1.into_iter().collect(),
+                "node" if phrase.is_assertion && phrase.subjects().contains(&CHAIN) => {
+                    self.require_chain_of(value, step);
+                    Vec::new()
+                }
                 _ => Vec::new(),
             };
             for kind in kinds {
                 self.use_kind(&kind, step);
             }
+        }
+    }
+
+    /// Refuses a claim about the chain of a `node` whose kind has none.
+    fn require_chain_of(&mut self, node: &str, step: &Step) {
+        let Ok(NodeRef::Named(name)) = node.parse() else {
+            return;
+        };
+        let kind = self.kinds.get(&name).cloned().flatten();
+        if let Some((file, kind)) = self.app_file().zip(kind)
+            && file.is_beside_chain(Some(&kind))
+        {
+            let message =
+                format!("{name} serves no chain, since the kind {kind} lacks the port of [chain]");
+            self.problem(step, message, None);
         }
     }
 

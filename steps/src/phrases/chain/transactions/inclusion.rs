@@ -358,7 +358,7 @@ async fn require_mempools(
         return waited;
     };
     let mut unread = None;
-    for node in chain.cluster().running() {
+    for node in chain.running() {
         match seen
             .snapshot
             .node(node.name().as_str())
