@@ -71,6 +71,8 @@ pub(crate) struct Disk {
     writes: Writes,
     /// The files that have had a shared mapping.
     mapped: HashSet<FileId>,
+    /// Whether one of them could be written through it.
+    pub(crate) has_writable_mapping: bool,
     /// The files with the output of the node.
     outputs: HashSet<FileId>,
     /// Why the log may lack a sync.
@@ -100,6 +102,7 @@ impl Disk {
             next_writeback: Instant::now(),
             writes: Writes::default(),
             mapped: HashSet::new(),
+            has_writable_mapping: false,
             outputs: HashSet::new(),
             doubt: None,
         }

@@ -220,6 +220,7 @@ impl Recorder {
 
         let current = self.current.as_mut().expect("it was there above");
         current.saving += since.elapsed();
+        current.result.has_mapping |= disk.has_writable_mapping;
         match states {
             Ok(states) => current.result.moments.push(Moment {
                 call: sample.call.clone(),

@@ -39,6 +39,9 @@ pub struct Recorded {
     pub total_calls: u64,
     /// Those of them that it has not left out.
     pub sampled_calls: u64,
+    /// Whether a file was mapped for writing. A store to it is no call.
+    #[serde(default)]
+    pub has_mapping: bool,
     /// For a command, the first paths that it has changed outside its folder.
     pub outside: BTreeSet<PathBuf>,
     /// For a command, a folder outside from which it has tried to move a file in.

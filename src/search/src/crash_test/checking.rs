@@ -141,6 +141,9 @@ impl<'a> Checking<'a> {
         }
         let obstacle = self.program.recorded.obstacle.as_ref();
         let is_untried = |it: &Case| !progress.faults.contains(&it.fault());
+        // Unlike a kill at a call, a power loss leaves some of the pages that were stored to.
+        let misses_stores =
+            self.program.recorded.has_mapping && !self.test.faults.contains(&Fault::PowerLosses);
         let reason = match (obstacle, progress.unknown.first()) {
             (Some(obstacle), _) => format!("not all states could be saved: {obstacle}"),
             (_, Some(reason)) => {
@@ -148,6 +151,9 @@ impl<'a> Checking<'a> {
                 format!("{count} without a result; after {reason}")
             }
             _ if self.cases.is_empty() => "none of these faults can meet its file calls".to_owned(),
+            _ if misses_stores && self.test.faults.contains(&Fault::Kills) => {
+                "the program stores to a mapped file, and no state lies between two stores; add power-losses to --faults".to_owned()
+            }
             _ if progress.judged * 100 < self.cases.len() || self.cases.iter().any(is_untried) => {
                 "the time was too short to check 1 % of the states, and one of each fault; raise --for"
                     .to_owned()

@@ -75,7 +75,10 @@ impl Disk {
                 let writes = u64::from(matches!(resize, Resize::Extents));
                 self.note_call(inode.id, resize.growth(inode.size), writes);
             }
-            Action::Map(files) => self.mapped.extend(files),
+            Action::Map(files) => {
+                self.has_writable_mapping |= !files.is_empty();
+                self.mapped.extend(files);
+            }
             Action::MapReadOnly(file) => self.mapped.extend([file]),
             _ => {}
         }

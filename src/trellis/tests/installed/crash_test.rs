@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
 
 use test_support::{
-    machine::has_namespaces,
+    machine::{has, has_namespaces},
     trellis_command::{Printed, TrellisCommand},
 };
 
@@ -164,6 +164,17 @@ fn a_test_that_could_prove_nothing_ends_with_the_reason() {
 }
 
 #[test]
+fn kills_alone_give_no_pass_to_stores_through_a_mapping() {
+    let has_python = has(&["python3", "--version"], "apt-get install python3");
+    let Some(trellis) = project().filter(|_| has_python) else {
+        return;
+    };
+    let script = r#"python3 -c 'import mmap; file = open("settings", "r+b"); pages = mmap.mmap(file.fileno(), 0); pages[0] = 0; pages[:3] = b"tan"; pages.flush()'"#;
+    let options = ["--faults=kills", "--check=grep -qxE 'red|tan' settings"];
+    crash_test(&trellis, &options, script).assert(2, &["stores to a mapped file"]);
+}
+
+#[test]
 fn an_ignored_error_of_the_disk_is_found() {
     let Some(trellis) = project() else { return };
     let options = ["--faults", "failing-disks", "--check", CHECK];
@@ -211,7 +222,12 @@ fn an_interrupt_ends_the_program_and_leaves_no_copy() {
 #[test]
 fn a_file_with_a_request_and_a_check_needs_no_client() {
     let Some(trellis) = project() else { return };
-    trellis.write("apps/check.sh", &format!("cd data\n{CHECK}"));
+    let knows_request =
+        r#"[ "$TRELLIS_SUCCEEDED" = 0 ] || [ "$TRELLIS_REQUEST" = save ] || exit 4"#;
+    trellis.write(
+        "apps/check.sh",
+        &format!("cd data\n{CHECK}\n{knows_request}"),
+    );
     let search = |script: &str| {
         let file = format!(
             "init = [\"run sh -c 'echo red > $0/settings' {{{{ node.data }}}}\"]
@@ -229,6 +245,13 @@ fn a_file_with_a_request_and_a_check_needs_no_client() {
         ])
     };
     search(SAFE).assert(0, &["no failure"]);
+    let file = fs::read_to_string(trellis.path("apps/tool.toml")).unwrap();
+    trellis.write(
+        "apps/tool.toml",
+        &file.replace("'kills'", "'kills', 'failing disks'"),
+    );
+    let refused = trellis.call(&["explore", "--app=tool"]);
+    refused.assert(2, &["crash-test --faults failing-disks"]);
     search(SYNCS_FILE).assert(1, &["A crash after save", "no colour"]);
 
     let locked = search(&format!(
