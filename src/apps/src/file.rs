@@ -9,6 +9,7 @@ pub(crate) mod keys;
 pub(crate) mod kinds;
 pub(crate) mod lookup;
 mod named;
+mod overrides;
 pub(crate) mod phrases;
 pub(crate) mod placement;
 mod project;
@@ -284,10 +285,7 @@ impl AppFile {
     /// The variables of all templates: `values`, `secrets` and `app`.
     /// `replaced` overrides the values of the file, but not those of the node.
     pub(crate) fn variables(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
-        let mut values = self.values.clone();
-        values.extend(replaced.clone());
-        let own = node.and_then(|node| self.node_values.get(node));
-        values.extend(own.cloned().unwrap_or_default());
+        let values = self.values_of(node, replaced);
         let secrets = self.secrets.iter().filter_map(|(name, variable)| {
             Some((name.clone(), Value::from(process_variable(variable)?)))
         });
@@ -297,6 +295,15 @@ impl AppFile {
             ("secrets".to_owned(), Value::from(secrets)),
             ("app".to_owned(), variables::of_app(&self.folder)),
         ])
+    }
+
+    /// The variable `values` among those.
+    pub(crate) fn values_of(&self, node: Option<&NodeName>, replaced: &Variables) -> Variables {
+        let mut values = self.values.clone();
+        values.extend(replaced.clone());
+        let own = node.and_then(|node| self.node_values.get(node));
+        values.extend(own.cloned().unwrap_or_default());
+        values
     }
 
     /// Refuses an entry of `[nodes]` that is a misspelling of `node`, which would not get its values.

@@ -383,7 +383,7 @@ impl Fleet {
         self.registry.files(&self.node_files, &self.record(node)?)
     }
 
-    /// Adds configuration overrides to a node; [`Fleet::configure`] writes them.
+    /// Adds configuration overrides to a node; [`Fleet::configure`] writes them. Returns the data files that it had before.
     ///
     /// # Errors
     /// An invalid override. Then none of them is kept.
@@ -391,13 +391,14 @@ impl Fleet {
         &self,
         node: &NodeName,
         overrides: &BTreeMap<String, String>,
-    ) -> Result<(), BootstrapError> {
+    ) -> Result<Vec<ArtifactFile>, BootstrapError> {
         let _change = self.change();
         let mut record = self.record(node)?;
         record.spec.overrides.extend(overrides.clone());
+        let written = self.data_files(node)?;
         self.registry.files(&self.node_files, &record)?;
         self.register(record);
-        Ok(())
+        Ok(written)
     }
 
     /// Sets the peers of a stopped node, for its next start.

@@ -7,8 +7,8 @@ use parking_lot::{Mutex, MutexGuard};
 use trellis_domain::{ManagedNode, NodeName};
 
 use crate::{
-    Application, BootstrapError, NodePlan, PatchError, PeerPlan, Provisioning, apply_overrides,
-    peers::seeds,
+    Application, BootstrapError, DynError, NodePlan, PatchError, PeerPlan, Provisioning,
+    apply_overrides, peers::seeds,
 };
 
 /// The registration of a node, with all data for its own files and those of its peers.
@@ -74,6 +74,27 @@ impl NodeFiles {
         of_kind.or_else(|| self.app.config_artifact().map(str::to_owned))
     }
 
+    /// Gives the application the overrides of `node` that name its values, and returns the others.
+    pub(crate) fn set_values(
+        &self,
+        node: &NodeRecord,
+    ) -> Result<BTreeMap<String, String>, BootstrapError> {
+        let mut overrides = node.spec.overrides.clone();
+        if let Some(provisioning) = &self.provisioning {
+            let taken = provisioning.take_values(&node.plan.name, &mut overrides);
+            taken.map_err(|source| self.failure(node, source))?;
+        }
+        Ok(overrides)
+    }
+
+    fn failure(&self, node: &NodeRecord, source: DynError) -> BootstrapError {
+        BootstrapError::Artifacts {
+            app: self.app.name().to_string(),
+            node: node.plan.name.clone(),
+            source,
+        }
+    }
+
     fn patch(
         &self,
         node: &NodeName,
@@ -106,21 +127,16 @@ impl Deployment for NodeFiles {
     ) -> Result<Vec<ArtifactFile>, BootstrapError> {
         let name = &node.plan.name;
         let peers = self.peers(node, nodes);
-        let mut files =
-            self.app
-                .artifacts(&node.plan, &peers)
-                .map_err(|source| BootstrapError::Artifacts {
-                    app: self.app.name().to_string(),
-                    node: name.clone(),
-                    source,
-                })?;
+        let overrides = self.set_values(node)?;
+        let files = self.app.artifacts(&node.plan, &peers);
+        let mut files = files.map_err(|source| self.failure(node, source))?;
         for migrated in &node.migrated {
             if let Some(file) = files.iter_mut().find(|it| it.path == migrated.path) {
                 file.content.clone_from(&migrated.content);
             }
         }
-        if !node.spec.overrides.is_empty() {
-            self.patch(name, &mut files, &node.spec.overrides)
+        if !overrides.is_empty() {
+            self.patch(name, &mut files, &overrides)
                 .map_err(|source| BootstrapError::Patch {
                     node: name.clone(),
                     source,

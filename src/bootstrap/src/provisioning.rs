@@ -1,5 +1,6 @@
 //! The port to applications whose nodes need more than a command and files: kinds, initialisation, and the setup of the cluster.
 
+use std::collections::BTreeMap;
 use std::{path::PathBuf, sync::atomic::AtomicU64, time::Duration};
 
 use trellis_domain::{KindName, NodeHandle, NodeName};
@@ -23,6 +24,16 @@ pub trait Provisioning: Send + Sync + 'static {
 
     /// The properties of `node` that depend on its kind.
     fn profile(&self, node: &NodeName) -> NodeProfile;
+
+    /// Takes those of the `overrides` of `node` that change its templates instead of a file. They replace any earlier ones.
+    ///
+    /// # Errors
+    /// A value of another type.
+    fn take_values(
+        &self,
+        node: &NodeName,
+        overrides: &mut BTreeMap<String, String>,
+    ) -> Result<(), DynError>;
 
     /// The time that one probe may take, if the default is too short.
     fn probe_within(&self) -> Option<Duration>;

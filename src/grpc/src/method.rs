@@ -213,12 +213,14 @@ fn parts_of(
 }
 
 /// The standard mapping, but with the fields that have their default, so that a condition can find a 0.
+///
+/// Large integers stay numbers, since jq takes any string for greater than any number.
 fn json_of(message: &DynamicMessage) -> serde_json::Result<String> {
+    let options = SerializeOptions::new()
+        .skip_default_fields(false)
+        .stringify_64_bit_integers(false);
     let mut text = serde_json::Serializer::new(Vec::new());
-    message.serialize_with_options(
-        &mut text,
-        &SerializeOptions::new().skip_default_fields(false),
-    )?;
+    message.serialize_with_options(&mut text, &options)?;
     Ok(String::from_utf8(text.into_inner()).expect("JSON is UTF-8"))
 }
 

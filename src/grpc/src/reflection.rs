@@ -129,6 +129,7 @@ async fn ask(channel: &mut Channel, question: Question) -> Result<Reply, Request
         match channel.unary(path, question.encode_to_vec().into()).await? {
             Ok(response) => return Reply::decode(response.into_inner()).map_err(unusable),
             Err(status) if status.code() == Code::Unimplemented => {}
+            Err(status) if status.code() == Code::NotFound => return Ok(Reply::default()),
             Err(status) => {
                 return Err(RequestError::Unknown(format!(
                     "the node has refused to describe its services, with {}: {}; {ADVICE}",

@@ -123,10 +123,7 @@ impl Cluster {
     /// See [`Cluster::stop`] and [`Cluster::start`].
     pub async fn restart(&self, name: &NodeName) -> Result<NodeHandle, OperationError> {
         let permit = self.permit(name, Operation::Restart)?;
-        if !permit.node().state.is_down() {
-            self.stop(name).await?;
-            self.timeline().explain_downtime(name, "restart");
-        }
+        self.stop_for_restart(permit.node()).await?;
         Restart::of(self, &permit).run().await
     }
 
@@ -143,11 +140,22 @@ impl Cluster {
         self.permit(name, Operation::Restart)?;
         let fleet = self.fleet(&permit)?;
         let failed = OperationError::bootstrap(Operation::PatchConfig, name);
-        fleet
+        let written = fleet
             .override_config(permit.name(), overrides)
             .map_err(failed)?;
         fleet.configure(permit.name()).await.map_err(failed)?;
+        self.stop_for_restart(permit.node()).await?;
+        let data = fleet.write_data(permit.name(), &written);
+        data.await.map_err(failed)?;
         self.restart(name).await
+    }
+
+    async fn stop_for_restart(&self, node: &NodeHandle) -> Result<(), OperationError> {
+        if !node.state.is_down() {
+            self.stop(node.name()).await?;
+            self.timeline().explain_downtime(node.name(), "restart");
+        }
+        Ok(())
     }
 
     /// Runs `operation` on several nodes concurrently and waits for all.

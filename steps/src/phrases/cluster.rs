@@ -8,9 +8,9 @@ use trellis_harness::{
     phrase::{
         Count, Declaration,
         Effect::{Capacity, Configures, Describes, Founds, Overrides, Uses},
-        NodeRef, Topic, Within, already_in_cluster, parsed, require,
+        NodeRef, Template, Topic, Within, already_in_cluster, parsed, require,
     },
-    world::{Draft, TrellisWorld, Verdict, describe_nodes},
+    world::{Draft, TrellisWorld, Verdict, describe_nodes, names::ValueState},
 };
 use trellis_macros::phrase;
 use trellis_runtime::Cluster;
@@ -66,7 +66,8 @@ fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
 }
 
 /// Changes a setting in the configuration of every node that joins from now on.
-/// The first argument is a dotted path, and the second is a YAML value.
+/// The first argument is a dotted path, and the second is a YAML value, which may use recorded values.
+/// A path such as `values.trust_hash` changes that entry of the application file, and so any file or flag that uses it.
 /// Existing nodes keep their configuration.
 /// If the path is unknown, Trellis refuses it and suggests the nearest known path.
 ///
@@ -74,11 +75,13 @@ fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
 /// Given I have user config override "election-timeout" as "2000"
 /// And a cluster of 3 nodes
 /// ```
-#[phrase(effect = Overrides(None, path, value))]
+#[phrase(effect = Template::plain(&value), effect = Overrides(None, path, value))]
 #[given(expr = "I have user config override {string} as {string}")]
-fn override_all(world: &mut TrellisWorld, path: String, value: String) {
+fn override_all(world: &mut TrellisWorld, path: String, value: String) -> StepResult {
+    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
     // Allowed while the cluster runs, since it applies to later nodes.
     world.draft.overrides.insert(path, value);
+    Ok(())
 }
 
 /// Changes a setting in the configuration of one named node, before its first start.
@@ -91,6 +94,7 @@ fn override_all(world: &mut TrellisWorld, path: String, value: String) {
 /// ```
 #[phrase(
     effect = Configures(node.written_name()?),
+    effect = Template::plain(&value),
     effect = Overrides(node.name().cloned(), path, value)
 )]
 #[given(expr = "{node} has user config override {string} as {string}")]
@@ -107,6 +111,7 @@ fn override_one(
     {
         return Err(StepError::mistake(already_in_cluster(&name)));
     }
+    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
     world
         .draft
         .node_overrides

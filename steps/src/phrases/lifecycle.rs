@@ -13,9 +13,9 @@ use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
-        NodeRef, Reach, SnapshotEffect, Topic, Within, require,
+        NodeRef, Reach, SnapshotEffect, Template, Topic, Within, require,
     },
-    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
+    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes, names::ValueState},
 };
 use trellis_macros::phrase;
 use trellis_runtime::{Cluster, OperationError};
@@ -230,6 +230,7 @@ async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[phrase(
     reaches(Reach::Members),
     effect = Does(Operation::PatchConfig, node.clone()),
+    effect = Template::plain(&value),
     effect = Overrides(node.name().cloned(), path, value)
 )]
 #[when(expr = "I restart {node} with user config override {string} as {string}")]
@@ -240,6 +241,7 @@ async fn restart_with(
     value: String,
 ) -> StepResult {
     let name = world.resolve(&node).await?;
+    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
     let overrides = BTreeMap::from([(path, value)]);
     world
         .interruptible(world.cluster()?.restart_with(&name, &overrides))

@@ -124,7 +124,7 @@ impl RawFile {
         replace!(faults, membership, binding, chain, needs, tls, kinds, error);
         replace!(failover_within, redelivery_within, phrases, values, env);
         replace!(migrate, logs, chain_driver, after_start, checks, release);
-        replace!(promises, reset, ready_within);
+        replace!(promises, reset, ready_within, protos);
         file.inherit_keys(self, own, merged);
         file
     }

@@ -180,6 +180,14 @@ impl FileApp {
     fn variables(&self, node: &NodePlan, peers: &[PeerPlan], has_outputs: bool) -> Variables {
         let file = self.file_of(&node.name);
         let mut variables = file.variables(Some(&node.name), &self.values);
+        let overridden = self
+            .cluster
+            .with_node(&node.name, |it| it.overridden.clone());
+        if !overridden.is_empty() {
+            let mut values = file.values_of(Some(&node.name), &self.values);
+            values.extend(overridden);
+            variables.insert("values".to_owned(), values.into());
+        }
         // A borrowed node may be known by one of its ports only.
         let is_complete =
             |it: &&PeerPlan| it.index.is_some() || it.addresses.len() == node.ports.len();
@@ -268,7 +276,7 @@ impl Application for FileApp {
     fn capabilities(&self) -> CapabilitySet {
         let all: CapabilitySet = Capability::ALL.into_iter().collect();
         let mut files = self.file.with_kinds();
-        if files.any(|(_, file)| file.config_artifact().is_some()) {
+        if files.any(|(_, file)| file.takes_overrides()) {
             all
         } else {
             all.without(Capability::ConfigPatch)

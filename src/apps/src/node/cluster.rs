@@ -77,6 +77,8 @@ pub(crate) struct NodeState {
     pub(crate) traits: Traits,
     /// Its plan and the variables with which its files were last rendered; its command uses the same.
     pub(crate) configured: Option<(NodePlan, Variables)>,
+    /// The entries of `values` that its overrides replace.
+    pub(crate) overridden: Variables,
     /// Its variable `cfgsync`, if the cluster has such a server.
     pub(crate) cfgsync: Option<Value>,
     /// What the `confirm` of each declared fault gave before it was last injected.

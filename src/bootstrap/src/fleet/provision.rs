@@ -110,7 +110,11 @@ impl Fleet {
         record.migrated.clear();
         // The migration reads a file with the overrides. Applying them again would hide that it has lost one.
         if config.is_some_and(|it| self.profile(node).migrated_files.contains(&it)) {
-            record.spec.overrides.clear();
+            let of_file = self.node_files.set_values(&record).unwrap_or_default();
+            record
+                .spec
+                .overrides
+                .retain(|path, _| !of_file.contains_key(path));
         }
         record
     }
@@ -174,6 +178,7 @@ impl Fleet {
             self.control.configure(node, &self.files_of(node)?).await?;
         }
         let record = self.record(node)?;
+        self.node_files.set_values(&record)?;
         let peers = self.node_files.peers(&record, &self.registry.nodes());
         let runner = self.runner(node, "init.log");
         let done = provisioning.initialize(stage, &record.plan, &peers, &runner);
@@ -201,7 +206,10 @@ impl Fleet {
     }
 
     /// Writes the data files of a configured node, except those that are `written` already.
-    pub(super) async fn write_data(
+    ///
+    /// # Errors
+    /// The application or the backend failed.
+    pub async fn write_data(
         &self,
         node: &NodeName,
         written: &[ArtifactFile],
@@ -214,7 +222,7 @@ impl Fleet {
         Ok(())
     }
 
-    fn data_files(&self, node: &NodeName) -> Result<Vec<ArtifactFile>, BootstrapError> {
+    pub(super) fn data_files(&self, node: &NodeName) -> Result<Vec<ArtifactFile>, BootstrapError> {
         let Some(provisioning) = self.provisioning() else {
             return Ok(Vec::new());
         };

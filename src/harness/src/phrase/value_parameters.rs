@@ -106,6 +106,15 @@ impl FromStr for StatusCode {
     }
 }
 
+impl From<i32> for StatusCode {
+    fn from(number: i32) -> Self {
+        Self {
+            number,
+            is_named: false,
+        }
+    }
+}
+
 impl StatusCode {
     /// Its number, unless `request` cannot have such a status.
     pub fn of(self, request: &Request) -> StepResult<i32> {
@@ -239,6 +248,15 @@ impl ValueText {
 }
 
 impl ConditionText {
+    /// The same for a response, where the name of a gRPC status stands for the claim that it has this status.
+    #[must_use]
+    pub fn of_response(&self) -> Self {
+        if !STATUSES.contains(&self.as_str()) {
+            return self.clone();
+        }
+        Self(format!("status = {self}").into(), Sample::new())
+    }
+
     /// The effect of a step that tests it on the watches of the nodes.
     pub fn watched(&self) -> Result<Effect, String> {
         Ok(Effect::Reads(Reads::Value(self.sample()?.value)))

@@ -98,6 +98,11 @@ impl ValueState {
         Ok(self.filled(text, false)?.json())
     }
 
+    /// The same for the value of an override.
+    pub fn fill_override(&self, text: &str) -> StepResult<String> {
+        Ok(self.filled(&text.into(), false)?.yaml())
+    }
+
     /// The same for a method and a path, in which a value is percent-encoded.
     pub fn fill_request(&self, text: &Text) -> StepResult<String> {
         let request = self.filled(text, false)?.method_and_path();

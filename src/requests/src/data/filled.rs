@@ -53,6 +53,18 @@ impl Filled {
         self.json_with(Inserted::json)
     }
 
+    /// As the value of an override. A value that stands alone, and that YAML would read as syntax, gets quotes.
+    pub fn yaml(&self) -> String {
+        let is_plain = |text: &str| {
+            let is_letter = |it: char| it.is_alphanumeric() || "-_./+=".contains(it);
+            !text.is_empty() && text.chars().all(is_letter)
+        };
+        match self.only_value() {
+            Some(value) if !is_plain(&value.text) => value.json(),
+            _ => self.to_string(),
+        }
+    }
+
     /// The JSON that a response is compared with, where digits without a type fit both a number and a string.
     ///
     /// # Errors

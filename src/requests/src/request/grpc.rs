@@ -12,7 +12,7 @@ use futures::{future::BoxFuture, stream::BoxStream};
 use node_http::{Connections, TlsConfig};
 use reqwest::header::HeaderMap;
 
-use super::{answer::Received, error::RequestError};
+use super::{answer::Received, condition::Condition, error::RequestError};
 use crate::data;
 
 /// The default port.
@@ -120,6 +120,12 @@ pub fn client() -> Result<&'static dyn Client, RequestError> {
         let text = "this build has no gRPC; turn on the cargo feature `grpc` of trellis";
         RequestError::Schema(text.to_owned())
     })
+}
+
+/// Whether `condition` tells the names of statuses apart.
+pub fn is_about_names(condition: &Condition) -> bool {
+    let results = STATUSES.map(|name| condition.test(Some(&name.into())).ok());
+    results.contains(&Some(true)) && results.contains(&Some(false))
 }
 
 /// Parses the text after `grpc` into the port and the path.

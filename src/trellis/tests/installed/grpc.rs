@@ -44,7 +44,7 @@ fn a_call_has_json_metadata_and_a_status_with_either_schema() {
     let steps = [
         "requests carry these headers:\n| header | value |\n| User | ann |",
         r#"SEND grpc test.Echo/Say: {"order_id": 9007199254740993}"#,
-        r#"the answer has / = {"text": "", "orderId": "9007199254740993", "paid": false}"#,
+        r#"the answer has `. == {text: "", orderId: 9007199254740993, paid: false}`"#,
         "the answer has /orderId > 9007199254740992",
         "the answer has headers/user = ann",
         "the answer has status = OK",
@@ -95,11 +95,20 @@ fn only_a_status_of_the_node_is_an_answer() {
     ] {
         check(steps, 1, &["NOT_FOUND", "no such order", "kind: violation"]);
     }
-    let expected = format!("{fail}, expecting 5");
+    check(
+        &[fail, "the answer has status != NOTFOUND"],
+        2,
+        &["such as NOT_FOUND"],
+    );
     for (steps, reason) in [
-        (&["I send grpc test.Echo/Cut to WEB, expecting OK or UNKNOWN"][..], "status"),
-        (&[&expected, "the answer has status != NOTFOUND"], "NOTFOUND"),
-        (&["WEB answers grpc test.Echo/List with /1 within 1 hour"], "has ended it with 0"),
+        (
+            &["I send grpc test.Echo/Cut to WEB, expecting OK or UNKNOWN"][..],
+            "status",
+        ),
+        (
+            &["WEB answers grpc test.Echo/List with /1 within 1 hour"],
+            "has ended it with 0",
+        ),
     ] {
         check(steps, 1, &[reason, INCONCLUSIVE]);
     }
@@ -111,16 +120,34 @@ fn a_call_that_does_not_fit_its_schema_is_a_mistake() {
     for (steps, reason) in [
         (&["I send grpc test.Echo/Sai to WEB"][..], "Say"),
         (&["I send grpc Echo/Say to WEB"], "test.Echo"),
-        (&[r#"SEND grpc test.Echo/Say: {"txt": 1}"#], "its fields: text, orderId"),
-        (&["I send grpc test.Echo/Chat to WEB", r#"SEND grpc test.Echo/Chat: {"txt": 1}"#], "is no test.Note"),
-        (&[follow, follow, "SEND grpc test.Echo/Follow: {}"], "only one message"),
-        (&["I keep sending grpc test.Echo/Chat 5 times a second"], "it is a stream"),
-        (&["WEB answers grpc test.Echo/Say with 200 within 5 seconds"], "no status 200"),
+        (
+            &[r#"SEND grpc test.Echo/Say: {"txt": 1}"#],
+            "its fields: text, orderId",
+        ),
+        (
+            &[
+                "I send grpc test.Echo/Chat to WEB",
+                r#"SEND grpc test.Echo/Chat: {"txt": 1}"#,
+            ],
+            "is no test.Note",
+        ),
+        (
+            &[follow, follow, "SEND grpc test.Echo/Follow: {}"],
+            "only one message",
+        ),
+        (
+            &["I keep sending grpc test.Echo/Chat 5 times a second"],
+            "it is a stream",
+        ),
+        (
+            &["WEB answers grpc test.Echo/Say with 200 within 5 seconds"],
+            "no status 200",
+        ),
         (&["I send GET / to WEB, expecting OK"], "write a number"),
     ] {
         check(steps, 1, &[reason, MISTAKE]);
     }
-    let unprobed = FILE.replace("'grpc test.Echo/Say']", "'tcp grpc']");
+    let unprobed = FILE.replace("'grpc test.Echo/Say']", "'run true']");
     let say = ["I send grpc test.Echo/Say to WEB"];
     check_with(&unprobed, false, &say, 1, &["`protos`", MISTAKE]);
 }
@@ -136,7 +163,11 @@ fn the_check_finds_mistakes_in_protos_and_in_arguments() {
         r#"I record /text of the answer as "user""#,
         "ann listens",
     ];
-    check(&recorded, 2, &["could be the argument or the recorded value"]);
+    check(
+        &recorded,
+        2,
+        &["could be the argument or the recorded value"],
+    );
     let outside = ["ann listens", "I send follow to WEB"];
     check(&outside, 2, &["\"user\""]);
 }
@@ -148,7 +179,11 @@ fn etcd_is_linearizable_and_its_watch_misses_nothing() {
     }
     let trellis = trellis();
     trellis.ok(&["init", "etcd"]);
-    for (name, folder) in [("etcd.proto", "apps"), ("etcd-grpc.toml", "apps"), ("etcd.feature", "features")] {
+    for (name, folder) in [
+        ("etcd.proto", "apps"),
+        ("etcd-grpc.toml", "apps"),
+        ("etcd.feature", "features"),
+    ] {
         let text = fs::read_to_string(format!("{}/{name}", server::FOLDER)).unwrap();
         trellis.write(&format!("{folder}/{name}"), &text);
     }

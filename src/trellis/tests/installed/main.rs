@@ -45,6 +45,7 @@ mod messages;
 mod node;
 mod observer;
 mod output;
+mod overrides;
 mod own_phrases;
 mod page;
 mod phrases;

@@ -229,7 +229,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
     let mut is_refuted = false;
     let mut unmet = Vec::new();
     for text in conditions {
-        let condition = condition_of(world, text)?;
+        let condition = condition_of(world, &text.of_response())?;
         let response = unread_answer(world)?;
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;

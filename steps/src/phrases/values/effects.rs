@@ -5,6 +5,7 @@ use trellis_apps::Section;
 use trellis_harness::phrase::{
     ConditionText, Effect, NodesRef, Recorded, Template, Within, parsed, require, table_of,
 };
+use trellis_requests::grpc;
 use trellis_requests::recorded::is_name;
 use trellis_watch::Quantifier;
 
@@ -47,6 +48,7 @@ pub(super) fn input(step: &Step) -> Result<Template, String> {
 
 /// Refuses a condition that is not about a part of a response, or that every response meets.
 pub(super) fn check_of_answer(written: &ConditionText) -> Result<(), String> {
+    let written = written.of_response();
     let condition = written.sample()?;
     let value = &condition.value;
     let text = written.as_str();
@@ -54,9 +56,10 @@ pub(super) fn check_of_answer(written: &ConditionText) -> Result<(), String> {
     if section == Section::Status
         && !text.contains('`')
         && condition.mismatch(Some(&200.into())).is_some()
+        && !grpc::is_about_names(&condition)
     {
         return Err(
-            "`status` is the status code, a number; for a field of the body, write /status"
+            "`status` is the status code, a number or a name of gRPC such as NOT_FOUND; for a field of the body, write /status"
                 .to_owned(),
         );
     }

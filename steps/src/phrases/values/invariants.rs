@@ -128,7 +128,7 @@ async fn answers_always(
     let quantifier = nodes.resolve(world).await?;
     let values = world.values()?;
     let request = request_of(world, &request, None).await?;
-    let condition = condition_of(world, &condition)?;
+    let condition = condition_of(world, &condition.of_response())?;
     let (claim, expectation) =
         Claim::of_lasting_responses(quantifier, request.clone(), condition, values.size());
     let mut asked = values.cluster().all_nodes();

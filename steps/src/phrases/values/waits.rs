@@ -44,18 +44,18 @@ pub(super) fn skips_answer(nodes: &NodesRef) -> Option<Effect> {
 /// Then every node answers GET /health with 200 within 10 seconds
 /// ```
 #[phrase(check = nodes.check_awaitable(), effect = request.repeated(), effect = skips_answer(&nodes))]
-#[then(expr = "{nodes} answer(s) {request} with {status_code} within {duration}")]
+#[then(expr = "{nodes} answer(s) {request} with {int} within {duration}")]
 async fn answer_within(
     world: &mut TrellisWorld,
     nodes: NodesRef,
     request: RequestText,
-    status: StatusCode,
+    status: i32,
     within: Within,
 ) -> Verdict {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
     let request = request_of(world, &request, None).await?;
-    let status = status.of(&request)?;
+    let status = StatusCode::from(status).of(&request)?;
     let claim = Claim::answers(
         nodes,
         request,
@@ -188,7 +188,7 @@ pub(super) async fn await_response(
     let quantifier = nodes.resolve(world).await?;
     let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
-    let condition = condition_of(world, condition)?;
+    let condition = condition_of(world, &condition.of_response())?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) =
         Claim::of_responses(quantifier, request, variables, condition, values.size());

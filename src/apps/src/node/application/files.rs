@@ -104,7 +104,7 @@ impl AppFile {
     }
 
     /// The only YAML or JSON file that is a template.
-    pub(super) fn config_artifact(&self) -> Option<&str> {
+    pub(crate) fn config_artifact(&self) -> Option<&str> {
         let is_config = |path: &&String| {
             let ends = [".yaml", ".yml", ".json"];
             !path.contains('{') && ends.iter().any(|end| path.ends_with(end))

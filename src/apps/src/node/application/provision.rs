@@ -1,6 +1,11 @@
 //! The kinds, `init`, `migrate`, `setup` and `stop` of an application file.
 
-use std::{collections::BTreeSet, sync::atomic::AtomicU64, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter,
+    sync::atomic::AtomicU64,
+    time::Duration,
+};
 
 use minijinja::{Value, value::Serde};
 use trellis_bootstrap::{
@@ -54,6 +59,28 @@ impl Provisioning for FileApp {
             .filter_map(|it| it.name.clone())
             .collect();
         profile
+    }
+
+    fn take_values(
+        &self,
+        node: &NodeName,
+        overrides: &mut BTreeMap<String, String>,
+    ) -> Result<(), DynError> {
+        let mut values = Variables::new();
+        for (path, text) in overrides.clone() {
+            // An override for all nodes may name a value that only another kind has.
+            for file in
+                iter::once(&**self.file_of(node)).chain(self.file.with_kinds().map(|(_, it)| it))
+            {
+                if let Some(entry) = file.overridden_value(&path, &text)? {
+                    values.extend([entry]);
+                    overrides.remove(&path);
+                    break;
+                }
+            }
+        }
+        self.cluster.with_node(node, |it| it.overridden = values);
+        Ok(())
     }
 
     fn log_files(&self, node: &NodePlan) -> Result<Vec<String>, DynError> {

@@ -12,7 +12,7 @@ use reqwest::{StatusCode, header::HeaderMap};
 use trellis_requests::{
     Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Protocol, Received,
     Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of,
-    grpc::STATUSES,
+    grpc::{STATUSES, is_about_names},
     has_text, header_object, is_set,
     json::{self, Map, Value},
     quotes, streams,
@@ -401,10 +401,8 @@ impl Response {
     /// The name of its status, if it is that of a gRPC call and `condition` tells such names apart.
     fn status_name_for(&self, condition: &Condition) -> Option<&'static str> {
         let own = self.client.own(&self.request).ok()?;
-        let results = STATUSES.map(|name| condition.test(Some(&name.into())).ok());
-        let is_about_names = results.contains(&Some(true)) && results.contains(&Some(false));
         let name = STATUSES.get(usize::try_from(self.answer.status).ok()?)?;
-        (own.protocol == Protocol::Grpc && is_about_names).then_some(name)
+        (own.protocol == Protocol::Grpc && is_about_names(condition)).then_some(name)
     }
 
     /// Whether the events of an open stream prove `condition`: it must not hold without them.

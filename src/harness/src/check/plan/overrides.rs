@@ -13,6 +13,7 @@ use trellis_bootstrap::{
     with_needed_copies,
 };
 use trellis_domain::{AppName, NodeName, Operation};
+use trellis_requests::Text;
 use trellis_sessions::chain::{ChainApp, ChainOptions};
 
 use super::Planner;
@@ -75,6 +76,16 @@ impl Planner<'_> {
                 }
                 continue;
             }
+            let value = Some(&*set[1]).filter(|it| Text::from(*it).tags().is_empty());
+            let has_config = app.inner.application().config_artifact().is_some();
+            match app.file().check_override(&set[0], value, has_config) {
+                Ok(false) => {}
+                Ok(true) => continue,
+                Err(wrong) => {
+                    self.problem(&step, wrong, None);
+                    continue;
+                }
+            }
             // Kinds may have configurations of their own, which the start checks.
             if self.uses_kinds {
                 continue;
@@ -82,8 +93,12 @@ impl Planner<'_> {
             let name = app.name().clone();
             let samples = samples.entry(name);
             let samples = samples.or_insert_with(|| samples_of(&**app.inner.application()));
-            let refusal = || app.chain()?.check_override(&set[0], &set[1]).err();
-            let wrong = patch_error(samples, &set, &of_nodes).map(|error| error.to_string());
+            let refusal = || app.chain()?.check_override(&set[0], value?).err();
+            let wrong = patch_error(samples, &set, &of_nodes);
+            // Only the run knows a recorded value.
+            let wrong =
+                wrong.filter(|it| value.is_some() || !matches!(it, PatchError::BadValue { .. }));
+            let wrong = wrong.map(|error| error.to_string());
             if let Some(wrong) = wrong.or_else(|| Some(refusal()?.to_string())) {
                 self.problem(&step, wrong, None);
             }
