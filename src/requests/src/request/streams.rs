@@ -139,9 +139,10 @@ pub fn contain(messages: &[Event], part: &str) -> bool {
     messages.iter().any(|it| has_text(&it.data, part))
 }
 
-/// The data of `message` without line breaks.
+/// The type and the data of `message`, without line breaks.
 pub fn in_one_line(message: &Event) -> String {
-    readable::joined(message.data.lines().map(str::trim), " ")
+    let kind = message.kind.as_ref().map_or_default(|it| format!("{it}: "));
+    kind + &readable::joined(message.data.lines().map(str::trim), " ")
 }
 
 /// The last `messages`, in about `chars_max` characters.

@@ -70,6 +70,7 @@ Feature: The shop
       """
       {"cart": "{{ uuid() }}", "product": "tea"}
       """
+    And the proxy node answers shipments with /1/event = shipped within 10 seconds
     When I restart all api nodes one after the other
     And I stop sending
     And I record `.answers | map(.id)` of the answer as "placed"
