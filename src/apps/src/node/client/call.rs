@@ -17,7 +17,7 @@ use trellis_requests::{
 use super::{
     NodeClient, Rendered, Resend, Route,
     command::Printed,
-    response::{Response, doubt_of},
+    response::{Response, streamed::doubt_of},
     shown::Sent,
     stream::{StreamUse, end_of, gap_of},
 };

@@ -2,13 +2,14 @@
 
 pub(crate) mod collected;
 mod header_case;
+pub(super) mod streamed;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use node_http::EventStream;
 use readable::{is_received, joined, without_values};
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::header::HeaderMap;
 use trellis_requests::{
     Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Protocol, Received,
     Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of,
@@ -29,12 +30,6 @@ use super::{
 
 /// Parts of the names of headers that carry credentials.
 const CREDENTIALS: [&str; 6] = ["auth", "cookie", "token", "secret", "api-key", "apikey"];
-
-const OPEN_STREAM: &str = "the stream of events is still open, so more may follow; to judge the events of a period, write `I begin sending` and `the answer arrives within` that time";
-const OPEN_LIST: &str = "the stream is still open, so more messages may follow; wait for one, or judge a period with `for 2 seconds, ..` or after `I close`";
-const UNCONNECTED: &str = "the command has printed no message, so it may not be connected, or may buffer its output; first wait for a message that shows its connection";
-const INTERRUPTED: &str = "its node is paused, or has been down since the stream was opened, so messages may be missing; close the stream, and open a new one";
-const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
 
 /// A response, or the output of a command.
 pub struct Response {
@@ -195,35 +190,6 @@ impl Response {
         }
     }
 
-    /// The text that `condition` looks for in its events, if it is a stream and `condition` is such a search.
-    fn searched_in_events<'a>(&self, condition: &'a Condition) -> Option<&'a str> {
-        searched_in_body(condition, &self.request).filter(|_| self.received.events.is_some())
-    }
-
-    /// If it is a stream, its last events in about `chars_max` characters, masked.
-    pub fn last_events(&self, chars_max: usize) -> Option<String> {
-        let shown = if self.is_list() {
-            streams::shown
-        } else {
-            events::shown
-        };
-        Some(self.masked(&shown(self.received.events.as_ref()?, chars_max)))
-    }
-
-    /// Whether it is the list of the messages of a stream.
-    pub fn is_list(&self) -> bool {
-        self.received.is_list
-    }
-
-    /// Why a message that it lacks may have been sent all the same.
-    pub fn doubt_of_connection(&self) -> Option<String> {
-        let has_gap = matches!(
-            self.received.extent,
-            Extent::Unconnected | Extent::Interrupted
-        );
-        self.doubt_of_rest().filter(|_| has_gap)
-    }
-
     /// What was `found` at `value`, for a message. Of a whole stream, that is its last events.
     pub fn shown_part(&self, value: &ValueRef, found: Option<&Value>, chars_max: usize) -> String {
         if let Some(messages) = self.last_events(chars_max).filter(|_| self.is_list()) {
@@ -250,11 +216,6 @@ impl Response {
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
         let undecoded = doubt_of_encoding(text).filter(|_| self.received.is_undecoded);
         self.doubt_of_rest().or(self.unread()).or(undecoded)
-    }
-
-    /// Why its body refutes nothing, if more of that may follow.
-    pub fn doubt_of_rest(&self) -> Option<String> {
-        doubt_of(&self.received.extent, self.is_list())
     }
 
     /// The values of a header, with commas between them.
@@ -405,31 +366,6 @@ impl Response {
         (own.protocol == Protocol::Grpc && is_about_names(condition)).then_some(name)
     }
 
-    /// Whether the events of an open stream prove `condition`: it must not hold without them.
-    ///
-    /// Unless it is about a list of the messages so far, it must still hold if they come again.
-    async fn is_lasting_presence(&self, condition: &Condition) -> bool {
-        let holds_for = async |times| {
-            let events = self.received.events.as_deref()?;
-            let repeated = std::iter::repeat_n(events, times)
-                .flatten()
-                .cloned()
-                .collect();
-            let of = if self.is_list() {
-                Received::of_messages
-            } else {
-                Received::of_events
-            };
-            let received = of(StatusCode::OK, HeaderMap::new(), repeated);
-            let other = Self::read(&self.client, &self.request, received, DONE_WITHIN)
-                .await
-                .ok()?;
-            let part = other.part(&condition.value).await.ok()?;
-            Some(condition.holds(part.value.as_ref()))
-        };
-        holds_for(0).await != Some(true) && (self.is_list() || holds_for(2).await == Some(true))
-    }
-
     fn whole(&self, section: Section) -> Value {
         let headers = &self.received.headers;
         match section {
@@ -518,19 +454,6 @@ impl Response {
         fields
             .iter()
             .any(|(name, value)| request.reads(name) && is_data(value))
-    }
-}
-
-/// Why a body of this `extent` refutes nothing.
-pub(super) fn doubt_of(extent: &Extent, is_list: bool) -> Option<String> {
-    match extent {
-        Extent::Whole => None,
-        Extent::Open if is_list => Some(OPEN_LIST.to_owned()),
-        Extent::Ended(end) => Some(RequestError::StreamEnded(end.clone()).to_string()),
-        Extent::Interrupted => Some(INTERRUPTED.to_owned()),
-        Extent::Unconnected => Some(UNCONNECTED.to_owned()),
-        Extent::Open => Some(OPEN_STREAM.to_owned()),
-        Extent::Cut => Some(CUT_STREAM.to_owned()),
     }
 }
 
