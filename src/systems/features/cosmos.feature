@@ -22,6 +22,23 @@ Feature: A network of Cosmos SDK validators
     And all nodes converged to within 1 blocks in 60 seconds
     And every node has every final transaction within 60 seconds
 
+  Scenario: A late node starts from a snapshot
+    Given NODE_1 is at height 13 in 60 seconds
+    And I send GET /commit?height=5 to NODE_1
+    And I record /result/signed_header/commit/block_id/hash of the answer as "trusted"
+    And NODE_5 has user config override "values.trust_height" as "5"
+    And NODE_5 has user config override "values.trust_hash" as "{{ trusted }}"
+    When I start NODE_5
+    Then NODE_5 has status/sync_info/earliest_block_height > 10 within 60 seconds
+    And all nodes converged to within 1 blocks in 60 seconds
+
+  Scenario: A validator that signs twice is removed
+    Given NODE_1 answers GET /validators with /result/total = "4" within 30 seconds
+    And NODE_5 has user config override "values.signs_as" as "NODE_4"
+    When I start NODE_5
+    Then NODE_1 answers GET /validators with /result/total = "3" within 3 minutes
+    And NODE_1 logs "confirmed equivocation" within 30 seconds
+
   Scenario: Three validators go on while the fourth is down
     Given I keep sending transfer 1 times a second, and record /txhash of each answer as a transaction
     And 2 more transactions are final within 60 seconds

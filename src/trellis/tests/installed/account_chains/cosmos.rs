@@ -31,7 +31,7 @@ fn the_first_features_pass() {
     };
     trellis
         .call(&["test"])
-        .assert(0, &["4 passed, 0 failed, 0 skipped"]);
+        .assert(0, &["6 passed, 0 failed, 0 skipped"]);
     trellis.assert_clean();
 }
 
